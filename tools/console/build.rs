@@ -1,4 +1,5 @@
-//! Lists the files of `web/` that the binary serves, and the pages of the manual that they name, for `src/assets.rs`.
+//! Lists the files of `web/` that the binary serves, and the pages of the manual that they name, for
+//! `src/assets.rs`.
 
 use std::fmt::Write as _;
 use std::hash::{DefaultHasher, Hasher};
@@ -59,7 +60,7 @@ fn main() -> std::io::Result<()> {
     std::fs::write(folder("OUT_DIR").join("assets.rs"), table + "]\n")
 }
 
-/// In order, so that the binary is reproducible.
+/// Lists a folder in sorted order, so that the binary is reproducible.
 fn entries(folder: &Path) -> Vec<PathBuf> {
     let mut paths: Vec<_> =
         std::fs::read_dir(folder).into_iter().flatten().flatten().map(|it| it.path()).collect();

@@ -1,8 +1,8 @@
 //! Kafka's command-line tools in the one binary: `corelog topics` is `kafka-topics.sh`.
 //!
-//! Each takes the options of Kafka's script and prints the same lines to the same stream, with the same exit code. A tool is a row
-//! of `TOOLS` and a file that is named after it. It speaks to the cluster as any client does; nothing here knows a
-//! broker from within.
+//! Each tool takes the options of Kafka's script, and prints the same lines to the same stream, with the same
+//! exit code. A tool is an entry in `TOOLS` and a module in `commands/`. It reaches the cluster through
+//! `kafka_client`, and uses no broker internals.
 
 pub mod cli;
 pub mod commands;
@@ -18,7 +18,7 @@ use kafka_client::failure::Exception;
 use options::Options;
 use std::io;
 
-/// The release whose scripts these are.
+/// The Kafka release whose scripts the tools match.
 pub const KAFKA_VERSION: &str = "4.4.0";
 
 /// The tool of this name, or of this script with or without `.sh`.
@@ -28,7 +28,7 @@ pub fn find(name: &str) -> Option<&'static Tool> {
     help::all().find(|tool| tool.name == name || tool.script.trim_end_matches(".sh") == script)
 }
 
-/// Runs a tool and gives the exit code.
+/// Runs a tool and returns the exit code.
 pub fn run(tool: &'static Tool, args: &[String], streams: &mut Streams<'_>) -> u8 {
     let (tool, args) = match args {
         [word, rest @ ..] if tool.name == "topics" && word == "undelete" => (&undelete::TOOL, rest),
@@ -45,7 +45,7 @@ pub fn run(tool: &'static Tool, args: &[String], streams: &mut Streams<'_>) -> u
     };
     match written.and(flushed).and_then(|()| streams.out.flush()) {
         Ok(()) => code,
-        // As under `| head`: the reader has what it wanted.
+        // A closed pipe, as with `| head`, needs no message.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => 1,
         Err(error) => {
             let _ = writeln!(streams.err, "corelog {}: cannot write to standard output: {error}", tool.name);
@@ -73,7 +73,7 @@ fn conclude(tool: &'static Tool, exit: EarlyExit, streams: &mut Streams<'_>) -> 
         }
         EarlyExit::Thrown(exception) => uncaught(tool.uncaught, &exception),
     };
-    // What cannot be said on standard error can be said nowhere.
+    // A failed write to standard error cannot be reported.
     let _ = streams.err.write_all(text.as_bytes());
     (1, Ok(()))
 }
@@ -82,7 +82,6 @@ fn uncaught(how: Uncaught, exception: &Exception) -> String {
     match how {
         Uncaught::Trace => format!("Exception in thread \"main\" {}", exception.trace()),
         Uncaught::Caught => exception.trace(),
-        // Of what was said in a terse way there is no trace.
         Uncaught::MessageAndTrace if exception.is_terse() => format!("{}\n", exception.message()),
         Uncaught::MessageAndTrace | Uncaught::Usage => {
             format!("{}\n{}\n", exception.message(), exception.trace())

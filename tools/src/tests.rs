@@ -1,4 +1,4 @@
-//! Whole tools against brokers of a few lines, in moments that a real one cannot be held in.
+//! Tests of whole tools against stub brokers, in states that a real broker cannot be held in.
 
 use crate::{Streams, find, run};
 use kafka_client::cluster::Cluster;
@@ -101,7 +101,8 @@ fn leaderless_partition_or_invalid_topic_fails_without_retries() {
     assert!(out.contains("InvalidTopicException"), "{out}");
 }
 
-/// Runs the console producer on a topic of three partitions. Returns the exit code and the partition of each batch.
+/// Runs the console producer on a topic of three partitions. Returns the exit code and the partition of each
+/// batch.
 fn produce(options: &str, mut input: &[u8]) -> (u8, Vec<i32>) {
     let partitions = Arc::new(Mutex::new(Vec::new()));
     let seen = partitions.clone();

@@ -92,7 +92,7 @@ pub enum Command {
 #[derive(Debug, Default, PartialEq)]
 pub struct RunArgs {
     pub workload: String,
-    /// Keys of the workload, in order.
+    /// Overrides of workload keys, in order.
     pub overrides: Vec<(String, String)>,
     pub bootstrap_server: String,
     pub command_config: Option<String>,
@@ -108,7 +108,7 @@ pub struct RunArgs {
     pub output: Option<String>,
 }
 
-/// The help that these arguments ask for, if they do.
+/// The help text, if the arguments contain `--help` or `-h`.
 #[must_use]
 pub fn help(args: &[String]) -> Option<&'static str> {
     let text = match args.first()?.as_str() {

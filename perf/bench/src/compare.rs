@@ -3,7 +3,7 @@
 use crate::result::Run;
 use std::collections::BTreeSet;
 
-/// They name the cluster, which is what a comparison varies.
+/// These settings identify the cluster, so they are expected to differ in a comparison.
 const IDENTITY: [&str; 2] = ["bootstrap.servers", "cluster id"];
 
 /// One sentence for each reason.

@@ -1,6 +1,7 @@
 //! One consumer thread: a member of its subscription's group that enters each record in the ledger.
 //!
-//! Producers and consumers share the process's monotonic clock, so end-to-end latency needs no clock synchronization.
+//! Producers and consumers share the process's monotonic clock, so end-to-end latency needs no clock
+//! synchronization.
 
 use crate::Props;
 use crate::host::LoadMeter;

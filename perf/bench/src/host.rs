@@ -1,4 +1,4 @@
-//! What the generator needs of its own machine: the load of a thread, precise timers, file descriptors.
+//! Host support for the load generator: thread load, precise timers and the file descriptor limit.
 
 /// Measures the share of time in which the calling thread was running or waiting for a CPU.
 pub struct LoadMeter {
@@ -31,7 +31,8 @@ fn busy_us() -> u64 {
     time.tv_sec as u64 * 1_000_000 + (time.tv_nsec as u64 + waited_ns) / 1000
 }
 
-/// Threads started afterwards wake without the default timer slack of 50 µs, and may use all descriptors allowed.
+/// Threads started afterwards wake without the default timer slack of 50 µs, and may use all descriptors
+/// allowed.
 pub fn prepare() {
     // SAFETY: `PR_SET_TIMERSLACK` takes a number.
     unsafe { libc::prctl(libc::PR_SET_TIMERSLACK, 1 as libc::c_ulong) };

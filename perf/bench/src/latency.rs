@@ -45,7 +45,7 @@ impl Latency {
         self.buckets().map(|(us, count)| format!("{us}:{count}")).collect::<Vec<_>>().join(" ")
     }
 
-    /// Adds what `encode` wrote.
+    /// Adds the buckets of a text from `encode`.
     pub fn decode(mut self, text: &str) -> Option<Self> {
         for bucket in text.split_whitespace() {
             let (us, count) = bucket.split_once(':')?;

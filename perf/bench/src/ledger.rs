@@ -1,8 +1,8 @@
 //! Which records of one partition were acknowledged, which each subscription has consumed, and which the log
 //! still has at the end.
 //!
-//! Sequence numbers are kept as ranges, so memory grows with the gaps and not with the records. A record is known
-//! by its stamp, not by its offset: an offset that is reused after a truncation cannot hide a loss.
+//! Sequence numbers are kept as ranges, so memory grows with the gaps and not with the records. A record is
+//! known by its stamp, not by its offset: an offset that is reused after a truncation cannot hide a loss.
 
 use crate::payload::Stamp;
 use std::collections::BTreeMap;
@@ -17,16 +17,16 @@ pub struct Ledger {
     pub stored: Stored,
 }
 
-/// What the final check has read from the log.
+/// The records that the final check has read from the log.
 #[derive(Debug, Default)]
 pub struct Stored {
     pub read: Subscription,
     /// The high watermark, taken after [`Ledger::begin_reread`].
     pub end: Option<i64>,
-    /// Read to `end`, with a log start offset from after that.
+    /// The log was read up to `end`, and the log start offset was fetched afterwards.
     pub is_complete: bool,
     log_start: i64,
-    /// By producer and last sequence number of each run of consecutive ones, the offset of that record.
+    /// The offset of the last record in each run of consecutive sequences, by producer and sequence.
     run_ends: BTreeMap<(u16, u64), i64>,
 }
 
@@ -121,7 +121,8 @@ impl Stored {
 }
 
 impl Subscription {
-    /// How many sequence numbers are behind it, whether it has consumed them or they are missing from the log.
+    /// The count of sequence numbers that the subscription has passed, whether consumed or missing from the
+    /// log.
     pub fn passed(&self) -> u64 {
         self.consumed.values().filter_map(|ranges| ranges.0.last()).map(|(_, last)| last + 1).sum()
     }

@@ -1,9 +1,11 @@
-//! `corelog bench`: an open-loop load generator for any Kafka-compatible cluster. `docs/bench.md` is its manual.
+//! `corelog bench`: an open-loop load generator for any Kafka-compatible cluster. `docs/bench.md` is its
+//! manual.
 //!
-//! Each producer and consumer is a client of `tools` on a thread of its own. `run` drives them; `result` is what they
-//! measured; `summary` and `page` show it. Progress goes to standard error and the summary to standard output.
+//! Each producer and consumer is a client of `kafka_client` on a thread of its own. `run` drives them;
+//! `result` is what they measured; `summary` and `page` show it. Progress goes to standard error and the
+//! summary to standard output.
 
-// They panic where the output cannot be written.
+// The print macros panic if the output cannot be written.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod args;
@@ -132,7 +134,7 @@ fn create_and_measure(args: &RunArgs, workload: &Workload, target: &mut Target) 
     let clients = run::Clients::start(args, workload, target)?;
     note("Started");
     let run = clients.measure(args, target);
-    // Before the clients are closed, since a second Ctrl-C ends the process at once.
+    // The report is written before the clients close, since a second Ctrl-C ends the process at once.
     report(&run, &args.output.clone().unwrap_or_else(|| format!("bench-{}", target.id)))
 }
 

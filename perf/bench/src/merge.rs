@@ -1,5 +1,5 @@
-//! Joins runs that loaded one cluster at the same time: rates and histograms are added, and timelines are aligned by
-//! the machines' wall clocks.
+//! Joins runs that loaded one cluster at the same time: rates and histograms are added, and timelines are
+//! aligned by the machines' wall clocks.
 
 use crate::compare;
 use crate::result::{Interval, Run};
@@ -70,7 +70,7 @@ pub fn merge(runs: &[Run], label: Option<&str>) -> Result<Run, String> {
         ));
     }
 
-    // As wide as the widest timeline's points, and few enough for one plot.
+    // Slots are as wide as the coarsest timeline's points, and few enough for one plot.
     let mean_s = |run: &Run| (end_s(run) - offset_s(run)) / run.intervals.len().max(1) as f64;
     let width_s =
         runs.iter().map(|run| mean_s(run).round().max((end_s(run) / 600.0).ceil())).fold(1.0, f64::max);

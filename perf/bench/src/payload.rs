@@ -16,7 +16,7 @@ const POOL_BYTES_MAX: usize = 256 << 20;
 pub struct Stamp {
     /// The intended send time on the run's clock; 48 bits.
     pub intended_us: u64,
-    /// Among the producers of its topic.
+    /// The producer's index within its topic.
     pub producer: u16,
     /// Counts the records of one producer in one partition.
     pub sequence: u64,
@@ -35,7 +35,7 @@ impl Stamp {
 }
 
 pub struct Payloads {
-    /// By ascending `weight_end`.
+    /// Sorted by `weight_end`.
     pools: Vec<Pool>,
     pub keys: Vec<[u8; KEY_SIZE]>,
 }

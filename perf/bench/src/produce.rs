@@ -1,7 +1,8 @@
 //! One producer thread: sends its share of the schedule and accounts for each response.
 //!
 //! Invariants:
-//! - a record's intended time never depends on a response, so a stalled broker shows in every record that was due;
+//! - a record's intended time never depends on a response, so a stalled broker shows in every record that was
+//!   due;
 //! - a record that cannot be buffered stays a number in the schedule, which takes no memory;
 //! - a transactional record is acknowledged when its transaction has committed.
 
@@ -41,7 +42,7 @@ struct Worker<'a> {
     producer: Producer<Mark>,
     rng: Rng,
     value: Vec<u8>,
-    /// The next of each partition.
+    /// The next sequence number of each partition.
     sequences: Vec<u64>,
     next_key: usize,
     /// Records without a key go to one partition until they fill a batch.
@@ -95,8 +96,8 @@ pub fn run(
 }
 
 impl Worker<'_> {
-    /// Sends a few records without a value, so that metadata, connections and the producer id exist before the
-    /// clock starts. Consumers skip them.
+    /// Sends a few records without a value, so that metadata, connections and the producer id exist before
+    /// the clock starts. Consumers skip them.
     fn connect(&mut self) -> Result<(), Exception> {
         const PROBES_MAX: usize = 32;
         self.producer.forbid_topic_creation();

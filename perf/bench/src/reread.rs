@@ -1,6 +1,8 @@
-//! One reader thread of the final check: reads its partitions from the log start offset to the high watermark.
+//! One reader thread of the final check: reads its partitions from the log start offset to the high
+//! watermark.
 //!
-//! Consumers read a record within milliseconds, so only this second read shows that the log has lost it since.
+//! Consumers read a record within milliseconds, so only this second read shows that the log has lost it
+//! since.
 
 use crate::Props;
 use crate::consume::read_stamps;
@@ -44,7 +46,7 @@ pub fn run(shared: &Shared, ledgers: Range<usize>, props: Props) -> Result<(), E
             stored.advance(fetched.position());
             shared.reread.fetch_add(stored.read.position.abs_diff(before), Relaxed);
         }
-        // After the read, so that it covers what expired meanwhile.
+        // The log start offset is fetched after the read, so that it covers records that expired meanwhile.
         for (index, start) in pending.values().zip(offsets(&mut cluster, &names, EARLIEST)) {
             if let Some(start) = start {
                 ledger(*index).stored.on_log_start(start);

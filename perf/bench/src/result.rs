@@ -1,6 +1,7 @@
 //! The result of a run, and its JSON form. `docs/bench.md` describes the fields.
 //!
-//! Invariant: a result holds whole histograms, so that results can be merged; percentiles in the file are derived.
+//! Invariant: a result holds whole histograms, so that results can be merged; percentiles in the file are
+//! derived.
 
 use crate::Props;
 use crate::latency::{COUNT_MAX, Latency};
@@ -15,17 +16,17 @@ pub const PERCENTILES: [(&str, f64); 5] =
 
 #[derive(Clone, Debug, Default)]
 pub struct Run {
-    /// One for each run that was merged into this.
+    /// The id of each run that was merged into this result.
     pub ids: Vec<String>,
     pub label: String,
     pub settings: Props,
-    /// Since 1970, at the start of the warm-up.
+    /// The start of the warm-up, in milliseconds since 1970.
     pub started_ms: u64,
-    /// After the warm-up.
+    /// The measured duration, without the warm-up.
     pub seconds: f64,
-    /// 0 is the maximum.
+    /// 0 means the maximum rate.
     pub target_rate: u64,
-    /// A second, in the order of [`RATES`].
+    /// Rates per second, in the order of [`RATES`].
     pub rates: [f64; 4],
     pub publish: Latency,
     pub end_to_end: Latency,
@@ -35,7 +36,7 @@ pub struct Run {
     pub is_rate_held: bool,
     pub is_generator_limit: bool,
     pub is_interrupted: bool,
-    /// What ended the run early.
+    /// The error that ended the run early.
     pub error: Option<String>,
     pub warnings: Vec<String>,
     pub intervals: Vec<Interval>,
@@ -64,7 +65,7 @@ pub struct Interval {
     pub start_s: f64,
     pub seconds: f64,
     pub is_warmup: bool,
-    /// At its end.
+    /// The backlog at the end of the interval.
     pub backlog: u64,
     pub publish: Latency,
     pub end_to_end: Latency,
@@ -78,7 +79,7 @@ impl Default for Interval {
 }
 
 impl Interval {
-    /// Extends it by the interval that follows.
+    /// Extends this interval by the next.
     pub fn append(&mut self, next: &Self) {
         self.seconds += next.seconds;
         self.backlog = next.backlog;

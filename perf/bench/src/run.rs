@@ -1,5 +1,5 @@
-//! The main thread of a run: starts the clients, moves through the phases, collects a tally each second, and checks
-//! the ledgers at the end.
+//! The main thread of a run: starts the clients, moves through the phases, collects a tally each second, and
+//! checks the ledgers at the end.
 //!
 //! It never joins a client that has not finished, so every wait ends by a timeout or a signal.
 
@@ -156,8 +156,8 @@ impl Clients {
         run
     }
 
-    /// Follows the schedule to its end, and fills in the rates and the timeline. Returns the sum of all tallies, and
-    /// what was observed after the warm-up.
+    /// Follows the schedule to its end, and fills in the rates and the timeline. Returns the sum of all
+    /// tallies, and what was observed after the warm-up.
     fn load(&self, args: &RunArgs, schedule: Schedule, run: &mut Run) -> (Tally, Observed) {
         let (shared, workload) = (&*self.shared, &self.shared.workload);
         let (mut all, mut observed, mut line) = (Tally::default(), Observed::default(), Interval::default());
@@ -233,7 +233,8 @@ impl Clients {
         (all, observed)
     }
 
-    /// Waits for the last responses, and for the consumers to reach the end of each partition. Returns those ends.
+    /// Waits for the last responses, and for the consumers to reach the end of each partition. Returns those
+    /// ends.
     fn settle(&self, args: &RunArgs, target: &Target) -> Vec<Option<i64>> {
         let shared = &*self.shared;
         note("Waiting for the last records");
@@ -329,7 +330,7 @@ fn spawn(
 
 fn next_phase(phase: Phase, workload: &Workload, second: u64, backlog: u64) -> Phase {
     let full = workload.backlog_bytes / workload.size_mean();
-    // What is in flight at this rate is never drained.
+    // The records in flight at this rate are never drained.
     let floor = (workload.rate * workload.subscriptions_per_topic as u64 / 10).max(1000);
     let drained = ((full as f64 * (1.0 - workload.backlog_drain_ratio)) as u64).max(floor);
     match phase {

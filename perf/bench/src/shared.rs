@@ -1,6 +1,8 @@
-//! What the threads of a run share: its clock and schedule, the ledgers, and the tallies that the main thread collects.
+//! The state that the threads of a run share: its clock and schedule, the ledgers, and the tallies that the
+//! main thread collects.
 //!
-//! Invariant: no lock is held across I/O, so a client that is stuck cannot keep the result from being written.
+//! Invariant: no lock is held across I/O, so a client that is stuck cannot keep the result from being
+//! written.
 
 use crate::latency::Latency;
 use crate::ledger::Ledger;
@@ -19,22 +21,23 @@ pub struct Shared {
     epoch: Instant,
     /// Set once all clients are ready.
     pub schedule: OnceLock<Schedule>,
-    /// No record is due at or after it. It only moves down.
+    /// No record is due at or after this time. It only decreases.
     pub end_us: AtomicU64,
     /// Consumers stop fetching, to build a backlog.
     pub is_paused: AtomicBool,
-    /// All clients are to exit.
+    /// Signals all clients to exit.
     pub is_closing: AtomicBool,
     pub producers_ready: AtomicUsize,
     /// By consumer: how many partitions it is fetching. Updated until the schedule is set.
     pub assigned: Vec<AtomicUsize>,
     /// Records that were acknowledged or have failed.
     pub settled: AtomicU64,
-    /// Records that consumers are past, over all subscriptions. Lost ones count, or a backlog would never drain.
+    /// Records that consumers are past, over all subscriptions. Lost ones count, or a backlog would never
+    /// drain.
     pub passed: AtomicU64,
     /// Offsets that the final check has read.
     pub reread: AtomicU64,
-    /// Why a client has given up, which ends the run.
+    /// A client's fatal error, which ends the run.
     pub fatal: OnceLock<String>,
     /// Why the first record failed.
     pub first_failure: OnceLock<String>,
@@ -51,7 +54,7 @@ pub struct Schedule {
     pub rate: u64,
 }
 
-/// What has happened since the last collection.
+/// The counts and latencies since the last collection.
 #[derive(Debug, Default)]
 pub struct Tally {
     pub sent: u64,
@@ -62,9 +65,9 @@ pub struct Tally {
     pub consumed_bytes: u64,
     pub publish: Latency,
     pub end_to_end: Latency,
-    /// From the intended time to the send, where nothing but this process was in the way.
+    /// The delay from the intended time to the send, for records that only this process delayed.
     pub generator_delay: Latency,
-    /// The same for all records.
+    /// The largest delay from the intended time to the send, over all records.
     pub send_delay_us_max: u64,
     /// The largest share of a second in which a thread ran or waited for a CPU.
     pub producer_load: f64,

@@ -21,7 +21,7 @@ use protocol::ErrorCode;
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-/// The run sets these itself.
+/// The configs that the run sets itself.
 const RESERVED: [&str; 6] = [
     "group.id",
     "group.instance.id",
@@ -36,9 +36,9 @@ const ADMIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct Target {
     pub id: String,
-    /// What the result records about the cluster and the clients.
+    /// The cluster and client settings that the result records.
     pub settings: Props,
-    /// Those that this run has created.
+    /// The topics that this run has created.
     pub topics: Vec<String>,
     name: String,
     props: Props,
@@ -97,7 +97,7 @@ impl Target {
         let mut cluster = Cluster::new(&args.bootstrap_server, false, target.props.clone())?;
         cluster.set_timeout(Duration::from_secs(args.timeout_s));
         let nodes = cluster.nodes()?;
-        // With every broker in the list, clients outlive the one that was named.
+        // With every broker in the list, clients survive a failure of the bootstrap broker.
         let servers = nodes.iter().map(|node| format!(",{}:{}", node.host, node.port));
         target
             .props
@@ -174,7 +174,8 @@ impl Target {
             .map_or_else(|_| vec![None; wanted.len()], |mut cluster| offsets(&mut cluster, &wanted, LATEST))
     }
 
-    /// By `--topic-config`, or else by the brokers' default if the user may describe it.
+    /// Reads `cleanup.policy` from `--topic-config`, or else from the broker if the user may describe
+    /// configs.
     pub fn is_compacted(&self) -> bool {
         let policy = self.settings.get("topic cleanup.policy").cloned().or_else(|| {
             let configs =
@@ -184,7 +185,7 @@ impl Target {
         policy.is_some_and(|policy| policy.contains("compact"))
     }
 
-    /// Deletes the run's groups and topics, and says what is left.
+    /// Deletes the run's groups and topics, and reports any topics that remain.
     pub fn clean_up(&self, args: &RunArgs, workload: &Workload) {
         if self.topics.is_empty() {
             return;
@@ -218,7 +219,7 @@ impl Target {
         format!("{}-{topic}-group-{subscription}", self.name)
     }
 
-    /// With new connections and metadata, since brokers may have changed during the run.
+    /// Creates a new admin client, since brokers may have changed during the run.
     fn admin(&self) -> Result<Cluster, Exception> {
         admin(&self.props)
     }

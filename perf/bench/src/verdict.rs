@@ -11,21 +11,21 @@ const RATE_HELD_MIN: f64 = 0.98;
 const IN_FLIGHT_S: f64 = 0.5;
 const BEHIND_US_MAX: u64 = 1_000_000;
 
-/// The seconds after the warm-up.
+/// The measurements after the warm-up.
 #[derive(Debug, Default)]
 pub struct Observed {
     pub measured: Tally,
     pub first_failure: Option<String>,
     pub producers: u64,
     pub transaction_ms: u64,
-    /// Of each topic.
+    /// Subscriptions per topic.
     pub subscriptions: u64,
     /// Records that the workload leaves unconsumed on purpose.
     pub backlog_kept: f64,
     /// Why the final check has not read everything again.
     pub not_reread: Option<String>,
     ticks: u64,
-    /// Those with a saturated producer thread, and with a saturated consumer thread.
+    /// The ticks with a saturated producer thread, and those with a saturated consumer thread.
     saturated_ticks: [u64; 2],
 }
 

@@ -181,7 +181,7 @@ impl Workload {
         Ok(workload)
     }
 
-    /// What a result records of it.
+    /// The workload settings that a result records.
     pub fn settings(&self) -> Props {
         let keys = match self.keys {
             Keys::None => "NO_KEY",

@@ -6,7 +6,7 @@ use saphyr_parser::{Event, Parser, ScalarStyle};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry {
-    /// Where a message points: `FILE, line N`, or an option.
+    /// The location for error messages: `FILE, line N`, or an option.
     pub location: String,
     pub key: String,
     pub value: Value,

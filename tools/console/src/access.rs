@@ -19,7 +19,7 @@ const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 const VERIFIED_AGE_MAX: Duration = Duration::from_secs(2);
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(2);
 const CLIENT_ID: &str = "corelog-console";
-/// For one request with all its retries.
+/// The time limit of one request with all its retries.
 const API_TIMEOUT: Duration = Duration::from_secs(4);
 const CLIENT_CONFIGS: [(&str, &str); 2] = [("client.id", CLIENT_ID), ("request.timeout.ms", "3000")];
 
@@ -32,14 +32,14 @@ pub(crate) struct Home {
     pub data_dir: PathBuf,
 }
 
-/// A signed-in user, or everybody on a cluster without sign-in.
+/// A signed-in user, or the anonymous user on a cluster without sign-in.
 #[derive(Debug)]
 pub(crate) struct User {
     pub name: Option<String>,
     home: Home,
-    /// It has the credentials, and never connects.
+    /// The client that others are forked from. It holds the credentials and never connects.
     template: Mutex<Cluster>,
-    /// With the time when each was created. There are no more of them than calls run at once.
+    /// Idle clients with their creation times. Their number is bounded by the concurrent calls.
     idle: Mutex<Vec<(Instant, Cluster)>>,
     state: Mutex<Arc<State>>,
     verified_at: Mutex<Instant>,
@@ -54,7 +54,8 @@ pub struct Access {
 }
 
 impl User {
-    /// `props` are the client's security settings. It reads trust stores and resolves the host, but does not connect.
+    /// `props` are the client's security settings. It reads trust stores and resolves the host, but does not
+    /// connect.
     pub fn new(name: Option<String>, home: &Home, mut props: Props) -> Result<Self, Failure> {
         let bootstrap = &home.bootstrap;
         props.extend(CLIENT_CONFIGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
@@ -105,13 +106,13 @@ impl Access {
         Self { user, lent: None }
     }
 
-    /// To a cluster without TLS and SASL, for tests.
+    /// Access to a cluster without TLS and SASL, for tests.
     pub fn plaintext(bootstrap: &str) -> Result<Self, Failure> {
         let home = Home { node_id: -1, bootstrap: bootstrap.to_owned(), data_dir: std::env::temp_dir() };
         Ok(Self::new(Arc::new(User::new(None, &home, Props::new())?)))
     }
 
-    /// No other call uses it meanwhile. A changed timeout ends with the call.
+    /// The admin client, which this call has to itself. A changed timeout lasts only for the call.
     pub fn cluster(&mut self) -> &mut Cluster {
         let (_, cluster) = self.lent.get_or_insert_with(|| {
             let mut idle = lock(&self.user.idle);

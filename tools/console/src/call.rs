@@ -1,4 +1,5 @@
-//! One call of the console's JSON API, and its result. It knows nothing of HTTP beyond methods and status codes.
+//! One call of the console's JSON API, and its result. It knows nothing of HTTP beyond methods and status
+//! codes.
 
 use kafka_client::failure::Exception;
 use serde_json::{Value, json};
@@ -17,7 +18,7 @@ pub struct Call {
     pub method: Method,
     /// The decoded segments after `/console/api/`.
     pub path: Vec<String>,
-    /// Decoded, in order, with repeated names.
+    /// The decoded query parameters in order. Names may repeat.
     pub query: Vec<(String, String)>,
     /// `Null` without a body.
     pub body: Value,
@@ -37,7 +38,7 @@ pub enum Reply {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub kind: Kind,
-    /// For the user.
+    /// The message shown to the user.
     pub message: String,
     /// Kafka's exception, without its package.
     pub kafka: Option<String>,
@@ -46,12 +47,12 @@ pub struct Failure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Invalid,
-    /// It ends the user's session.
+    /// This failure ends the user's session.
     Unauthenticated,
-    /// By the cluster's ACLs.
+    /// Denied by the cluster's ACLs.
     Denied,
     ReadOnly,
-    /// By a guard of the console.
+    /// Rejected by a guard of the console.
     Forbidden,
     NotFound,
     Conflict,

@@ -1,7 +1,9 @@
-//! The `corelog.console.*` settings, and the choice of the listener through which the console reaches the cluster.
+//! The `corelog.console.*` settings, and the choice of the listener through which the console reaches the
+//! cluster.
 //!
-//! Invariant: where any broker listener authenticates its clients, the console uses a listener without authentication only
-//! if `corelog.console.listener.name` names it. A plaintext inter-broker listener often makes `User:ANONYMOUS` a super user.
+//! Invariant: where any broker listener authenticates its clients, the console uses a listener without
+//! authentication only if `corelog.console.listener.name` names it. A plaintext inter-broker listener often
+//! makes `User:ANONYMOUS` a super user.
 
 use crate::access::Home;
 use metadata::config::error::ConfigError;
@@ -26,14 +28,14 @@ pub struct Config {
     pub(crate) home: Home,
 }
 
-/// As whom the console reaches the cluster.
+/// How the console authenticates to the cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum Mode {
     /// As `User:ANONYMOUS`, like any client of the listener.
     Open(Listener),
     /// As the user who signs in with one of these mechanisms.
     SignIn(Listener, Vec<Mechanism>),
-    /// Not at all, for this reason.
+    /// The console cannot authenticate, for this reason.
     Unsupported(String),
     /// The node has no broker listener.
     #[default]
@@ -44,7 +46,8 @@ pub enum Mode {
 pub struct Listener {
     pub name: String,
     pub protocol: SecurityProtocol,
-    /// The listener's `ssl.endpoint.identification.algorithm`, which also holds for the node's own connections to it.
+    /// The listener's `ssl.endpoint.identification.algorithm`, which also holds for the node's own
+    /// connections to it.
     pub(crate) identification: Option<String>,
 }
 
@@ -105,7 +108,8 @@ fn choose(config: &StaticConfig, named: Option<&str>) -> Result<(Mode, String), 
             // The inter-broker listener may know only the brokers' passwords.
             Mode::SignIn(..) => (0, is_inter_broker),
             Mode::Unsupported(_) | Mode::Controller => (1, is_inter_broker),
-            // Its advertised addresses are certain to be reachable from here, also in a container.
+            // The inter-broker listener's advertised addresses are certain to be reachable from here, also in
+            // a container.
             Mode::Open(_) => (2, !is_inter_broker),
         }
     };

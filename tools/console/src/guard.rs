@@ -1,7 +1,8 @@
 //! Rejects requests from other machines and from other sites' pages, before any credentials are looked at.
 //!
 //! - The peer check keeps records private where the admin listener is open to scrapers and probes.
-//! - The Host check stops DNS rebinding, which needs a name that the other site controls. An IP address is no such name.
+//! - The Host check stops DNS rebinding, which needs a name that the other site controls. An IP address is no
+//!   such name.
 //! - The Origin check stops another site's script, including one on another port of this host.
 
 use crate::call::{Failure, Kind};
@@ -21,7 +22,7 @@ pub struct Peer {
 const LOCAL: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
 const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
 
-/// For every request.
+/// Checks the peer address and the Host header of every request.
 pub fn check_client(config: &Config, peer: Peer, headers: &HeaderMap) -> Result<(), Failure> {
     let is_proxied = PROXY_HEADERS.iter().any(|name| headers.contains_key(*name));
     if !config.allows_remote && (is_proxied || !LOCAL.contains(&peer.address.ip().to_canonical())) {
@@ -38,7 +39,7 @@ pub fn check_client(config: &Config, peer: Peer, headers: &HeaderMap) -> Result<
     Err(forbidden(format!("The console is not served under this host name. Add it to {HOSTS}.")))
 }
 
-/// For the API only, since other sites may link to the page.
+/// Checks the origin. It applies only to the API, since other sites may link to the page.
 pub fn check_origin(config: &Config, headers: &HeaderMap) -> Result<(), Failure> {
     let site = headers.get("sec-fetch-site");
     let is_own_origin = |origin: &str| {

@@ -1,8 +1,9 @@
 //! The web console, which the admin listener serves under `/console/`.
 //!
-//! It reads and changes the cluster through the Kafka protocol as the signed-in user, so that ACLs hold and the whole
-//! cluster is visible. It has no socket, thread or timer of its own: the caller passes each request to
-//! [`Console::route`], runs what blocks on a thread that may wait, and supplies the node's own figures as a [`Node`].
+//! It reads and changes the cluster through the Kafka protocol as the signed-in user, so that ACLs hold and
+//! the whole cluster is visible. It has no socket, thread or timer of its own: the caller passes each request
+//! to [`Console::route`], runs what blocks on a thread that may wait, and supplies the node's own figures as
+//! a [`Node`].
 //!
 //! Invariants:
 //! - the console never authenticates with the node's own credentials or certificate;

@@ -1,6 +1,7 @@
 //! Turns a sign-in form into the properties of a Kafka client.
 //!
-//! Invariant: the client gets no key store, no JAAS file and no config provider, so only the form decides who it is.
+//! Invariant: the client gets no key store, no JAAS file and no config provider, so only the form decides its
+//! principal.
 
 use crate::call::Failure;
 use crate::config::Listener;
@@ -65,7 +66,8 @@ fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Strimzi's login lets a variable or a system property override the JAAS option. That token would be the node's.
+/// Strimzi's login lets a variable or a system property override the JAAS option. That token would be the
+/// node's.
 fn has_token_in_environment() -> bool {
     std::env::vars_os().any(|(name, value)| {
         let text = if name == "KAFKA_OPTS" { value } else { name };

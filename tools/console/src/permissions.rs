@@ -1,5 +1,5 @@
-//! Which of the node's own figures a user may see. The node knows all topics and groups, so the cluster is asked, as the
-//! user, what the ACLs allow.
+//! Which of the node's own figures a user may see. The node knows all topics and groups, so the console
+//! checks the ACLs with requests to the cluster as that user.
 
 use crate::access::{Access, lock};
 use crate::call::Failure;
@@ -16,7 +16,7 @@ const GRANT_AGE_MAX: Duration = Duration::from_secs(10);
 /// The bit of `AclOperation.DESCRIBE` in authorized operations (KIP-430).
 const DESCRIBE: i32 = 1 << 8;
 
-/// Of one call.
+/// The permissions of one call.
 pub struct Permissions<'a> {
     /// `None` on a controller-only node, whose figures name no topic or group.
     pub(crate) access: Option<&'a mut Access>,
@@ -26,7 +26,7 @@ pub struct Permissions<'a> {
 /// The topics that a user may describe.
 pub struct Topics(Option<Arc<BTreeSet<String>>>);
 
-/// What the cluster has responded, and when.
+/// Cached authorization results, with their times.
 #[derive(Debug, Default)]
 pub(crate) struct Grants {
     cluster: Option<Instant>,
@@ -73,8 +73,8 @@ impl Permissions<'_> {
         self.has_authorizer
     }
 
-    /// The broker that coordinates the group now, if any. Fails without Describe on the group. The broker creates
-    /// `__consumer_offsets` if it is missing.
+    /// The broker that coordinates the group now, if any. Fails without Describe on the group. The broker
+    /// creates `__consumer_offsets` if it is missing.
     pub fn coordinator(&mut self, group: &str) -> Result<Option<i32>, Failure> {
         let access =
             self.access.as_mut().ok_or_else(|| Failure::unavailable("A controller has no groups."))?;

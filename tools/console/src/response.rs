@@ -1,4 +1,5 @@
-//! Builds the console's HTTP responses, each with the headers that keep a browser from running or leaking its content.
+//! Builds the console's HTTP responses, each with the headers that keep a browser from running or leaking its
+//! content.
 
 use crate::call::{Failure, Reply};
 use bytes::Bytes;
@@ -36,13 +37,13 @@ pub fn json(value: &Value) -> Response {
     new(StatusCode::OK, JSON, value.to_string().into())
 }
 
-/// For the page's script.
+/// A JSON error response, for the page's script.
 #[must_use]
 pub fn failure(failure: &Failure) -> Response {
     new(status_of(failure), JSON, json!({"error": failure.to_json()}).to_string().into())
 }
 
-/// For a person, where the page itself is not served.
+/// A plain-text error response, for when the page itself is not served.
 pub fn failure_as_text(failure: &Failure) -> Response {
     new(status_of(failure), TEXT, format!("{}\n", failure.message).into())
 }

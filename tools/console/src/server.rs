@@ -2,7 +2,8 @@
 //!
 //! [`Console::route`] never blocks, and rejects all that it can before a body is read. The rest is a [`Job`].
 //!
-//! Invariant: a request other than GET needs the CSRF token and, unless it signs in or out, `corelog.console.changes`.
+//! Invariant: a request other than GET needs the CSRF token and, unless it signs in or out,
+//! `corelog.console.changes`.
 
 use crate::access::{Access, User, lock};
 use crate::call::{Call, Failure, Kind, Method, Reply};
@@ -31,13 +32,13 @@ const CONTROLLER_NOTICE: &str =
 const TARGET_KEYS: [(&str, &str); 4] =
     [("topics", "name"), ("records", "topic"), ("groups", "group"), ("brokers", "broker")];
 
-/// What the console needs of the node that serves it.
+/// The console's interface to the node that serves it.
 pub trait Node: Send + Sync {
     /// Serves a GET under `node/`. It may block.
     fn figures(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure>;
     /// The problems that the node's own metrics show. It may block.
     fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<Value>, Failure>;
-    /// Frees what is kept for `figures`.
+    /// Frees the data kept for `figures`.
     fn release(&self);
     /// The certificates, in PEM, by which a client recognises the brokers on a listener with TLS.
     fn trusted_certificates(&self, listener: &str) -> Option<String>;
@@ -50,12 +51,12 @@ pub struct Console {
     node: Box<dyn Node>,
     /// Browsers share cookies among all ports of a host, so each node has a name of its own.
     cookie_name: String,
-    /// For requests without a session.
+    /// The token for requests without a session.
     csrf_token: String,
     rng: Mutex<SecretRng>,
     sessions: Mutex<Sessions>,
     attempts: Mutex<Attempts>,
-    /// In [`Mode::Open`]. Only jobs lock it.
+    /// The user in [`Mode::Open`]. Only jobs lock it.
     anonymous: Mutex<Option<Arc<User>>>,
     last_job_at: Mutex<Option<Instant>>,
 }
@@ -148,7 +149,8 @@ impl Console {
         result.unwrap_or_else(|failure| response::failure(&failure))
     }
 
-    /// Ends expired sessions and frees what idle users hold. Returns whether it has to be called again. It may block.
+    /// Ends expired sessions and frees what idle users hold. Returns whether it has to be called again. It
+    /// may block.
     pub fn expire(&self) -> bool {
         let now = Instant::now();
         let has_sessions = lock(&self.sessions).expire(now);
@@ -288,7 +290,8 @@ impl Console {
         session.map_or(&self.csrf_token, |session| &session.csrf_token)
     }
 
-    /// Without a `Path`, a browser sends the cookie only to the folder of the API, also behind a proxy that adds a prefix.
+    /// Without a `Path`, a browser sends the cookie only to the folder of the API, also behind a proxy that
+    /// adds a prefix.
     fn with_cookie(&self, mut response: Response, value: &str, peer: Peer) -> Response {
         let secure = if peer.has_tls { "; Secure" } else { "" };
         let cookie = format!("{}={value}; HttpOnly; SameSite=Strict{secure}", self.cookie_name);
@@ -318,7 +321,8 @@ impl Console {
         }))
     }
 
-    /// The broker's own log names this host as the client. Of the body only the target is logged: the rest may hold a secret.
+    /// The broker's own log names this host as the client. Of the body only the target is logged: the rest
+    /// may hold a secret.
     fn log_change(&self, job: &Job, failure: Option<&Failure>) {
         let user = job.session.as_ref().and_then(|it| it.user.name.as_deref());
         let user = user.or(job.admin_user.as_deref()).unwrap_or("ANONYMOUS");

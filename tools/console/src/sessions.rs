@@ -1,4 +1,5 @@
-//! The sessions of signed-in users, and the limit on failed sign-ins. Both live in memory and end with the process.
+//! The sessions of signed-in users, and the limit on failed sign-ins. Both live in memory and end with the
+//! process.
 
 use crate::access::User;
 use security::secret::Secret;
@@ -9,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const SESSIONS_COUNT_MAX: usize = 128;
-/// So that one user cannot displace all others.
+/// Keeps one user from displacing all others.
 const USER_SESSIONS_COUNT_MAX: usize = 8;
 const SESSION_IDLE_MAX: Duration = Duration::from_secs(3600);
 const SESSION_AGE_MAX: Duration = Duration::from_secs(12 * 3600);
@@ -103,7 +104,8 @@ impl Sessions {
 }
 
 impl Attempts {
-    /// Counts a sign-in as failed until [`Self::succeed`], so that concurrent guesses count too. False at a limit.
+    /// Counts a sign-in as failed until [`Self::succeed`], so that concurrent guesses count too. False at a
+    /// limit.
     pub fn begin(&mut self, now: Instant, account: Account) -> bool {
         self.0.retain(|(at, _)| now - *at < ATTEMPTS_WINDOW);
         let own_count = self.0.iter().filter(|(_, other)| *other == account).count();

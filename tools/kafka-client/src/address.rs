@@ -1,7 +1,7 @@
 //! The one parser of bootstrap addresses, which accepts what Kafka's clients accept.
 //!
-//! The form is `[LISTENER://]HOST:PORT`. The listener name is skipped, an IPv6 host may have brackets, and an empty host is
-//! this machine.
+//! The form is `[LISTENER://]HOST:PORT`. The listener name is skipped, an IPv6 host may have brackets, and an
+//! empty host is this machine.
 
 use std::fmt;
 

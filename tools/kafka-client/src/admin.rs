@@ -1,4 +1,4 @@
-//! Questions that several tools ask, as methods of `Cluster`: what Kafka's admin client has a call for.
+//! The admin calls that several tools share, modelled on Kafka's admin client.
 
 pub mod acls;
 pub mod configs;
@@ -19,7 +19,8 @@ use crate::failure::Exception;
 use client::Error;
 use protocol::ErrorCode;
 
-/// What a row of an answer says. An error is for the caller, unless it only says that somebody else is to be asked, or later.
+/// Checks the error code of one entry in a response. A wrong or unavailable controller or coordinator becomes
+/// the outer error, which `Cluster::call` retries. Any other error is for the caller.
 pub fn entry_result(code: i16, message: Option<&str>) -> Result<Result<(), Exception>, Error> {
     match ErrorCode::try_from(code) {
         Ok(

@@ -15,7 +15,7 @@ pub fn now() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }
 
-/// A time in its parts.
+/// The calendar fields of a timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Parts {
     pub year: i64,
@@ -28,7 +28,7 @@ pub struct Parts {
     pub millisecond: i64,
 }
 
-/// Takes milliseconds since 1970 apart.
+/// Converts milliseconds since 1970 to calendar fields.
 #[must_use]
 pub fn parts(ms: i64) -> Parts {
     // Any i64 can arrive as a timestamp, which exceeds chrono's range, so whole cycles are counted apart.
@@ -45,22 +45,24 @@ pub fn parts(ms: i64) -> Parts {
     }
 }
 
-/// As a line of a log begins: `2026-01-31 23:59:59,123`.
+/// Formats a timestamp for a log message: `2026-01-31 23:59:59,123`.
 #[must_use]
 pub fn log_time(ms: i64) -> String {
     let Parts { year, month, day, hour, minute, second, millisecond, .. } = parts(ms);
     format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02},{millisecond:03}")
 }
 
-/// The timestamp so many milliseconds before now. It is not negative, since ListOffsets gives those other meanings.
+/// The timestamp `ms` before now. It is never negative, since negative timestamps are special in ListOffsets.
 #[must_use]
 pub fn ago(ms: i64) -> i64 {
     now().saturating_sub(ms).max(0)
 }
 
-/// `2026-01-31T23:59:59.123`, with `Z`, `+02`, `+0200` or `+02:00` behind it or nothing, which is UTC. Not negative.
+/// Parses `2026-01-31T23:59:59.123` with an optional `Z`, `+02`, `+0200` or `+02:00`. The default is UTC, and
+/// the result is never negative.
 ///
-/// As in Kafka the digits after the dot count milliseconds, so `.5` is 5 ms, and a zone name after the offset is skipped.
+/// As in Kafka the digits after the dot count milliseconds, so `.5` is 5 ms, and a zone name after the offset
+/// is skipped.
 pub fn date_time(text: &str) -> Result<i64, Exception> {
     const FORM: &str = "expected YYYY-MM-DDThh:mm:ss.sss, optionally with Z or an offset such as +02:00";
     let wrong = |why: &str| {
@@ -92,7 +94,7 @@ pub fn date_time(text: &str) -> Result<i64, Exception> {
     Ok((local.and_utc().timestamp_millis() - ahead).max(0))
 }
 
-/// `P1DT2H3M4.5S` in milliseconds.
+/// Parses an ISO 8601 duration such as `P1DT2H3M4.5S` into milliseconds.
 pub fn duration(text: &str) -> Result<i64, Exception> {
     let wrong = || {
         let class = "java.time.format.DateTimeParseException";

@@ -1,7 +1,8 @@
-//! The one table of client configs: what the tools do with each key of Kafka's admin client, producer and consumer.
+//! The one table of client configs: what the tools do with each key of Kafka's admin client, producer and
+//! consumer.
 //!
-//! Keys are checked where they are read, so that a message can name the file and line. Values are checked by the client that
-//! uses them.
+//! Keys are checked where they are read, so that a message can name the file and line. Values are checked by
+//! the client that uses them.
 //!
 //! Invariants:
 //! - every key is honoured, rejected by name, or named in a warning;
@@ -16,7 +17,7 @@ use Client::{Admin, Consumer, Producer, ShareConsumer};
 use Support::{Fixed, Ignored, Rejected, Security, UsedBy};
 use metadata::config::{Props, keys, properties};
 
-/// What a tool configures with the keys.
+/// The kind of client that a tool configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Client {
     Admin,
@@ -36,7 +37,7 @@ enum Support {
     Fixed(&'static str),
     /// A warning with this reason.
     Ignored(&'static str),
-    /// Ignoring it would change what is written. Only the given value is accepted.
+    /// Ignoring the key would change the produced records, so only the given value is accepted.
     Rejected {
         unless: &'static str,
         why: &'static str,

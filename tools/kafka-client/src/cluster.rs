@@ -1,12 +1,12 @@
-//! What a tool needs of a cluster: the right broker for each question, and patience.
+//! The admin client's routing and retries.
 //!
-//! As Kafka's admin client does, a question is asked again while the answer is that it may be, until
-//! `default.api.timeout.ms` is over; a broker that is not reached, or has hung up, is as good as such an answer. What a broker
-//! says of single topics or groups is for the caller: only errors of the whole answer are handled here.
+//! As in Kafka's admin client, a request is retried after a retriable error or a connection failure until
+//! `default.api.timeout.ms` has passed. Only top-level errors are handled here. Errors of single topics or
+//! groups are for the caller.
 //!
 //! Invariants:
-//! - one connection to each broker at most, made when it is needed;
-//! - nothing that was learnt of the cluster outlives an answer that contradicts it.
+//! - there is at most one connection to each broker, opened on demand;
+//! - cached metadata is dropped when a response contradicts it.
 
 use crate::address::{self, Address};
 use crate::client_config::{self, Client};
@@ -24,12 +24,13 @@ use std::io::Write as _;
 use std::net::ToSocketAddrs;
 use std::time::{Duration, Instant};
 
-/// Who is to be asked.
+/// The node that a request is sent to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route<'a> {
-    /// Whoever answers first; among controllers the active one, as others answer next to nothing.
+    /// The first broker that responds. With `--bootstrap-controller` it is the active controller, since
+    /// standbys reject most requests.
     Any,
-    /// One of those that the tool was told of.
+    /// One of the bootstrap servers.
     Bootstrap,
     Controller,
     Broker(i32),
@@ -41,7 +42,6 @@ pub enum Route<'a> {
     Transaction(&'a str),
 }
 
-/// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     pub id: i32,
@@ -50,30 +50,30 @@ pub struct Node {
     pub rack: Option<String>,
 }
 
-/// A topic as any broker knows it.
+/// A topic in a Metadata response.
 #[derive(Clone, Debug)]
 pub struct Topic {
     pub name: String,
     pub id: Uuid,
     pub is_internal: bool,
     pub error_code: i16,
-    /// By index.
+    /// Sorted by partition index.
     pub partitions: Vec<Partition>,
 }
 
-/// Where a partition lies.
+/// A partition in a Metadata response.
 #[derive(Clone, Debug)]
 pub struct Partition {
     pub index: i32,
     pub error_code: i16,
-    /// -1: none.
+    /// -1 if the partition has no leader.
     pub leader: i32,
     pub leader_epoch: i32,
     pub replicas: Vec<i32>,
     pub isr: Vec<i32>,
 }
 
-/// The cluster behind `--bootstrap-server` or `--bootstrap-controller`.
+/// An admin client for the cluster at `--bootstrap-server` or `--bootstrap-controller`.
 #[derive(Debug)]
 pub struct Cluster {
     bootstrap: Vec<String>,
@@ -86,12 +86,12 @@ pub struct Cluster {
     retry_backoff: Duration,
     nodes: BTreeMap<i32, Node>,
     cluster_id: String,
-    /// -1: not known.
+    /// -1 while unknown.
     controller: i32,
     coordinators: BTreeMap<(i8, String), i32>,
-    /// `BOOTSTRAP` is the one that no id is known of.
+    /// By node id. The bootstrap connection has the key `BOOTSTRAP`.
     connections: BTreeMap<i32, Connection>,
-    /// Servers that were said to be unreachable.
+    /// Servers that have already been logged as unreachable.
     unreachable: Vec<String>,
     is_quiet: bool,
     /// Used instead of the advertised addresses of these nodes.
@@ -101,7 +101,7 @@ pub struct Cluster {
 const BOOTSTRAP: i32 = -1;
 
 impl Cluster {
-    /// `servers` is a list of `host:port`; of controllers where `is_of_controllers`.
+    /// `servers` is a list of `host:port`. They are controllers if `is_of_controllers` is set.
     pub fn new(servers: &str, uses_controllers: bool, mut config: Props) -> Result<Self, Exception> {
         client_config::resolve(&mut config)?;
         let ms = |key: &str, default: u64| match config.get(key) {
@@ -135,13 +135,12 @@ impl Cluster {
         })
     }
 
-    /// Whether controllers are asked, and not brokers.
+    /// Whether the client connects to controllers instead of brokers.
     #[must_use]
     pub fn uses_controllers(&self) -> bool {
         self.uses_controllers
     }
 
-    /// The settings it was made with.
     #[must_use]
     pub fn config(&self) -> &Props {
         &self.config
@@ -152,7 +151,8 @@ impl Cluster {
         &self.security
     }
 
-    /// Another one for the same cluster with connections of its own, for whoever asks beside this one. It asks these servers first.
+    /// Creates a client for the same cluster with its own connections, for use on another thread. It
+    /// bootstraps from `servers` first.
     #[must_use]
     pub fn fork(&self, servers: &[String]) -> Self {
         let mut bootstrap = servers.to_vec();
@@ -172,7 +172,7 @@ impl Cluster {
         }
     }
 
-    /// How long a question may take with all its tries.
+    /// Sets the time limit of a request, including its retries.
     pub fn set_timeout(&mut self, timeout: Duration) {
         self.api_timeout = timeout;
     }
@@ -193,8 +193,9 @@ impl Cluster {
         self.api_timeout
     }
 
-    /// Asks until there is an answer, or an error that stays. `name` is what Kafka's client calls the question. What `ask` gives as
-    /// an `Error` is tried again where the code says that this may help; what is to be told to the caller belongs in its `T`.
+    /// Sends a request until it succeeds, fails with a fatal error or times out. `name` is the call name in
+    /// Kafka's admin client. A retriable `Error` from the closure is retried, so errors for the caller belong
+    /// in `T`.
     pub fn call<T>(
         &mut self,
         name: &str,
@@ -226,39 +227,39 @@ impl Cluster {
         }
     }
 
-    /// Whether there is no time for another try: whoever wants the tool to end does not wait for one either.
+    /// Whether retries must stop, because the deadline is too close or a signal has arrived.
     fn is_over(&self, deadline: Instant) -> bool {
         signals::is_stopped() || Instant::now() + self.retry_backoff > deadline
     }
 
-    /// A connection for a caller who takes care of errors by itself, such as one that fetches.
+    /// Hands a connection over to a caller that handles errors itself, such as a fetcher.
     pub fn connect(&mut self, at: Route<'_>) -> Result<Connection, Exception> {
         let deadline = Instant::now() + self.api_timeout;
         let (node, _) = self.connection("connect", at, deadline)?;
         let mut connection = self.connections.remove(&node).expect("the connection was just opened");
-        // A socket that takes no timeout is broken, which shows when it is used.
+        // This fails only on a broken socket, and then the next request fails too.
         let _ = connection.set_timeout(self.request_timeout);
         Ok(connection)
     }
 
-    /// All brokers, by id; of controllers, where it is theirs.
+    /// All brokers sorted by id, or all controllers with `--bootstrap-controller`.
     pub fn nodes(&mut self) -> Result<Vec<Node>, Exception> {
         self.nodes_for("listNodes")
     }
 
-    /// The same, for a question of this name.
+    /// Like `nodes`, with the call name that a timeout reports.
     pub fn nodes_for(&mut self, name: &str) -> Result<Vec<Node>, Exception> {
         self.load_nodes(name)?;
         Ok(self.nodes.values().cloned().collect())
     }
 
-    /// The cluster's id.
     pub fn id(&mut self) -> Result<String, Exception> {
         self.load_nodes("describeCluster")?;
         Ok(self.cluster_id.clone())
     }
 
-    /// Topics by name, as the cluster has them: all, or those asked for, each with its own error code.
+    /// Fetches the metadata of the named topics, or of all, sorted by name. Each topic has its own error
+    /// code.
     pub fn topics(&mut self, names: Option<&[&str]>) -> Result<Vec<Topic>, Exception> {
         let named = |name: &&str| MetadataRequestTopic {
             topic_id: Uuid::ZERO,
@@ -279,7 +280,7 @@ impl Cluster {
         Ok(topics)
     }
 
-    /// Who leads a partition now; an exception where nobody does or it is not there.
+    /// The partition's current leader. Fails if the partition is unknown or has no leader.
     pub fn leader(&mut self, topic: &str, partition: i32) -> Result<i32, Exception> {
         let topics = self.topics(Some(&[topic]))?;
         let found = topics.first().ok_or_else(|| Exception::of_code(3, None))?;
@@ -306,7 +307,7 @@ impl Cluster {
         }
         let node = self.call("findCoordinator", Route::Any, |connection| {
             let version = connection.version(ApiKey::FindCoordinator, i16::MAX)?;
-            // From version 4 on it is asked for several at once.
+            // From version 4 on the request has a list of keys.
             let request = if version >= 4 {
                 FindCoordinatorRequest {
                     key_type: kind,
@@ -367,7 +368,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// A connection to whom it concerns, and the number it is kept under.
+    /// Resolves a route to a node id and a connection.
     fn connection(
         &mut self,
         name: &str,
@@ -399,11 +400,11 @@ impl Cluster {
                 }
                 Route::Group(_) | Route::Transaction(_) => self.coordinator(at)?,
             };
-            // No try takes longer than the question may.
+            // No attempt outlasts the call's deadline.
             let timeout = self.request_timeout.min(deadline.saturating_duration_since(Instant::now()));
             if self.connections.contains_key(&node) || self.open(name, node, timeout)? {
                 let connection = self.connections.get_mut(&node).expect("the connection is open");
-                // A socket that takes no timeout is broken, which shows when it is used.
+                // This fails only on a broken socket, and then the next request fails too.
                 let _ = connection.set_timeout(timeout);
                 return Ok((node, connection));
             }
@@ -417,7 +418,7 @@ impl Cluster {
         }
     }
 
-    /// False: nobody is there, for now.
+    /// Returns false if the node is unreachable.
     fn open(&mut self, name: &str, node: i32, timeout: Duration) -> Result<bool, Exception> {
         let servers = if node == BOOTSTRAP {
             self.bootstrap.clone()
@@ -447,11 +448,11 @@ impl Cluster {
         Ok(true)
     }
 
-    /// What the error says to be untrue.
+    /// Drops the connection and the cached metadata that the error invalidates.
     fn invalidate(&mut self, node: i32, at: Route<'_>, error: &Error) {
         if !matches!(error, Error::Kafka { .. } | Error::NoVersion(_)) {
             self.connections.remove(&node);
-            // It may take connections and answer none: another one is asked next.
+            // The server may accept connections and never respond, so the retry goes to another server.
             if node == BOOTSTRAP {
                 let known = self.nodes.values().map(|node| format!("{}:{}", node.host, node.port));
                 let known: Vec<String> = known.filter(|server| !self.bootstrap.contains(server)).collect();
@@ -466,7 +467,7 @@ impl Cluster {
     }
 }
 
-/// A timeout that no deadline overflows with.
+/// Caps a timeout so that deadlines cannot overflow.
 fn timeout(ms: u64) -> Duration {
     Duration::from_millis(ms.min(u32::MAX.into()))
 }
@@ -500,7 +501,7 @@ fn resolvable(servers: &str, key: &str) -> Result<Vec<String>, Exception> {
     }
 }
 
-/// A line on standard error, as Kafka's client logs them. Nothing is lost but a warning where nobody reads it.
+/// Logs a warning in the format of Kafka's client. A failed write to standard error is ignored.
 fn warn(text: &str, class: &str) {
     let time = calendar::log_time(calendar::now());
     let _ = std::io::stderr().write_all(format!("[{time}] WARN {text} ({class})\n").as_bytes());
@@ -511,12 +512,12 @@ pub fn load(path: Option<&str>) -> Result<Props, Exception> {
     client_config::load(path, &[Client::Admin])
 }
 
-/// An error of a whole answer, or none.
+/// Converts a top-level error code to a result.
 pub fn checked(code: i16, message: Option<&str>) -> Result<(), Error> {
     if code == 0 { Ok(()) } else { Err(Error::Kafka { code, message: message.map(str::to_owned) }) }
 }
 
-/// What Kafka's client would throw for it.
+/// The exception that Kafka's client throws for this error.
 #[must_use]
 pub fn exception_of(error: &Error) -> Exception {
     match error {

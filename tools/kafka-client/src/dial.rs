@@ -1,7 +1,7 @@
 //! Connects to the first of several bootstrap servers that responds.
 //!
-//! A host that is powered off, or a broker that is frozen, lets a connection attempt run into its timeout. So the next server
-//! is tried after a short delay, while the earlier attempts continue.
+//! A host that is powered off, or a broker that is frozen, lets a connection attempt run into its timeout. So
+//! the next server is tried after a short delay, while the earlier attempts continue.
 
 use client::{Connection, Error, Security};
 use protocol::ApiKey;
@@ -48,7 +48,8 @@ pub fn first(
     (connection, failed)
 }
 
-/// Connects and waits for the ApiVersions response, since the kernel accepts connections for a frozen process too.
+/// Connects and waits for the ApiVersions response, since the kernel accepts connections for a frozen process
+/// too.
 fn greet(server: &str, client_id: &str, timeout: Duration, security: &Security) -> Result<Connection, Error> {
     let mut connection = Connection::connect_with(server, client_id, timeout, security)?;
     match connection.version(ApiKey::ApiVersions, i16::MAX) {

@@ -1,19 +1,18 @@
-//! What ends a tool before its work is done, in the words of Kafka's scripts.
+//! Errors in the form of Java exceptions, as Kafka's scripts print them.
 //!
-//! Those print Java exceptions: a class, what it says, and what caused it. People search for these lines and programs look for
-//! them, so a failure here has the same three parts. It has no stack: where in our code it arose helps nobody.
+//! Users search for these lines and programs parse them, so an error has the same three parts: class, message
+//! and cause. It has no stack frames, since our own would not help the user.
 
 use protocol::ErrorCode;
 use std::fmt;
 
-/// One of Java's, as far as scripts print it.
+/// The parts of a Java exception that Kafka's scripts print.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exception {
-    /// With its package.
+    /// The fully qualified class name.
     pub class: String,
     pub message: Option<String>,
     pub cause: Option<Box<Exception>>,
-    /// What failed beside it.
     pub suppressed: Vec<Exception>,
 }
 
@@ -23,25 +22,24 @@ impl Exception {
         Self { class: class.into(), message: Some(message.into()), cause: None, suppressed: Vec::new() }
     }
 
-    /// A wrong argument.
     #[must_use]
     pub fn argument(message: impl Into<String>) -> Self {
         Self::new("java.lang.IllegalArgumentException", message)
     }
 
-    /// What Java says of a text that is no number.
+    /// Java's exception for text that is not a number.
     #[must_use]
     pub fn number(text: &str) -> Self {
         Self::new("java.lang.NumberFormatException", format!("For input string: \"{text}\""))
     }
 
-    /// The same with a cause.
+    /// Sets the cause.
     #[must_use]
     pub fn because(self, cause: Self) -> Self {
         Self { cause: Some(Box::new(cause)), ..self }
     }
 
-    /// One whose message says all: scripts print no trace of it.
+    /// An exception that scripts print without a trace.
     #[must_use]
     pub fn terse(message: impl Into<String>) -> Self {
         Self::new(TERSE, message)
@@ -52,32 +50,32 @@ impl Exception {
         self.class == TERSE
     }
 
-    /// Whether the command line could not be read.
+    /// Whether the option parser raised the exception.
     #[must_use]
     pub fn is_option_error(&self) -> bool {
         self.class.starts_with("joptsimple.")
     }
 
-    /// One of `org.apache.kafka.common.errors`; `name` is without `Exception`.
+    /// An exception in `org.apache.kafka.common.errors`. `name` omits the suffix `Exception`.
     #[must_use]
     pub fn kafka(name: &str, message: impl Into<String>) -> Self {
         Self::new(format!("org.apache.kafka.common.errors.{name}Exception"), message)
     }
 
-    /// What may not be read or written, or even looked for.
+    /// The `TopicAuthorizationException` for these topics.
     #[must_use]
     pub fn unauthorized(topics: &[&str]) -> Self {
         Self::kafka("TopicAuthorization", format!("Not authorized to access topics: [{}]", topics.join(", ")))
     }
 
-    /// Whether Kafka's producer hands it to whoever waits for the record, and does not throw it.
+    /// Whether Kafka's producer passes this exception to the record's callback instead of throwing it.
     #[must_use]
     pub fn is_record_error(&self) -> bool {
         self.class.starts_with("org.apache.kafka.common.errors.")
             || self.class.ends_with(".BufferExhaustedException")
     }
 
-    /// What a broker answered: its own words, or where it has none those that belong to the code.
+    /// The exception for an error code, with the broker's message or else the code's default message.
     #[must_use]
     pub fn of_code(code: i16, message: Option<&str>) -> Self {
         let code = ErrorCode::try_from(code).unwrap_or(ErrorCode::UnknownServerError);
@@ -85,27 +83,27 @@ impl Exception {
         Self::new(format!("org.apache.kafka.common.errors.{}", class_of(code)), message)
     }
 
-    /// The exception of a task that failed in another thread, around its cause.
+    /// Wraps the exception in an `ExecutionException`, as a failed Java future does.
     #[must_use]
     pub fn executed(self) -> Self {
         let message = self.to_string();
         Self { cause: Some(Box::new(self)), ..Self::new("java.util.concurrent.ExecutionException", message) }
     }
 
-    /// What passes the failure of a task on where none is expected.
+    /// Wraps the exception in an `ExecutionException` and then in a `RuntimeException`.
     #[must_use]
     pub fn wrapped(self) -> Self {
         self.executed().caused()
     }
 
-    /// One that only passes this one on, without a task between them.
+    /// Wraps the exception in a `RuntimeException`.
     #[must_use]
     pub fn caused(self) -> Self {
         let message = self.to_string();
         Self { cause: Some(Box::new(self)), ..Self::new("java.lang.RuntimeException", message) }
     }
 
-    /// What a client that cannot be made says of this, which is why.
+    /// Rewords a failure to create the admin client as a failure to construct `client`.
     #[must_use]
     pub fn constructing(self, client: &str) -> Self {
         let message = Some(format!("Failed to construct kafka {client}"));
@@ -119,13 +117,13 @@ impl Exception {
         class.and_then(|class| class.strip_suffix("Exception")) == Some(name)
     }
 
-    /// What it says; `null` when that is nothing, as there.
+    /// The message, or `null` as in Java.
     #[must_use]
     pub fn message(&self) -> &str {
         self.message.as_deref().unwrap_or("null")
     }
 
-    /// Itself and its causes, each on a line, as a stack trace has them.
+    /// Formats the exception and its causes as a stack trace without frames.
     #[must_use]
     pub fn trace(&self) -> String {
         let mut out = format!("{self}\n");
@@ -181,7 +179,7 @@ fn class_of(code: ErrorCode) -> String {
     odd.to_owned()
 }
 
-/// What Kafka's client says for a code that came without words: those that a tool's requests can meet.
+/// The default message of Kafka's client for each error code that the tools can receive.
 fn text_of(code: ErrorCode) -> &'static str {
     match code {
         ErrorCode::OffsetOutOfRange => {

@@ -1,8 +1,8 @@
 //! The one reader of text files that users save: properties, JSON, CSV and payloads.
 //!
-//! Editors, spreadsheets and PowerShell add a byte order mark or write UTF-16. Kafka's tools misread or reject both; these
-//! are decoded here. Files that were concatenated have a mark at the start of a later line too. The grammar of each format is
-//! for its own module.
+//! Editors, spreadsheets and PowerShell add a byte order mark or write UTF-16. Kafka's tools misread or
+//! reject both; these are decoded here. Files that were concatenated have a mark at the start of a later line
+//! too. The grammar of each format is for its own module.
 //!
 //! Invariant: an error names the file, and the line where there is one.
 
@@ -16,7 +16,7 @@ use std::io::{ErrorKind, Read as _};
 
 const SIZE_BYTES_MAX: u64 = 1 << 30;
 
-/// How the first bytes say that a text is encoded.
+/// The encoding of a text file, detected from its first bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
     /// UTF-8, or Latin-1 for properties.
@@ -30,7 +30,7 @@ pub enum Encoding {
 }
 
 impl Encoding {
-    /// By the byte order mark, or by the zero bytes around the first ASCII characters.
+    /// Detects the encoding by the byte order mark, or by the zero bytes around the first ASCII characters.
     pub fn of(bytes: &[u8]) -> Self {
         let wide = |unit_bytes, is_big_endian| Self::Wide { unit_bytes, is_big_endian };
         match bytes {
@@ -78,7 +78,7 @@ pub fn entries(path: &str) -> Result<Vec<Entry>, Exception> {
     Ok(entries)
 }
 
-/// The same as a map.
+/// Reads a properties file into a map.
 pub fn props(path: &str) -> Result<Props, Exception> {
     entries(path).map(properties::into_props)
 }

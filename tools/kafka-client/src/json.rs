@@ -1,4 +1,4 @@
-//! JSON files that tools read, with the exceptions of Kafka's scripts where they say something else.
+//! Reads JSON input files. Invalid input fails with the exceptions of Kafka's scripts.
 
 use crate::failure::Exception;
 use crate::files;
@@ -97,7 +97,7 @@ fn as_text(value: &Value) -> Option<String> {
     value.as_str().map(str::to_owned)
 }
 
-/// A field that has to be there.
+/// Returns a required field.
 pub fn field<'a>(object: &'a Value, name: &str) -> Result<&'a Value, Exception> {
     let absent = || Exception::new(MAPPING, format!("No such field exists: `{name}` in {}", excerpt(object)));
     object.get(name).ok_or_else(absent)
@@ -123,12 +123,12 @@ pub fn long(object: &Value, name: &str) -> Result<i64, Exception> {
     typed(object, name, "Long", Value::as_i64)
 }
 
-/// The elements of an array, which it has to be.
+/// Returns the elements of an array. Any other value is an error.
 pub fn elements(value: &Value) -> Result<&[Value], Exception> {
     value.as_array().map(Vec::as_slice).ok_or_else(|| mismatch("array", value))
 }
 
-/// A text as JSON writes it, with its quotes.
+/// Encodes text as a JSON string.
 #[must_use]
 pub fn quoted(text: &str) -> String {
     Value::from(text).to_string()

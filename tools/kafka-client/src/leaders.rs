@@ -1,4 +1,5 @@
-//! Who leads what, asked beside whatever else goes on: the broker that is asked may be the one that does not answer.
+//! Looks up partition leaders on a background thread, since the broker that gets the request may be
+//! unresponsive.
 
 use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
@@ -9,16 +10,16 @@ use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 use std::thread::JoinHandle;
 
-/// What a broker has said.
+/// The result of a Metadata request.
 #[derive(Debug)]
 pub struct Leaders {
-    /// Where the brokers are, by id.
+    /// Broker addresses by id.
     pub nodes: BTreeMap<i32, String>,
     /// The topics with their leaders by partition, or with an error.
     pub topics: Vec<(String, Result<Vec<i32>, ErrorCode>)>,
 }
 
-/// Asks and waits for the answer. Topics that are not there are made by the broker, if it does that and `is_making` says so.
+/// Sends Metadata and blocks for the response. With `may_create` the broker may auto-create missing topics.
 pub fn fetch(cluster: &mut Cluster, names: &[String], may_create: bool) -> Result<Leaders, Exception> {
     let named =
         |name: &String| MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(name.clone().into()) };
@@ -43,7 +44,7 @@ pub fn fetch(cluster: &mut Cluster, names: &[String], may_create: bool) -> Resul
                 }
             }
             let found = match ErrorCode::try_from(row.error_code) {
-                // Made a moment ago, and nobody leads it yet.
+                // The topic was just created and has no leaders yet.
                 Ok(ErrorCode::None) if leaders.is_empty() => Err(ErrorCode::LeaderNotAvailable),
                 Ok(ErrorCode::None) => Ok(leaders),
                 code => Err(code.unwrap_or(ErrorCode::UnknownServerError)),
@@ -54,18 +55,18 @@ pub fn fetch(cluster: &mut Cluster, names: &[String], may_create: bool) -> Resul
     })
 }
 
-/// A question under way.
+/// A Metadata request in flight.
 #[derive(Debug)]
 pub struct MetadataLookup(JoinHandle<Result<Leaders, Exception>>);
 
 impl MetadataLookup {
-    /// Has somebody ask who has a cluster of his own.
+    /// Starts the lookup on a new thread, which takes over `cluster`.
     #[must_use]
     pub fn begin(mut cluster: Cluster, names: Vec<String>, may_create: bool) -> Self {
         Self(std::thread::spawn(move || fetch(&mut cluster, &names, may_create)))
     }
 
-    /// The answer, if it is there.
+    /// Takes the result if the lookup has finished.
     pub fn take_result(lookup: &mut Option<Self>) -> Option<Result<Leaders, Exception>> {
         let done = lookup.take_if(|lookup| lookup.0.is_finished())?;
         Some(done.0.join().unwrap_or_else(|panic| resume_unwind(panic)))

@@ -1,7 +1,7 @@
-//! A line to one broker for a caller who must not wait for it, since records come from and go to others meanwhile.
+//! A non-blocking connection to one broker, so that a slow broker does not delay traffic with the others.
 //!
-//! Looking up a name and connecting take as long as they take, so they are done in a thread of their own. From then on the
-//! connection waits for nothing: whoever has it asks its socket.
+//! Name resolution and connecting block, so they run on their own thread. After that the owner polls the
+//! socket.
 
 use crate::sockets::{self, Buffer};
 use client::{Connection, Error, Security};
@@ -11,30 +11,29 @@ use std::panic::resume_unwind;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// How soon it is looked at again while somebody connects.
+/// The polling interval while a background thread connects.
 pub const CONNECT_POLL_INTERVAL: Duration = Duration::from_millis(2);
-/// How long a broker that was not reached is left alone.
+/// The reconnect backoff.
 const BACKOFF: Duration = Duration::from_millis(250);
 /// Kafka's `socket.connection.setup.timeout.ms`.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How lines are made.
 #[derive(Clone, Copy, Debug)]
 pub struct ConnectOptions<'a> {
     pub client_id: &'a str,
     pub security: &'a Security,
     pub timeout: Duration,
     pub buffer: (Buffer, i32),
-    /// The API it is for, and the last version of it that the caller speaks.
+    /// The API that the connection is for, and the highest version that the caller supports.
     pub api: (ApiKey, i16),
 }
 
 #[derive(Debug)]
 pub enum NodeConnection {
-    /// Nobody tries before this time.
+    /// No reconnect is attempted before this time.
     Disconnected(Instant),
     Connecting(JoinHandle<Result<(Connection, i16), Error>>),
-    /// With the version that the broker and the caller share.
+    /// The connection and the negotiated API version.
     Connected(Connection, i16),
 }
 
@@ -44,7 +43,8 @@ impl NodeConnection {
         Self::Disconnected(Instant::now())
     }
 
-    /// Whether it can be used. If not, somebody is connecting, or will when it is time to; an error is told once.
+    /// Returns whether the connection is ready. Otherwise connects once the backoff is over. Each failure is
+    /// returned once.
     pub fn ensure_connected(&mut self, address: &str, options: &ConnectOptions<'_>) -> Result<bool, Error> {
         match self {
             Self::Connected(..) => return Ok(true),
@@ -70,7 +70,7 @@ impl NodeConnection {
         if let Self::Connected(connection, _) = self { Some(connection) } else { None }
     }
 
-    /// What to wait for at its socket while an answer is on its way.
+    /// The socket events to poll for while a request is in flight.
     #[must_use]
     pub fn interest(&self) -> Option<sockets::Interest> {
         let Self::Connected(connection, _) = self else { return None };

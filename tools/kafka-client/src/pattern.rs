@@ -1,10 +1,10 @@
-//! Which topics an option means: a regular expression of Java's that has to match the whole name.
+//! Topic patterns: Java regular expressions that must match the whole name.
 
 use crate::failure::Exception;
 use fancy_regex::Regex;
 use security::pattern::from_java;
 
-/// What `--topic` of several scripts takes: expressions with commas between them, quotes around it.
+/// The `--topic` value of several scripts: comma-separated expressions, optionally in quotes.
 #[derive(Debug)]
 pub struct TopicPattern {
     whole: FullMatch,
@@ -24,15 +24,16 @@ impl TopicPattern {
     }
 }
 
-/// An expression that has to match a whole text. It may look around and back, as Java's do: `(?!__).*` is every topic but Kafka's own.
+/// An expression that must match the whole text. It supports lookaround as Java does, so `(?!__).*` excludes
+/// internal topics.
 #[derive(Clone, Debug)]
 pub struct FullMatch(Regex);
 
 impl FullMatch {
     pub fn new(text: &str) -> Result<Self, Exception> {
-        // The library says what is wrong with a pattern that has no translation.
+        // A pattern that cannot be translated is passed on unchanged, so that the library reports the error.
         let text = &from_java(text).unwrap_or_else(|| text.to_owned());
-        // By itself first: its parentheses are not to close those that are put around it.
+        // The pattern is compiled alone first, so that its parentheses cannot close the enclosing group.
         let regex = Regex::new(text).and_then(|_| Regex::new(&format!("^(?:{text})$")));
         let wrong = |why: fancy_regex::Error| {
             Exception::new("java.util.regex.PatternSyntaxException", why.to_string())
@@ -40,14 +41,14 @@ impl FullMatch {
         regex.map(Self).map_err(wrong)
     }
 
-    /// Names of topics are too short to keep any but a malicious expression busy; of such a one it is no match.
+    /// Exceeding the backtracking limit counts as no match. Topic names are so short that only a malicious
+    /// pattern does so.
     #[must_use]
     pub fn matches(&self, text: &str) -> bool {
         self.0.is_match(text).unwrap_or(false)
     }
 }
 
-/// Whether Kafka keeps this topic for itself.
 #[must_use]
 pub fn is_internal(topic: &str) -> bool {
     matches!(topic, "__consumer_offsets" | "__transaction_state" | "__share_group_state")

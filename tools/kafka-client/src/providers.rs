@@ -1,8 +1,8 @@
-//! Values that stand outside the settings file: `${file:PATH:KEY}`, `${directory:PATH:FILE}` and `${env:NAME}` of the providers that
-//! `config.providers` names, as Kafka resolves them.
+//! Config providers: resolves `${file:PATH:KEY}`, `${directory:PATH:FILE}` and `${env:NAME}` as Kafka does.
 //!
-//! Kafka's three providers and Strimzi's two for Kubernetes are known by their class names; another class is refused, since there is no JVM. What a provider does not
-//! have stays as it is written, and so does text whose provider is not named.
+//! Kafka's three providers and Strimzi's two for Kubernetes are recognised by class name. Any other class is
+//! rejected, since there is no JVM. A variable stays unchanged if its provider has no value for it or is not
+//! in `config.providers`.
 
 mod kubernetes;
 
@@ -20,13 +20,13 @@ const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 enum Provider {
     File(AllowedPaths),
     Directory(AllowedPaths),
-    /// The names that may be read; all without an expression.
+    /// The allowlist of variable names. `None` allows all.
     Env(Option<Regex>),
     /// With `param.separator`, which joins the values that a pattern matches.
     Kubernetes(kubernetes::Kind, String),
 }
 
-/// What one resolution has read, so that values of one file or object are consistent.
+/// The files and objects that one resolution has read, so that their values are consistent.
 #[derive(Default)]
 struct Cache {
     /// The paths come from a request, and not from the operator.
@@ -38,13 +38,13 @@ struct Cache {
 /// `param.allowed.paths`: nothing outside them is read. `None` allows everything.
 struct AllowedPaths(Option<Vec<PathBuf>>);
 
-/// Puts the values of all providers in place.
+/// Replaces the variables in all values.
 pub fn resolve(props: &mut Props) -> Result<(), ConfigError> {
     resolve_with(props, Cache::default())
 }
 
-/// The same for a broker's dynamic config. It reads only regular files of a bounded size, since a FIFO would block the broker's
-/// renewal of stores, and a device could exhaust its memory.
+/// Like `resolve`, for a broker's dynamic config. It reads only regular files of a bounded size, since a FIFO
+/// would block the broker's reload of key stores, and a device could exhaust its memory.
 pub fn resolve_dynamic(props: &mut Props) -> Result<(), ConfigError> {
     resolve_with(props, Cache { is_dynamic: true, ..Cache::default() })
 }
@@ -67,7 +67,7 @@ fn named(props: &Props) -> Result<HashMap<String, Provider>, ConfigError> {
     let mut providers = HashMap::new();
     for name in names.split(',').filter(|name| !name.is_empty()) {
         let key = format!("{PROVIDERS}.{name}.class");
-        // Kafka passes over one without a class.
+        // Kafka skips a provider without a class.
         let Some(class) = props.get(&key) else { continue };
         let param = |param: &str| {
             let key = format!("{PROVIDERS}.{name}.param.{param}");
@@ -128,7 +128,7 @@ fn replace<'a>(
 }
 
 impl Provider {
-    /// What stands behind `PATH:KEY`, or behind `KEY` alone.
+    /// Looks up `PATH:KEY` or `KEY`.
     fn get(&self, what: &str, cache: &mut Cache) -> Result<Option<String>, String> {
         let (path, key) = what.split_once(':').unwrap_or(("", what));
         let check = |path: &Path| match path.metadata() {
@@ -192,7 +192,8 @@ impl AllowedPaths {
             .map_err(|why| ConfigError::invalid_value(&key, paths, &why))
     }
 
-    /// Links are followed. What is not there counts as the folder it would lie in, so that it is told as missing.
+    /// Follows symlinks. A missing file is judged by its nearest existing ancestor, so that it is reported as
+    /// missing.
     fn has(&self, path: &Path) -> bool {
         let Some(allowed) = &self.0 else { return true };
         let real = path.ancestors().find_map(|path| path.canonicalize().ok());

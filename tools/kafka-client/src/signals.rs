@@ -1,12 +1,13 @@
-//! Ctrl-C and a polite kill: noticed, so that a tool that runs until it is stopped can say how far it has come.
+//! Catches SIGINT, SIGTERM and SIGHUP, so that a long-running tool can shut down cleanly and print its
+//! summary.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
 /// When the first signal arrived, in milliseconds of the monotonic clock; 0 before that.
 static STOPPED_AT_MS: AtomicI64 = AtomicI64::new(0);
 
-/// `timeout` signals the process and then its group, and a terminal and a wrapper script may both pass on one Ctrl-C. So a
-/// second signal within this time is a duplicate, and only a later one ends the process at once.
+/// `timeout` signals the process and then its group, and a terminal and a wrapper script may both pass on one
+/// Ctrl-C. So a second signal within this time is a duplicate, and only a later one ends the process at once.
 const DUPLICATE_MS: i64 = 2000;
 
 extern "C" fn on_signal(_: libc::c_int) {
@@ -19,15 +20,17 @@ extern "C" fn on_signal(_: libc::c_int) {
     }
 }
 
-/// Records the first signal, and says whether this one repeats it on purpose.
+/// Records the first signal, and returns whether this one repeats it on purpose.
 fn is_insistent(first_ms: &AtomicI64, now_ms: i64) -> bool {
     let first = first_ms.compare_exchange(0, now_ms, Ordering::Relaxed, Ordering::Relaxed);
     first.is_err_and(|first_ms| now_ms - first_ms >= DUPLICATE_MS)
 }
 
-/// From now on the first SIGINT, SIGTERM or SIGHUP only shows in `is_stopped`. Calls that wait are interrupted by it.
+/// Installs the handler. The first SIGINT, SIGTERM or SIGHUP only sets `is_stopped` and interrupts blocking
+/// calls.
 pub fn watch() {
-    // SAFETY: zeros are a valid `sigaction` without flags and with an empty mask, and the handler is async-signal-safe.
+    // SAFETY: zeros are a valid `sigaction` without flags and with an empty mask, and the handler is
+    // async-signal-safe.
     unsafe {
         let (mut action, mut hangup): (libc::sigaction, libc::sigaction) = std::mem::zeroed();
         action.sa_sigaction = on_signal as *const () as usize;
@@ -40,7 +43,7 @@ pub fn watch() {
     }
 }
 
-/// Whether somebody wants the tool to end.
+/// Whether a termination signal has arrived.
 #[must_use]
 pub fn is_stopped() -> bool {
     STOPPED_AT_MS.load(Ordering::Relaxed) != 0

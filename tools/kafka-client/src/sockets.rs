@@ -1,9 +1,9 @@
-//! What the standard library does not do with sockets: waiting for one of several, and the size of their buffers.
+//! Socket calls that the standard library lacks: polling several sockets, and setting buffer sizes.
 
 use std::os::fd::RawFd;
 use std::time::Duration;
 
-/// A socket to wait for: until something can be read from it and, if a part of what was sent is left, until it takes more.
+/// A socket to poll for reading, and also for writing if it has unsent bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct Interest {
     pub socket: RawFd,
@@ -16,8 +16,8 @@ impl From<RawFd> for Interest {
     }
 }
 
-/// Waits for one of these, at most so long. Says which of them it was; one that is broken counts, since using it tells why. A signal
-/// ends the waiting.
+/// Polls for up to `at_most`, or until a signal arrives. Returns whether each socket is ready. A broken
+/// socket counts as ready, so that its next use returns the error.
 pub fn wait(interests: &[Interest], at_most: Duration) -> Vec<bool> {
     let events = |one: &Interest| libc::POLLIN | if one.has_unsent { libc::POLLOUT } else { 0 };
     let mut fds: Vec<libc::pollfd> = interests
@@ -35,22 +35,21 @@ pub fn wait(interests: &[Interest], at_most: Duration) -> Vec<bool> {
     fds.iter().map(|one| ready > 0 && one.revents != 0).collect()
 }
 
-/// Which of a socket's buffers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Buffer {
     Send,
     Receive,
 }
 
-/// Sets the size of a buffer; -1 leaves it to the system, as Kafka's settings say it. The system may have a bound of its own, which is
-/// no error.
+/// Sets a buffer size. As in Kafka's configs, -1 keeps the OS default. The OS may cap the size without an
+/// error.
 pub fn set_buffer(socket: RawFd, buffer: Buffer, size: i32) {
     if size < 0 {
         return;
     }
     let option = if buffer == Buffer::Send { libc::SO_SNDBUF } else { libc::SO_RCVBUF };
     let length = size_of::<libc::c_int>() as libc::socklen_t;
-    // SAFETY: the value is an `int` that lives through the call, and its length is said.
+    // SAFETY: the value is an `int` that lives through the call, and its length is passed.
     unsafe {
         libc::setsockopt(socket, libc::SOL_SOCKET, option, (&raw const size).cast(), length);
     }

@@ -1,6 +1,7 @@
-//! Brokers of a few lines, for tests: each answers as the test's script says, and as any broker does where that says nothing.
+//! Test helpers: scripted stub brokers and temporary files.
 //!
-//! They have one topic, `t`, and keep nothing.
+//! A stub broker has one topic, `t`, and stores nothing. It sends a default response unless the test's script
+//! overrides it.
 
 use protocol::client::add_partitions_to_txn as add;
 use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
@@ -18,19 +19,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// A request as a broker sees it.
 pub struct StubRequest<'f> {
-    /// Which of the brokers.
+    /// The id of the receiving broker.
     pub node: i32,
     pub key: ApiKey,
     pub version: i16,
     body: &'f [u8],
 }
 
-/// What becomes of it.
+/// The script's reaction to a request.
 pub enum Reply {
     Default,
-    /// Never answered; the connection stays.
+    /// No response is sent, and the connection stays open.
     NoResponse,
     Body(Vec<u8>),
 }
@@ -46,7 +46,7 @@ impl<'f> StubRequest<'f> {
         Reply::Body(body)
     }
 
-    /// Answers a Produce: each partition with the code that `judge` has for its index and its batch.
+    /// Responds to Produce. `judge` returns the error code for each partition index and batch.
     pub fn reply_to_produce(&self, judge: impl Fn(i32, &[u8]) -> i16) -> Reply {
         let request: produce::ProduceRequest<'_> = self.read();
         let responses = request.topic_data.iter().map(|topic| produce::TopicProduceResponse {
@@ -70,12 +70,12 @@ type Script = dyn Fn(&StubRequest<'_>) -> Reply + Send + Sync;
 
 struct Cluster {
     addresses: Vec<SocketAddr>,
-    /// By partition of the topic.
+    /// By partition index.
     leaders: Vec<i32>,
     script: Box<Script>,
 }
 
-/// Starts so many brokers, with ids from 0, and gives their addresses. They last as long as the test's process.
+/// Starts `count` brokers with ids from 0 and returns their addresses. They run until the process exits.
 pub fn brokers(
     count: usize,
     leaders: &[i32],
@@ -100,7 +100,7 @@ pub fn brokers(
 impl Cluster {
     fn serve(&self, node: i32, mut stream: TcpStream) {
         let mut size = [0; 4];
-        // Whoever hangs up has had enough.
+        // The loop ends when the client disconnects.
         while stream.read_exact(&mut size).is_ok() {
             let mut frame = vec![0; u32::from_be_bytes(size) as usize];
             stream.read_exact(&mut frame).unwrap();
@@ -143,7 +143,7 @@ impl Cluster {
                 let api_keys = served.iter().map(|key| ApiVersion {
                     api_key: key.code(),
                     min_version: key.info().min,
-                    // Before version 4 a coordinator is asked for one at a time.
+                    // The stub implements only the single-key FindCoordinator of versions up to 3.
                     max_version: if *key == ApiKey::FindCoordinator { 3 } else { key.info().max },
                 });
                 request.reply(&ApiVersionsResponse { api_keys: api_keys.collect(), ..Default::default() })

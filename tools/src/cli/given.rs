@@ -1,4 +1,4 @@
-//! Properties that the command line gives, one by one or as a file, under an old and a new name of the same option.
+//! Properties from the command line, inline or in a file, under an option's current or deprecated name.
 
 use crate::cli::EarlyExit;
 use crate::cli::options::Options;
@@ -9,7 +9,7 @@ use kafka_client::files;
 use kafka_client::warning::{did_you_mean, warn};
 use metadata::config::Props;
 
-/// `key=value` texts; a later one wins, and one without a value has an empty one.
+/// Parses `key=value` pairs. The last pair for a key wins, and a missing value is empty.
 #[must_use]
 pub fn pairs(texts: &[String]) -> Props {
     let pair = |text: &String| {
@@ -34,7 +34,8 @@ pub fn settings(options: &Options, name: &str) -> Result<Props, Exception> {
     options.value(name).map_or(Ok(Props::new()), files::props)
 }
 
-/// Warns of settings that are neither among `flags` nor `texts`, and of flags that are neither true nor false.
+/// Warns of settings that are neither among `flags` nor `texts`, and of flags that are neither true nor
+/// false.
 pub fn warn_of_unused(settings: &Props, user: &str, flags: &[&str], texts: &[&str]) {
     for (key, value) in settings {
         let is_boolean = ["true", "false"].iter().any(|word| value.trim().eq_ignore_ascii_case(word));
@@ -47,8 +48,8 @@ pub fn warn_of_unused(settings: &Props, user: &str, flags: &[&str], texts: &[&st
     }
 }
 
-/// Sets a config that Kafka's tool always takes from an option, even from its default. That default overrides the user's
-/// config there without a word; here it does so with a warning.
+/// Sets a config that Kafka's tool always takes from an option, even from its default. That default overrides
+/// the user's config silently in Kafka; here it does so with a warning.
 pub fn impose(props: &mut Props, key: &str, value: &str, options: &Options, name: &str) {
     let overridden = props.insert(key.to_owned(), value.to_owned());
     if !options.has(name) && overridden.is_some_and(|old| !old.trim().eq_ignore_ascii_case(value)) {
@@ -62,7 +63,7 @@ pub fn values<'o>(options: &'o Options, names: [&str; 2]) -> &'o [String] {
     names.into_iter().map(|name| options.values(name)).find(|values| !values.is_empty()).unwrap_or_default()
 }
 
-/// Refuses an option beside the one that takes its place.
+/// Rejects a deprecated option together with its replacement.
 pub fn exclusive(options: &Options, one: &str, other: &str) -> Result<(), EarlyExit> {
     if options.has(one) && options.has(other) {
         let text = format!("Options --{one} and --{other} cannot be specified together.");
@@ -82,7 +83,8 @@ pub fn check_servers(servers: &str) -> Result<(), EarlyExit> {
     Err(EarlyExit::Usage("Please provide valid host:port like host1:9091,host2:9092\n".to_owned()))
 }
 
-/// Kafka's way to settle a setting that an option stands for: what was given wins over the properties, and those over the default.
+/// Merges an option into the configs as Kafka does: an explicit option overrides the property, which
+/// overrides the option's default.
 pub fn merge(props: &mut Props, key: &str, options: &Options, name: &str) {
     if options.has(name) || !props.contains_key(key) {
         match options.value(name) {

@@ -16,7 +16,7 @@ pub fn all() -> impl Iterator<Item = &'static Tool> {
     TOOLS.iter().chain(maintenance::TOOLS).copied().chain([&undelete::TOOL])
 }
 
-/// What the tool does, in one line.
+/// The first line of the tool's description.
 #[must_use]
 pub fn summary(tool: &Tool) -> &'static str {
     tool.description.lines().next().unwrap_or_default()
@@ -62,12 +62,12 @@ pub fn markdown(tool: &Tool) -> String {
     out
 }
 
-/// What a tool prints above its options when it is run without any.
+/// The line that a tool prints above its options when it is run without arguments.
 pub(crate) fn headline(options: &Options) -> String {
     format!("corelog {}: {}", options.tool().name, summary(options.tool()))
 }
 
-/// What one of Corelog's own commands prints below a usage error.
+/// The hint that Corelog's own commands print below a usage error.
 pub(crate) fn pointer(tool: &Tool) -> String {
     format!("Usage: {}\nRun `corelog {} --help` for the options.\n", synopsis(tool, None), tool.name)
 }

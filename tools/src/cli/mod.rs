@@ -12,7 +12,7 @@ use kafka_client::failure::Exception;
 use options::{Command, Opt, Options};
 use std::io::{BufRead, Write};
 
-/// One tool.
+/// The definition of a command-line tool.
 #[derive(Debug)]
 pub struct Tool {
     /// As in `corelog NAME`.
@@ -27,9 +27,8 @@ pub struct Tool {
     pub examples: &'static [&'static str],
     pub grammar: Grammar,
     pub options: &'static [Opt],
-    /// How an exception is printed that the tool itself does not catch.
     pub uncaught: Uncaught,
-    /// It has something to do when called without any option.
+    /// Whether the tool runs without arguments, instead of printing its usage.
     pub runs_without_options: bool,
     pub run: fn(&Options, &mut Streams<'_>) -> Outcome,
 }
@@ -42,36 +41,37 @@ impl Tool {
     }
 }
 
-/// How options are read.
+/// The option parser of Kafka's script: joptsimple (flat) or argparse4j (nested).
 #[derive(Clone, Copy, Debug)]
 pub enum Grammar {
     Flat,
-    /// With commands, each with options of its own; or with none, where a tool is merely written that way.
+    /// The subcommands, each with its own options. Empty for an argparse4j tool that has none.
     Nested(&'static [Command]),
 }
 
-/// What the main function of a script prints last.
+/// How a script prints an uncaught exception.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Uncaught {
     /// The exception and its causes.
     Trace,
-    /// The same, as a tool prints it that catches whatever is thrown.
+    /// Like `Trace`, without the prefix `Exception in thread "main"`.
     Caught,
-    /// What it says, then the exception and its causes, then an empty line.
+    /// The message, then the exception and its causes, then an empty line.
     MessageAndTrace,
-    /// What it says.
+    /// Only the message.
     Message,
-    /// What it says, also where the command line is wrong: no usage.
+    /// Only the message, and no usage even for a command-line error.
     Plain,
-    /// `Error: ` and what it says.
+    /// `Error: ` and the message.
     Error,
-    /// What is wrong with the options above the usage, everything else as `MessageAndTrace`.
+    /// An option error is printed above the usage, and any other exception as in `MessageAndTrace`.
     Usage,
-    /// `Error occurred: ` and what it says; then the causes, unless it is terse or about the options.
+    /// `Error occurred: ` and the message. The trace follows unless the exception is terse or an option
+    /// error.
     Occurred,
 }
 
-/// Where a tool reads and writes.
+/// A tool's standard input, output and error.
 pub struct Streams<'a> {
     pub input: &'a mut dyn BufRead,
     pub out: &'a mut dyn Write,
@@ -79,40 +79,40 @@ pub struct Streams<'a> {
 }
 
 impl Streams<'_> {
-    /// A text beside the output: what was printed before it comes first where both go to one place.
+    /// Writes to standard error. Flushes standard output first, to keep the order when both go to one file.
     pub fn note(&mut self, text: &str) {
-        // Nobody may be there to read either; the output's next line finds that out.
+        // Either stream may be closed. The next write to standard output reports that.
         let _ = self.out.flush();
         let _ = self.err.write_all(text.as_bytes());
     }
 
-    /// A line of the tool's log, in the form that Kafka's scripts log in.
+    /// Logs a message in the format of Kafka's scripts.
     pub fn log(&mut self, level: &str, class: &str, text: &str) {
         let time = calendar::log_time(calendar::now());
         self.note(&format!("[{time}] {level} {text} ({class})\n"));
     }
 }
 
-/// Why there is no more to do.
+/// The reason why a tool ends early.
 #[derive(Debug)]
 pub enum EarlyExit {
-    /// What was asked for was a text: this one, on standard output, exit code 0.
+    /// Prints the help or the version on standard output, with exit code 0.
     Printed(String),
-    /// The same with exit code 1.
+    /// Like `Printed`, with exit code 1.
     PrintedAsFailure(String),
     /// A line on standard error and the tool's usage below it, exit code 1.
     Usage(String),
-    /// A wrong command line of a tool with commands: what is wrong, and the text that says so below the usage, exit code 1.
+    /// An error of the nested parser: the reason, and the full text with the usage. Exit code 1.
     ParseError { why: String, text: String },
-    /// A text on standard error, ending as it is to end, exit code 1.
+    /// Prints the text verbatim on standard error, with exit code 1.
     Stopped(String),
-    /// What the tool's own code does not catch. Printed as `Tool::uncaught` says, exit code 1.
+    /// An uncaught exception, printed according to `Tool::uncaught`, with exit code 1.
     Thrown(Exception),
     /// Standard output cannot be written: its reader is gone, or its device is full.
     OutputFailed(std::io::Error),
 }
 
-/// What a tool's run comes to: its exit code.
+/// The exit code of a tool that ran to its end.
 pub type Outcome = Result<u8, EarlyExit>;
 
 impl From<Exception> for EarlyExit {
@@ -121,7 +121,7 @@ impl From<Exception> for EarlyExit {
     }
 }
 
-/// Of writing to standard output alone: other files are reported where they are opened.
+/// Only for writes to standard output. Errors of other files are reported where they are opened.
 impl From<std::io::Error> for EarlyExit {
     fn from(error: std::io::Error) -> Self {
         Self::OutputFailed(error)

@@ -1,11 +1,11 @@
 //! Numbers as Java writes them.
 
-/// A double as Java writes it: always with a point, from ten million on and below a thousandth with an exponent.
+/// Formats as Java's `Double.toString`: always with a point, and with an exponent from 1e7 up and below 1e-3.
 pub fn double(value: f64) -> String {
     decimal(value, format!("{value:?}"), format!("{value:E}"))
 }
 
-/// The same with the digits that a float needs.
+/// Formats as Java's `Float.toString`.
 pub fn float(value: f32) -> String {
     decimal(f64::from(value), format!("{value:?}"), format!("{value:E}"))
 }
@@ -25,7 +25,7 @@ fn decimal(value: f64, plain: String, text: String) -> String {
     format!("{digits}{point}E{exponent}")
 }
 
-/// With so many digits behind the point, as `%.2f`.
+/// Formats with `digits` decimal places, like Java's `%.2f`.
 #[must_use]
 pub fn fixed(value: f64, digits: usize) -> String {
     if value.is_finite() { format!("{value:.digits$}") } else { double(value) }

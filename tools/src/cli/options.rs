@@ -1,12 +1,12 @@
-//! The command line of a tool: what it takes is a table, what came is looked up by name.
+//! Option parsing. Each tool declares its options in a table, and looks up the parsed values by name.
 //!
-//! Kafka's scripts read their options in two ways, and so does this:
-//! - *flat* (`flat.rs`): `--name value` and `--name=value`, in any order, no abbreviations;
-//! - *nested* (`nested.rs`): options, then a command with options of its own; what begins like one option alone is that one.
+//! Kafka's scripts use two parsers, and both are reproduced here:
+//! - *flat* (`flat.rs`): `--name value` and `--name=value`, in any order, without abbreviations;
+//! - *nested* (`nested.rs`): options, then a subcommand with its own options; a unique prefix is accepted.
 //!
 //! Invariants:
-//! - a name that is asked for stands in the tool's table (or the code is wrong, and says so);
-//! - what is refused is refused with the words of Kafka's scripts, the usage beside them and the same exit code.
+//! - a name that is looked up is in the tool's table, or the lookup panics;
+//! - an invalid command line is rejected with the message, usage and exit code of Kafka's script.
 
 mod flat;
 mod nested;
@@ -18,7 +18,7 @@ use kafka_client::failure::Exception;
 use kafka_client::warning::{did_you_mean, warn};
 use std::str::FromStr;
 
-/// As most flat tools have it.
+/// The definition that most flat tools share.
 pub const BOOTSTRAP_SERVER: Opt =
     Opt::text(&["bootstrap-server"], "host:port,...", "Required. Brokers to connect to.");
 pub const COMMAND_CONFIG: Opt =
@@ -39,32 +39,31 @@ pub(crate) static COMMON: [Opt; 2] = [
 /// One option of a tool or of one of its commands.
 #[derive(Debug)]
 pub struct Opt {
-    /// Without dashes; the first is the one to ask for. A name of one letter is a short option.
+    /// The names without dashes, the canonical name first. A name of one letter is a short option.
     pub names: &'static [&'static str],
     pub argument: Argument,
     pub help: &'static str,
-    /// What `value` gives where the option was not given.
+    /// Returned by `Options::value` if the option is absent.
     pub default: Option<&'static str>,
     pub is_required: bool,
-    /// It may be given again; `values` has them all.
+    /// The option may be repeated. `Options::values` returns all values.
     pub is_repeated: bool,
-    /// The command line takes it, the usage does not name it.
+    /// The option is accepted, but not listed in the usage.
     pub is_hidden: bool,
-    /// Of the options that have the same letter, one at most is taken. Nested only.
+    /// Options with the same letter are mutually exclusive. Nested only.
     pub group: Option<char>,
-    /// It is taken only beside one of these. Flat only.
+    /// The option is accepted only together with one of these. Flat only.
     pub only_with: &'static [&'static str],
 }
 
-/// What follows an option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Argument {
     None,
-    /// Its type (`String`, `Integer`, `Long`, `Double`) and what it is, as the usage names them.
+    /// The value's type (`String`, `Integer`, `Long`, `Double`) and its placeholder in the usage.
     Required(&'static str, &'static str),
-    /// The same, and it may be left out.
+    /// Like `Required`, but the value may be omitted.
     Optional(&'static str, &'static str),
-    /// Several, up to the next option. Nested only.
+    /// One or more values, up to the next option. Nested only.
     Several(&'static str),
 }
 
@@ -89,7 +88,7 @@ impl Opt {
         Self::new(names, Argument::None, help)
     }
 
-    /// `--name text`; `what` is the word for it in the usage.
+    /// `--name text`. `what` is the placeholder in the usage.
     #[must_use]
     pub const fn text(names: &'static [&'static str], what: &'static str, help: &'static str) -> Self {
         Self::new(names, Argument::Required("String", what), help)
@@ -112,7 +111,7 @@ impl Opt {
         Self::new(names, Argument::Several(what), help).repeated()
     }
 
-    /// What follows may be left out.
+    /// Makes the option's value optional.
     #[must_use]
     pub const fn optional(self) -> Self {
         let argument = match self.argument {
@@ -152,7 +151,7 @@ impl Opt {
         Self { only_with: others, ..self }
     }
 
-    /// As it is typed: `--topic`, `-h`.
+    /// The names with their dashes: `--topic`, `-h`.
     pub(crate) fn flags(&self) -> Vec<String> {
         self.names.iter().map(|name| dashed(name)).collect()
     }
@@ -170,17 +169,17 @@ pub struct Command {
     pub options: &'static [Opt],
 }
 
-/// What the command line says.
+/// A parsed command line.
 #[derive(Debug)]
 pub struct Options {
     tool: &'static Tool,
     command: Option<&'static Command>,
     given: Vec<(&'static Opt, Vec<String>)>,
-    /// Each time one was given, in order.
+    /// Every occurrence of an option, in order.
     sequence: Vec<(&'static Opt, Option<String>)>,
-    /// What belongs to no option, in order.
+    /// The positional arguments, in order.
     others: Vec<String>,
-    /// As they came.
+    /// The raw arguments.
     args: Vec<String>,
 }
 
@@ -191,7 +190,8 @@ impl Options {
         Ok(Cluster::new(self.value("bootstrap-server").unwrap_or_default(), false, config)?)
     }
 
-    /// Reads them. Help and version are a `Refusal` too: there is nothing to run.
+    /// Parses the arguments. `--help` and `--version` return an `EarlyExit` too, since there is nothing to
+    /// run.
     pub fn parse(tool: &'static Tool, args: &[String]) -> Result<Self, EarlyExit> {
         match tool.grammar {
             Grammar::Flat => flat::parse(tool, args),
@@ -231,18 +231,19 @@ impl Options {
         self.given.iter().find(|(known, _)| std::ptr::eq(*known, opt)).map(|(_, values)| values.as_slice())
     }
 
-    /// Whether it was given.
+    /// Whether the option was given.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.row(name).is_some()
     }
 
-    /// The same for code that several tools share, of which only some have the option.
+    /// Like `has`, for shared code. Returns false if the tool does not define the option.
     pub(crate) fn has_if_known(&self, name: &str) -> bool {
         self.given.iter().any(|(opt, _)| opt.names.contains(&name))
     }
 
-    /// Its value, or its default. Of several, Kafka's flat tools use the first and its nested tools the last.
+    /// The option's value or default. If it is repeated, flat tools use the first value and nested tools the
+    /// last, as in Kafka.
     #[must_use]
     pub fn value(&self, name: &str) -> Option<&str> {
         let is_flat = matches!(self.tool.grammar, Grammar::Flat);
@@ -252,7 +253,7 @@ impl Options {
         }
     }
 
-    /// All its values, in order; no default.
+    /// All values of the option in order, without the default.
     #[must_use]
     pub fn values(&self, name: &str) -> &[String] {
         self.row(name).unwrap_or_default()
@@ -272,7 +273,7 @@ impl Options {
         given.map(|(_, value)| value.as_deref().unwrap_or_default()).collect()
     }
 
-    /// Its value as a number.
+    /// Parses the option's value as a number.
     pub fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, EarlyExit> {
         let Some(text) = self.value(name) else { return Ok(None) };
         text.parse().map(Some).map_err(|_| {
@@ -285,20 +286,20 @@ impl Options {
         })
     }
 
-    /// The command, where the tool has some.
+    /// The name of the subcommand, or empty.
     #[must_use]
     pub fn command(&self) -> &'static str {
         self.command.map_or("", |command| command.name)
     }
 
-    /// What belongs to no option.
+    /// The positional arguments.
     #[must_use]
     pub fn others(&self) -> &[String] {
         &self.others
     }
 
-    /// Kafka's flat tools silently skip a word that belongs to no option, such as the second of `--topic a b`, and the
-    /// value of a flag, such as that of `--execute=false`.
+    /// Kafka's flat tools silently skip a word that belongs to no option, such as the second of `--topic a
+    /// b`, and the value of a flag, such as that of `--execute=false`.
     pub(crate) fn warn_of_ignored_words(&self) {
         for (opt, _) in self.given.iter().filter(|(opt, _)| opt.argument == Argument::None) {
             let flag = dashed(opt.names[0]);
@@ -318,13 +319,11 @@ impl Options {
         }
     }
 
-    /// The command line as it came.
     #[must_use]
     pub fn args(&self) -> &[String] {
         &self.args
     }
 
-    /// The tool they are of.
     #[must_use]
     pub fn tool(&self) -> &'static Tool {
         self.tool
@@ -340,7 +339,7 @@ impl Options {
         }
     }
 
-    /// Kafka's check that none of `others` was given beside `name`.
+    /// Kafka's check that none of `others` was given together with `name`.
     pub fn exclude(&self, name: &str, others: &[&str]) -> Result<(), EarlyExit> {
         let clash = others.iter().find(|other| self.has(name) && self.has(other));
         clash.map_or(Ok(()), |other| {
@@ -359,13 +358,13 @@ impl Options {
         Err(EarlyExit::Usage(format!("Exactly one of the following arguments is required: {all}")))
     }
 
-    /// What a tool that is written as if it had commands refuses by itself, in the words of its parser.
+    /// Formats a nested tool's own validation error as its parser would.
     #[must_use]
     pub fn wrong(&self, why: &str) -> EarlyExit {
         nested::wrong(self, why)
     }
 
-    /// As Kafka's parser writes an option: `[topic]`.
+    /// Formats an option as Kafka's parser does: `[topic]`.
     #[must_use]
     pub fn shown(&self, name: &str) -> String {
         format!("[{}]", self.opt(name).names.join(", "))
@@ -382,7 +381,7 @@ pub(crate) fn usage(tool: &'static Tool) -> String {
     }
 }
 
-/// Where a line may be broken: behind spaces, and behind a hyphen within a word.
+/// Splits text at the possible line breaks: after spaces, and after a hyphen within a word.
 fn pieces(text: &str) -> Vec<&str> {
     let (mut pieces, mut start) = (Vec::new(), 0);
     let chars: Vec<(usize, char)> = text.char_indices().collect();
@@ -423,7 +422,7 @@ mod tests {
         assert_eq!(options.values("config"), ["a=1", "b=2"]);
         assert_eq!(options.number::<i32>("partitions").unwrap(), Some(3));
         assert!(!options.has("list") && options.value("topic").is_none());
-        // No abbreviations, and one value where one is wanted.
+        // Abbreviations are rejected, and so is a repeated single-valued option.
         assert_eq!(
             read("topics --top a").unwrap_err(),
             "top is not a recognized option\nDid you mean --topic?"

@@ -1,7 +1,7 @@
-//! How far long work has come, for whoever waits at a terminal: one line on standard error that is written over, and wiped at the end.
+//! A progress line on standard error, which is overwritten in place and erased at the end.
 //!
-//! Scripts never see it, nor does anybody see it of work that is done within a second. Tools that print lines while they work, as
-//! the producer's test does, need none.
+//! It appears only on a terminal, and only after a second. Tools that print while they work, such as
+//! `producer-perf-test`, do not need it.
 
 use std::io::{self, IsTerminal, Stderr, Write};
 use std::os::unix::fs::FileTypeExt;
@@ -9,10 +9,9 @@ use std::time::{Duration, Instant};
 
 const FIRST_AFTER: Duration = Duration::from_secs(1);
 const EVERY: Duration = Duration::from_millis(200);
-/// To the begin of the line, and away with what stands there.
+/// Moves the cursor to the start of the line and erases the line.
 const WIPE: &str = "\r\x1b[K";
 
-/// See the module's comment.
 pub struct Progress<W: Write = Stderr> {
     terminal: Option<W>,
     what: &'static str,
@@ -22,13 +21,13 @@ pub struct Progress<W: Write = Stderr> {
 }
 
 impl Progress {
-    /// Of work during which nothing is printed.
+    /// For work that prints nothing while it runs.
     pub fn new(what: &'static str, total: u64) -> Self {
         let is_dumb = std::env::var_os("TERM").is_some_and(|kind| kind == "dumb");
         Self::on(Some(io::stderr()).filter(|err| err.is_terminal() && !is_dumb), what, total)
     }
 
-    /// Of work that prints: shown only where the output cannot reach the terminal, by itself or through a pipe.
+    /// For work that prints. The progress line is hidden if standard output is a terminal or a pipe.
     pub fn beside_output(what: &'static str, total: u64) -> Self {
         let is_piped = std::fs::metadata("/dev/stdout").is_ok_and(|out| out.file_type().is_fifo());
         if is_piped || io::stdout().is_terminal() {
@@ -44,7 +43,7 @@ impl<W: Write> Progress<W> {
         Self { terminal, what, total, next_at: Instant::now() + FIRST_AFTER, is_shown: false }
     }
 
-    /// So much of the total is done.
+    /// Reports that `done` units of the total are complete.
     pub fn reach(&mut self, done: u64) {
         if self.terminal.is_some() {
             self.reach_at(Instant::now(), done);
@@ -55,7 +54,7 @@ impl<W: Write> Progress<W> {
         let Some(terminal) = self.terminal.as_mut().filter(|_| now >= self.next_at) else { return };
         let percent = u128::from(done.min(self.total)) * 100 / u128::from(self.total.max(1));
         let line = format!("{WIPE}{percent:3}%  {done} of {} {}", self.total, self.what);
-        // The work goes on where the terminal is gone.
+        // The work continues if the terminal has closed.
         let _ = terminal.write_all(line.as_bytes());
         (self.next_at, self.is_shown) = (now + EVERY, true);
     }
@@ -69,7 +68,7 @@ impl<W: Write> Drop for Progress<W> {
     }
 }
 
-/// Goes over things, each of which takes its time.
+/// Wraps an iterator, and reports progress for each item.
 pub fn over<I>(what: &'static str, things: I) -> impl Iterator<Item = I::Item>
 where
     I: IntoIterator<IntoIter: ExactSizeIterator>,

@@ -1,4 +1,4 @@
-//! Tables as several scripts print them: columns as wide as their widest cell, a tab behind each.
+//! Tables as several scripts print them: columns as wide as their widest cell, a tab after each.
 
 use crate::Streams;
 use crate::cli::EarlyExit;

@@ -1,4 +1,5 @@
-//! `kafka-broker-api-versions.sh`: the APIs that each broker serves, and the version that would be spoken.
+//! `kafka-broker-api-versions.sh`: the APIs that each broker supports, and the version that a client would
+//! use.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Options};
 use crate::cli::{EarlyExit, Outcome};
@@ -27,7 +28,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-/// A list for each node.
+/// Prints the API versions of each node.
 pub fn print(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     for node in cluster.nodes()? {
         let Node { id, host, port, rack } = &node;
@@ -42,7 +43,7 @@ pub fn print(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Ear
 }
 
 fn versions(cluster: &mut Cluster, id: i32) -> Result<Vec<String>, Exception> {
-    // What is listed has to be seen as it came: APIs that we do not know too.
+    // The raw response is needed, because APIs that we do not know are listed too.
     let mut connection = cluster.connect(Route::Broker(id))?;
     let request = ApiVersionsRequest {
         client_software_name: "corelog".into(),

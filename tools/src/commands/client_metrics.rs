@@ -124,7 +124,7 @@ fn act(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> R
         return Ok(writeln!(streams.out, "Deleted client metrics config for {name}.")?);
     }
     let name = name.unwrap_or_else(|| Uuid::random(&mut Rng::new(calendar::now() as u64)).to_string());
-    // Values come apart at commas and are put together again: what is empty between them is gone.
+    // Splits the values at commas and rejoins them without the empty items.
     let listed = |option: &str| {
         let parts = options.values(option).iter().flat_map(|text| text.split(','));
         parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(",")

@@ -1,4 +1,4 @@
-//! `kafka-cluster.sh`: the cluster's id, its endpoints and API versions, and the end of registrations.
+//! `kafka-cluster.sh`: prints the cluster id, endpoints and API versions, and unregisters nodes.
 
 use crate::cli::options::{Command, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
@@ -120,7 +120,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-/// Has the controller forget a node; `kind` is `broker` or `controller`.
+/// Unregisters a node. `kind` is `broker` or `controller`.
 pub fn unregister(cluster: &mut Cluster, kind: &str, id: i32) -> Result<(), Exception> {
     let name = if kind == "broker" { "unregisterBroker" } else { "unregisterController" };
     cluster.call(name, Route::Controller, |connection| {

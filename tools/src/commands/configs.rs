@@ -1,8 +1,8 @@
-//! `kafka-configs.sh`: shows and changes what is set at run time for topics, brokers, groups, client metrics, users, clients and
-//! addresses.
+//! `kafka-configs.sh`: describes and alters the dynamic configs of topics, brokers, groups, client metrics,
+//! users, clients and IP addresses.
 //!
-//! `resources.rs` has those that are a resource with configs, `clients.rs` the quotas and the SCRAM credentials. A name is empty where
-//! the default of all is meant.
+//! `resources.rs` handles config resources, and `clients.rs` quotas and SCRAM credentials. An empty name
+//! means the default entity.
 
 mod clients;
 mod resources;
@@ -77,7 +77,7 @@ pub static TOOL: Tool = Tool {
 const TYPES: [&str; 8] =
     ["broker-loggers", "topics", "clients", "users", "brokers", "ips", "client-metrics", "groups"];
 
-/// Options that name a type and one of it.
+/// Shorthand options for an entity type and name.
 const ENTITIES: [(&str, &str); 8] = [
     ("topic", "topics"),
     ("client", "clients"),
@@ -89,7 +89,7 @@ const ENTITIES: [(&str, &str); 8] = [
     ("group", "groups"),
 ];
 
-/// Options that mean all of a type.
+/// Shorthand options for the default entity of a type.
 const DEFAULTS: [(&str, &str); 4] = [
     ("client-defaults", "clients"),
     ("user-defaults", "users"),
@@ -97,7 +97,7 @@ const DEFAULTS: [(&str, &str); 4] = [
     ("ip-defaults", "ips"),
 ];
 
-/// Whose configs are meant: types, and names for them.
+/// The selected entity types and names.
 struct Entities<'a> {
     types: Vec<&'a str>,
     names: Vec<&'a str>,
@@ -276,7 +276,7 @@ fn process(options: &Options, entities: &Entities<'_>, streams: &mut Streams<'_>
     Ok(())
 }
 
-/// What is to be set, of the option and the file.
+/// The configs of `--add-config` and `--add-config-file`.
 fn added(options: &Options) -> Result<BTreeMap<String, String>, Exception> {
     let mut out = options.value("add-config-file").map_or(Ok(Props::new()), kafka_client::files::props)?;
     let mut pairs =
@@ -301,7 +301,7 @@ fn added(options: &Options) -> Result<BTreeMap<String, String>, Exception> {
     }
 }
 
-/// Inside is what a closing bracket follows before another opens.
+/// A separator counts as inside brackets if the next bracket after it is a closing one.
 fn split_outside_brackets(text: &str, at: char) -> Vec<&str> {
     let (mut parts, mut start) = (Vec::new(), 0);
     for (index, letter) in text.match_indices(at) {

@@ -1,7 +1,8 @@
-//! `kafka-consumer-groups.sh`: lists and describes groups of consumers, deletes them or their offsets, and sets offsets anew.
+//! `kafka-consumer-groups.sh`: lists, describes and deletes consumer groups, and resets or deletes their
+//! offsets.
 //!
-//! `print.rs` has the tables of a description, `reset.rs` where offsets are set to. Most of what fails is said on standard output,
-//! with exit code 0, as there.
+//! `print.rs` has the tables of `--describe`, and `reset.rs` has `--reset-offsets`. As in Kafka's tool, most
+//! failures are printed on standard output, with exit code 0.
 
 pub(crate) mod csv;
 pub(crate) mod print;
@@ -182,7 +183,7 @@ fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> 
 
 fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     if let Some(text) = options.value("validate-regex") {
-        // Brokers know no look-around, other than clients.
+        // Brokers use RE2, which has no lookaround, unlike client-side patterns.
         let output = match RegexBuilder::new(text).unicode(false).build() {
             Ok(_) => "valid.".to_owned(),
             Err(error) => {
@@ -211,7 +212,7 @@ fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     }
 }
 
-/// Groups of consumers of both kinds; those of other protocols are left out.
+/// Lists classic and KIP-848 consumer groups, without groups of other protocol types.
 fn consumer_groups(cluster: &mut Cluster, kinds: &[&str], states: &[&str]) -> Result<Vec<Listed>, Exception> {
     let mut groups = cluster.list_groups(kinds, states)?;
     groups.retain(|group| matches!(group.protocol.as_str(), "" | "consumer"));
@@ -291,7 +292,7 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
     Ok(())
 }
 
-/// A line for each partition that a member has or that the group has committed an offset of.
+/// A table row for each partition that is assigned or has a committed offset.
 fn offsets(cluster: &mut Cluster, group: &Described) -> Result<Vec<print::Row>, Exception> {
     let committed = cluster.committed(&group.id).map_err(Exception::wrapped)?;
     let mut owned: Vec<(Option<&kafka_client::admin::groups::Member>, Vec<PartitionName>)> = Vec::new();

@@ -1,6 +1,6 @@
-//! `kafka-features.sh`: shows, raises, lowers and switches off features of the cluster.
+//! `kafka-features.sh`: describes, upgrades, downgrades and disables features.
 //!
-//! What a release has of them, and what a feature needs, `kafka-storage.sh` says in the same words.
+//! `kafka-storage.sh` shares the output of `version-mapping` and `feature-dependencies`.
 
 use crate::cli::options::{Command, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
@@ -91,7 +91,7 @@ const ORDER: [&str; 6] = [
     "streams.version",
 ];
 
-/// One level that is not in production yet has a name too.
+/// The first unstable `metadata.version`, which has a name too.
 const NEWEST: MetadataVersion = MetadataVersion(MetadataVersion::LATEST.0 + 1);
 
 fn feature(name: &str) -> Option<&'static Feature> {
@@ -109,7 +109,7 @@ pub fn parse_release(name: &str, highest: MetadataVersion) -> Result<MetadataVer
     })
 }
 
-/// The levels that a release has, the newest if none is named.
+/// The feature levels of a release, by default the latest.
 pub fn version_mapping(name: Option<&str>) -> Result<String, String> {
     let latest = MetadataVersion::LATEST.to_string();
     let name = name.unwrap_or(&latest);
@@ -121,7 +121,7 @@ pub fn version_mapping(name: Option<&str>) -> Result<String, String> {
     Ok(out)
 }
 
-/// What each of these needs: `NAME=LEVEL`.
+/// The dependencies of each `NAME=LEVEL`.
 pub fn feature_dependencies(features: &[String]) -> Result<String, String> {
     let mut out = String::new();
     for text in features {
@@ -154,7 +154,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let output = match options.command() {
         "version-mapping" => Some(version_mapping(options.value("release-version"))),
         "feature-dependencies" => {
-            // Its own words for what is no pair, before those of the storage tool.
+            // This tool's message for a malformed pair takes precedence over the storage tool's.
             options.values("feature").iter().try_for_each(|text| pair(text).map(drop))?;
             Some(feature_dependencies(options.values("feature")))
         }
@@ -234,7 +234,7 @@ fn pair(text: &str) -> Result<(String, i16), Exception> {
     Ok((name.trim().to_owned(), level))
 }
 
-/// Which levels were asked for.
+/// The requested level of each feature.
 fn wanted(options: &Options, streams: &mut Streams<'_>) -> Result<BTreeMap<String, i16>, EarlyExit> {
     let mut updates = BTreeMap::new();
     let mut put = |(name, level): (String, i16)| match updates.insert(name.clone(), level) {
@@ -259,7 +259,7 @@ fn wanted(options: &Options, streams: &mut Streams<'_>) -> Result<BTreeMap<Strin
         put((METADATA_VERSION.to_owned(), version.0))?;
         for feature in ORDER.iter().filter_map(|name| feature(name)) {
             let level = feature.default_level(version);
-            // Nothing is raised to 0.
+            // An upgrade skips features whose level is 0.
             if options.command() != "upgrade" || level > 0 {
                 put((feature.name.to_owned(), level))?;
             }
@@ -316,7 +316,7 @@ fn update(
             .collect(),
         validate_only: is_dry,
     };
-    // From version 2 on there is one answer for all.
+    // From version 2 on the response has only a top-level error.
     let failed: Result<BTreeMap<String, Exception>, Exception> =
         cluster.call("updateFeatures", Route::Controller, |connection| {
             let response = connection.call_highest(&request)?;

@@ -1,4 +1,5 @@
-//! `kafka-get-offsets.sh`: offsets of partitions, at their ends or by time.
+//! `kafka-get-offsets.sh`: prints the earliest or latest offsets of partitions, or their offsets by
+//! timestamp.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
@@ -41,11 +42,11 @@ pub static TOOL: Tool = Tool {
     run,
 };
 
-/// Names of what is no time, from -1 down.
+/// The names of the special timestamps, from -1 down.
 const NAMES: [&str; 6] =
     ["latest", "earliest", "max-timestamp", "earliest-local", "latest-tiered", "earliest-pending-upload"];
 
-/// Topics by an expression, and which of their partitions.
+/// A topic pattern with a partition filter.
 struct Rule {
     topics: TopicPattern,
     partitions: Partitions,
@@ -53,7 +54,7 @@ struct Rule {
 
 enum Partitions {
     Listed(Vec<i32>),
-    /// The upper end is left out.
+    /// The upper bound is exclusive.
     Range(i32, i32),
 }
 

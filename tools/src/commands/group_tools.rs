@@ -1,4 +1,4 @@
-//! What `share-groups` and `streams-groups` have in common: option checks, listing, deletion and tables.
+//! The code that `share-groups` and `streams-groups` share: option checks, listing, deletion and tables.
 
 use crate::Streams;
 use crate::cli::EarlyExit;
@@ -31,7 +31,7 @@ pub const STATE: Opt = Opt::text(
 
 /// A type of group.
 pub struct Kind {
-    /// As ListGroups has it, capitalised.
+    /// The group type in ListGroups, capitalised.
     pub name: &'static str,
     pub states: &'static [&'static str],
 }
@@ -70,7 +70,8 @@ impl Kind {
         Ok(write!(streams.out, "{}", columns([("GROUP", 15), ("STATE", 0)], &[], rows))?)
     }
 
-    /// The chosen groups in the order of Kafka's output, with an error for each that is of another type or not empty.
+    /// The chosen groups in the order of Kafka's output, with an error for each that is of another type or
+    /// not empty.
     pub fn check_deletable(
         &self,
         options: &Options,
@@ -158,7 +159,8 @@ pub fn coordinator(cluster: &mut Cluster, group: &str, gap: &str) -> Result<Stri
     Ok(node.map(|node| format!("{}:{}{gap}({id})", node.host, node.port)).unwrap_or_default())
 }
 
-/// A table without the `hidden` columns. Each column is as wide as its widest cell, and at least as `head` says.
+/// A table without the `hidden` columns. Each column is as wide as its widest cell, and at least as `head`
+/// says.
 pub fn columns<const N: usize>(
     head: [(&str, usize); N],
     hidden: &[&str],

@@ -1,4 +1,4 @@
-//! `kafka-leader-election.sh`: gives partitions back to their preferred leaders, or to any replica that is left.
+//! `kafka-leader-election.sh`: runs preferred or unclean leader elections.
 
 use crate::cli::Outcome;
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};

@@ -1,4 +1,4 @@
-//! `kafka-log-dirs.sh`: what lies in the log directories of brokers, as JSON.
+//! `kafka-log-dirs.sh`: prints the replicas in each broker's log directories as JSON.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};

@@ -1,4 +1,4 @@
-//! `kafka-metadata-quorum.sh`: who votes on the metadata log, how far they are, and who is to join or leave.
+//! `kafka-metadata-quorum.sh`: describes the KRaft quorum, and adds or removes voters.
 
 use crate::cli::options::{Command, Opt, Options};
 use crate::cli::{EarlyExit, Outcome, table};
@@ -233,7 +233,7 @@ fn endpoint(listener: &str, host: &str, port: u16) -> String {
     format!("{listener}://{host}:{port}")
 }
 
-/// What is to join, from its own settings: its id, its directory's, and its listeners.
+/// Adds a voter. Its node id, directory id and listeners come from its own config file.
 fn add(
     cluster: &mut Cluster,
     config: &Props,

@@ -1,7 +1,7 @@
-//! `kafka-reassign-partitions.sh`: moves replicas to other brokers or other log directories.
+//! `kafka-reassign-partitions.sh`: moves replicas to other brokers or log directories.
 //!
-//! `plan.rs` reads and writes the files that say what is to lie where; `verify.rs` says how far that is, `throttle.rs` limits what it
-//! costs the others.
+//! `plan.rs` validates and generates plans, `verify.rs` reports progress, and `throttle.rs` sets the
+//! throttles.
 
 pub(crate) mod plan;
 mod throttle;
@@ -104,7 +104,7 @@ pub static TOOL: Tool = Tool {
     run,
 };
 
-/// For each action what it needs, and what it may have besides the server and its settings.
+/// Each action with its required and its allowed options. `--command-config` is always allowed.
 const ACTIONS: [(&str, &[&str], &[&str]); 5] = [
     ("generate", &["topics-to-move-json-file", "broker-list"], &["bootstrap-server", "disable-rack-aware"]),
     (
@@ -215,7 +215,7 @@ fn execute(
     path: &str,
     streams: &mut Streams<'_>,
 ) -> Result<(), EarlyExit> {
-    // Before anything is begun.
+    // The numbers are parsed before any reassignment starts.
     let between_brokers: i64 = options.number("throttle")?.unwrap_or(-1);
     let between_dirs: i64 = options.number("replica-alter-log-dirs-throttle")?.unwrap_or(-1);
     let timeout = timeout(options)?;
@@ -313,7 +313,7 @@ fn cancel(
         })
         .collect();
     if moving.is_empty() {
-        // Kafka ends this line with none.
+        // Kafka prints no newline here.
         write!(streams.out, "None of the specified partition moves are active.")?;
     } else {
         move_dirs(cluster, moving, timeout, streams)?;
@@ -321,7 +321,7 @@ fn cancel(
     if options.has("preserve-throttles") { Ok(()) } else { throttle::clear(cluster, &targets.0, streams) }
 }
 
-/// Where the replicas of partitions lie now.
+/// The current log directory of each replica.
 fn dirs_of(cluster: &mut Cluster, current: &Assignment) -> Result<Dirs, Exception> {
     let replicas = current
         .iter()
@@ -330,7 +330,7 @@ fn dirs_of(cluster: &mut Cluster, current: &Assignment) -> Result<Dirs, Exceptio
     Ok(found.into_iter().filter_map(|(replica, (current, _))| Some((replica, current?))).collect())
 }
 
-/// Has replicas moved to other directories, as soon as they are where that can be done.
+/// Starts moves between log directories. Retries until each replica exists on its broker.
 fn move_dirs(
     cluster: &mut Cluster,
     mut pending: Dirs,
@@ -361,7 +361,7 @@ fn move_dirs(
     Ok(())
 }
 
-/// Asks each broker once. Gives the replicas that it has begun to move.
+/// Sends one AlterReplicaLogDirs to each broker. Returns the replicas whose moves have started.
 fn alter_dirs(cluster: &mut Cluster, pending: &Dirs) -> Result<BTreeSet<Replica>, Exception> {
     const REPLICA_NOT_AVAILABLE: i16 = 9;
     let mut by_broker: BTreeMap<i32, BTreeMap<&str, BTreeMap<&str, Vec<i32>>>> = BTreeMap::new();
@@ -398,7 +398,7 @@ fn alter_dirs(cluster: &mut Cluster, pending: &Dirs) -> Result<BTreeSet<Replica>
         for (replica, code) in rows {
             match code {
                 0 => drop(begun.insert(replica)),
-                // It is not on this broker yet.
+                // The replica is not on this broker yet.
                 REPLICA_NOT_AVAILABLE => {}
                 code => {
                     let cause = Exception::of_code(code, None).executed();

@@ -1,7 +1,7 @@
-//! `kafka-replica-verification.sh`: reads all replicas of partitions side by side, and says where they differ.
+//! `kafka-replica-verification.sh`: fetches from all replicas of partitions, and reports where they differ.
 //!
-//! One round asks every broker once, for all replicas that it has, and compares what came batch by batch, up to the
-//! high watermark. Where a broker is away, its partitions wait until it is back.
+//! Each round sends one Fetch to every broker, and compares the batches up to the high watermark. While a
+//! broker is down, its partitions are not compared.
 
 use crate::cli::options::{Opt, Options};
 use crate::cli::{EarlyExit, Outcome, given};
@@ -47,24 +47,24 @@ static OPTIONS: &[Opt] = &[
     Opt::number(&["report-interval-ms"], "Long", "ms", "Time between lag reports.").default("30000"),
 ];
 
-/// The replica id of one who only looks: it may read followers, and nobody waits for it.
+/// This replica id may fetch from followers, and is not tracked as a replica.
 const DEBUGGING_CONSUMER: i32 = -2;
 /// The last version that names topics.
 const FETCH_VERSION_MAX: i16 = 12;
 
 type Key = (String, i32);
 
-/// What is known of a partition's replicas.
+/// The verification state of a partition.
 struct Verified {
     replicas: Vec<i32>,
-    /// Up to here they are the same.
+    /// The replicas have been compared up to this offset.
     offset: i64,
 }
 
-/// What one replica has given in a round.
+/// One replica's Fetch result in a round.
 struct Fetched {
     high_watermark: i64,
-    /// Last offset, the one behind it, and checksum of each batch.
+    /// The last offset, next offset and CRC of each batch.
     batches: Vec<(i64, i64, u32)>,
 }
 
@@ -119,7 +119,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         fetch_size: options.number("fetch-size")?.unwrap_or_default(),
         wait_ms: options.number("max-wait-ms")?.unwrap_or_default(),
     };
-    // Those that are there are not to wait for long.
+    // A broker that is down must not delay the others for long.
     cluster.set_timeout(Duration::from_secs(1));
     let mut reported = Instant::now();
     while !signals::is_stopped() {
@@ -141,8 +141,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 impl Verification {
-    /// Asks all brokers and compares. Gives the largest lag, of which partition and at which offset; `None` where two replicas are so
-    /// different that there is no going on.
+    /// Fetches from all brokers and compares. Returns the largest lag with its partition and offset, or
+    /// `None` if the batch offsets of two replicas differ, which ends the verification.
     fn round(
         &mut self,
         cluster: &mut Cluster,
@@ -152,7 +152,7 @@ impl Verification {
             self.partitions.values().flat_map(|partition| &partition.replicas).copied().collect();
         let mut fetched: BTreeMap<Key, BTreeMap<i32, Fetched>> = BTreeMap::new();
         for broker in brokers {
-            // One that is away has nothing to show, and is asked again.
+            // An unreachable broker returns nothing, and is retried in the next round.
             for (key, part) in self.fetch(cluster, broker) {
                 fetched.entry(key).or_default().insert(broker, part);
             }
@@ -239,7 +239,7 @@ fn checksum(batch: &protocol::records::MixedBatch<'_>) -> u32 {
     }
 }
 
-/// Goes through the batches of all replicas at once, as far as all have them below the high watermark.
+/// Compares the batches that all replicas have below the high watermark.
 fn compare(
     key: &Key,
     verified: &mut Verified,

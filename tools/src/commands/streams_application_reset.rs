@@ -1,5 +1,5 @@
-//! `kafka-streams-application-reset.sh`: has an application of Kafka Streams begin anew: offsets of its input topics are set, and the
-//! topics that it keeps for itself are deleted.
+//! `kafka-streams-application-reset.sh`: resets the input topic offsets of a Kafka Streams application, and
+//! deletes its internal topics.
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
@@ -81,7 +81,7 @@ pub static TOOL: Tool = Tool {
     run,
 };
 
-/// How often the members of a group are looked at again when one has left before it could be removed.
+/// The retries of `--force` when a member leaves before it can be removed.
 const RETRIES_COUNT: u32 = 3;
 
 const SCENARIOS: [&str; 7] =
@@ -101,7 +101,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
 }
 
-/// The topics of an option, which come apart at commas.
+/// The comma-separated topics of an option.
 fn listed(options: &Options, name: &str) -> Vec<String> {
     let parts = options.values(name).iter().flat_map(|text| text.split(','));
     parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
@@ -147,7 +147,7 @@ fn reset(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(code)
 }
 
-/// Nobody may be in the application's group.
+/// Checks that the application's group is empty. With `--force` its members are removed.
 fn empty(
     cluster: &mut Cluster,
     group: &str,
@@ -197,7 +197,7 @@ fn check_streams_group(cluster: &mut Cluster, group: &str) -> Result<(), EarlyEx
     Err(Exception::new("java.lang.IllegalStateException", why).into())
 }
 
-/// A member as Kafka's client writes one.
+/// Formats a member as Java's `MemberDescription` does.
 fn shown(member: &Member) -> String {
     let Member { id, client_id, host, .. } = member;
     let mut partitions = member.assignment.clone();
@@ -247,7 +247,7 @@ fn reset_offsets(
         }
     }
     let mut partitions_of = |names: &[String]| -> Result<Vec<PartitionName>, Exception> {
-        // Of the cluster's topics, so that none is there twice.
+        // Filtering the cluster's topics removes duplicate names.
         let known: Vec<String> = topics.iter().filter(|topic| names.contains(topic)).cloned().collect();
         let described = cluster.describe_topics(&known, 2000)?;
         let mut out: Vec<PartitionName> = described
@@ -258,7 +258,7 @@ fn reset_offsets(
         hashed::sort(&mut out, buckets, |(topic, index)| hashed::partition(topic, *index));
         Ok(out)
     };
-    // What is both is an input.
+    // A topic in both lists counts as an input topic.
     let between: Vec<String> = between.into_iter().filter(|name| !inputs.contains(name)).collect();
     let (of_inputs, of_between) = (partitions_of(&inputs)?, partitions_of(&between)?);
     if of_inputs.is_empty() && of_between.is_empty() {
@@ -293,7 +293,7 @@ fn reset_offsets(
 
 type Plan = Vec<(PartitionName, i64)>;
 
-/// What ListOffsets says for a time or a name of one, in the order asked in.
+/// Lists the offsets for a timestamp, in the order of `partitions`.
 fn list_offsets(cluster: &mut Cluster, partitions: &[PartitionName], time: i64) -> Result<Plan, Exception> {
     let requested: Plan = partitions.iter().map(|name| (name.clone(), time)).collect();
     let mut offsets = cluster.offsets(&requested)?;
@@ -333,7 +333,7 @@ fn wanted(
     let wanted: BTreeMap<PartitionName, i64> = if let Some(offset) = options.number("to-offset")? {
         partitions.iter().map(|name| (name.clone(), offset)).collect()
     } else if let Some(by) = options.number::<i64>("shift-by")? {
-        // Where nothing is committed a consumer stands at the end.
+        // Without a committed offset the shift starts from the log end offset.
         let committed = cluster.committed(options.value("application-id").unwrap_or_default())?;
         let ends = list_offsets(cluster, partitions, LATEST)?;
         let at = |(name, end): (PartitionName, i64)| {
@@ -411,7 +411,7 @@ fn delete_topics(
         let mut is_whole = true;
         for topic in wanted {
             if let Err(exception) = cluster.delete_topics(std::slice::from_ref(topic)) {
-                // It goes on with the others, as there.
+                // Kafka's tool also continues with the other topics.
                 let trace = exception.executed().trace();
                 let _ = write!(streams.err, "ERROR: deleting topic {topic}\n{trace}");
                 is_whole = false;
@@ -425,7 +425,7 @@ fn delete_topics(
     Ok(writeln!(streams.out, "Done.")?)
 }
 
-/// Whether Kafka Streams gives such names to topics of its own.
+/// Whether the name has the form of a Kafka Streams internal topic.
 pub(crate) fn is_streams_internal(topic: &str) -> bool {
     let ends =
         ["-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"];

@@ -1,7 +1,7 @@
-//! `kafka-topics.sh`: makes, deletes, lists, describes and widens topics.
+//! `kafka-topics.sh`: creates, deletes, lists and describes topics, and adds partitions.
 //!
-//! `--topic` is an expression everywhere but with `--create`. What a broker or the command refuses is printed on standard
-//! output and logged, as there.
+//! `--topic` is a regular expression except with `--create`. As in Kafka's tool, an error is both printed on
+//! standard output and logged.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
@@ -191,7 +191,7 @@ fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> 
     exclude_actions(options, "exclude-internal", &["list", "describe"])
 }
 
-/// `name` goes with these actions alone.
+/// Rejects the option `name` unless the action is one of `with`.
 fn exclude_actions(options: &Options, name: &str, with: &[&str]) -> Result<(), EarlyExit> {
     let others: Vec<&str> = ACTIONS.into_iter().filter(|action| !with.contains(action)).collect();
     options.exclude(name, &others)
@@ -238,12 +238,12 @@ fn create(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
     }
 }
 
-/// `name=value` each, checked as far as that is possible without the broker.
+/// Parses `name=value` pairs, and validates them as far as possible without the broker.
 fn configs(given: &[String]) -> Result<Vec<(String, String)>, Exception> {
     let mut out: Vec<(String, String)> = Vec::new();
     for text in given {
         let parts: Vec<&str> = text.split('=').map(str::trim).collect();
-        // Java's split leaves out what is empty at the end.
+        // Java's `split` drops trailing empty strings, so an empty value is invalid too.
         let [name, value] = parts[..] else {
             return Err(Exception::argument(INVALID_CONFIG));
         };
@@ -271,7 +271,7 @@ fn configs(given: &[String]) -> Result<Vec<(String, String)>, Exception> {
 const INVALID_CONFIG: &str =
     "requirement failed: Invalid topic config: all configs to be added must be in the format \"key=val\".";
 
-/// The brokers of each partition: `1:2,2:3`.
+/// Parses `--replica-assignment`, such as `1:2,2:3`.
 fn assignments(options: &Options) -> Result<Vec<Vec<i32>>, Exception> {
     let text = options.value("replica-assignment").unwrap_or_default();
     let mut out: Vec<Vec<i32>> = Vec::new();
@@ -300,7 +300,7 @@ fn joined<'a>(ids: impl IntoIterator<Item = &'a i32>) -> String {
     ids.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// The topics that `--topic` means, all without it. It has to mean one, unless that was allowed for.
+/// The topics that match `--topic`, or all. No match is an error except with `--if-exists` or `--list`.
 fn find(options: &Options, cluster: &mut Cluster) -> Result<Vec<String>, EarlyExit> {
     let pattern = options.value("topic").map(TopicPattern::new);
     let topics = cluster.topics(None)?;
@@ -407,7 +407,7 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
     Ok(())
 }
 
-/// Reads an id, with the words of Kafka where it is none.
+/// Parses a UUID, with Kafka's error messages.
 pub(crate) fn uuid(text: &str) -> Result<Uuid, Exception> {
     let why = match text.len() {
         25.. => {
@@ -424,7 +424,7 @@ pub(crate) fn uuid(text: &str) -> Result<Uuid, Exception> {
     Uuid::parse(text).ok_or_else(|| Exception::argument(why))
 }
 
-/// How many replicas a partition has, those left out that come or go.
+/// The replication factor, without the replicas that a reassignment is adding.
 fn factor(partition: &Partition, moved: Option<&Reassignment>) -> usize {
     match moved {
         Some(moved)
@@ -439,7 +439,7 @@ fn factor(partition: &Partition, moved: Option<&Reassignment>) -> usize {
     }
 }
 
-/// Which topics and partitions of a description were asked for.
+/// The filters of `--describe` for one topic.
 struct Report<'a> {
     options: &'a Options,
     configs: &'a [Entry],

@@ -1,6 +1,4 @@
-//! `kafka-transactions.sh`: transactions and their producers, and an end for those that hang.
-//!
-//! `hanging.rs` looks for partitions that wait for an end of a transaction that nobody will write.
+//! `kafka-transactions.sh`: describes transactions and producers, and finds and aborts hanging transactions.
 
 mod hanging;
 
@@ -143,7 +141,7 @@ fn stop(why: impl std::fmt::Display) -> EarlyExit {
     EarlyExit::Stopped(format!("{why}\n"))
 }
 
-/// What failed, and why.
+/// Maps an exception to the tool's error message for the step `what`.
 fn failure(what: String) -> impl FnOnce(Exception) -> EarlyExit {
     move |exception| stop(failure_message(&what, &exception))
 }
@@ -198,7 +196,7 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
     table::print(&head, &[row], streams)
 }
 
-/// Who has written to partitions, as the leader or a given broker knows.
+/// Sends DescribeProducers to the partition leaders, or to the given broker.
 fn producers(
     cluster: &mut Cluster,
     partitions: &[PartitionName],
@@ -339,7 +337,7 @@ fn abort(options: &Options, cluster: &mut Cluster) -> Result<(), EarlyExit> {
     done.map_err(failure(what))
 }
 
-/// Kafka's way: whoever asks for the id's next epoch ends what is open.
+/// As in Kafka, InitProducerId bumps the epoch, which aborts the open transaction.
 fn terminate(options: &Options, cluster: &mut Cluster) -> Result<(), EarlyExit> {
     let id = options.value("transactionalId").unwrap_or_default();
     let request = InitProducerIdRequest {
@@ -352,7 +350,7 @@ fn terminate(options: &Options, cluster: &mut Cluster) -> Result<(), EarlyExit> 
     cluster
         .call("fenceProducer", Route::Transaction(id), |connection| {
             let response = connection.call_highest(&request)?;
-            // The open transaction is being aborted: it is asked again until that is done.
+            // CONCURRENT_TRANSACTIONS is retried until the abort is complete.
             checked(response.error_code, None)
         })
         .map_err(failure(format!("Failed to force terminate transactionalId `{id}`")))

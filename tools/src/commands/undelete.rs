@@ -1,4 +1,5 @@
-//! `corelog topics undelete`: has a deleted topic made again with all its records, and says what each partition holds. No tool of Kafka's.
+//! `corelog topics undelete`: restores a deleted topic with its records, and prints each partition's offsets.
+//! Kafka has no such tool.
 
 use crate::cli::Outcome;
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};

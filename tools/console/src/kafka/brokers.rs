@@ -1,6 +1,7 @@
 //! Read-only requests to several brokers at once, without retries.
 //!
-//! A broker that hangs costs one call a timeout. Later calls skip it, while a probe in the background waits for it to respond.
+//! A broker that hangs costs one call a timeout. Later calls skip it, while a probe in the background waits
+//! for it to respond.
 //!
 //! Invariants:
 //! - a connection in the pool has no request in flight;
@@ -68,7 +69,7 @@ pub struct Pool(Mutex<BTreeMap<String, Peer>>);
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// With the time when each was opened.
+    /// Idle connections with the time when each was opened.
     idle: Vec<(Instant, Connection)>,
     health: Health,
 }
@@ -163,7 +164,7 @@ impl Brokers {
             peer.idle.retain(|(opened, _)| opened.elapsed() < CONNECTION_AGE_MAX);
             (peer.health, peer.idle.pop())
         });
-        // Nobody has probed it for a while, so it may well be back.
+        // After this time without a probe the broker may have recovered, so it is tried again.
         const SILENCE_AGE_MAX: Duration = Duration::from_secs(30);
         let result = match (health, idle) {
             (Health::Probing, _) => Err(Error::Timeout),

@@ -1,4 +1,4 @@
-//! What the routes share: the user's caches, and the brokers and topics of the cluster.
+//! The state that the routes share: the user's caches, and the brokers and topics of the cluster.
 
 use super::brokers::{Brokers, Pool, Registry};
 use super::cache::{Cached, Responses};
@@ -20,7 +20,7 @@ pub struct State {
     registry: Cached<Registry>,
     topics: Cached<Topics>,
     log_dirs: Cached<LogDirs>,
-    /// Of the cluster, when all topics were last read.
+    /// The cluster's partition count when all topics were last read.
     partition_count: AtomicUsize,
     pub(super) hanging: Cached<Hanging>,
     pub(super) responses: Responses,
@@ -77,7 +77,8 @@ impl<'a> Context<'a> {
         Self { state: access.state(), access }
     }
 
-    /// For requests to this node, and for changes. It retries, so reads from other brokers use `brokers` instead.
+    /// The admin client for requests to this node, and for changes. It retries, so reads from other brokers
+    /// use `brokers` instead.
     pub fn cluster(&mut self) -> &mut Cluster {
         let (id, address) = self.home();
         let cluster = self.access.cluster();
@@ -109,7 +110,7 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// Not cached.
+    /// Fetches one topic's metadata, bypassing the cache.
     pub fn topic(&mut self, name: &str) -> Result<Topic, Failure> {
         check_name("topic name", name)?;
         let topic = self.cluster().topics(Some(&[name]))?.pop();

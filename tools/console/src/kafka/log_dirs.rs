@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub struct LogDirs {
-    /// Of each unfenced broker.
+    /// The log directories of each unfenced broker.
     pub brokers: BTreeMap<i32, Result<Vec<LogDir>, Failure>>,
     pub sizes: ByPartition<Size>,
 }
@@ -26,7 +26,7 @@ pub struct LogDir {
     pub replica_count: usize,
 }
 
-/// Of a partition, in bytes.
+/// The size of a partition, in bytes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Size {
     pub largest_replica: i64,
@@ -34,7 +34,7 @@ pub struct Size {
 }
 
 impl LogDirs {
-    /// With the replicas of one topic, or of all.
+    /// Describes the log directories with the replicas of one topic, or of all.
     pub fn load(brokers: &Brokers, topic: Option<&Topic>) -> Self {
         let topics = topic.map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| partition.index).collect();

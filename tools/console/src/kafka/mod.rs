@@ -1,6 +1,7 @@
 //! The routes that read and change the cluster through the Kafka protocol, as the signed-in user.
 //!
-//! `web/types/cluster.d.ts` has the routes and their JSON. They use only Kafka's own APIs, so any node may be Kafka's.
+//! `web/types/cluster.d.ts` has the routes and their JSON. They use only Kafka's own APIs, so any node may be
+//! Kafka's.
 //!
 //! Invariants:
 //! - what one user has read is never shown to another: every cache is in that user's `State`;

@@ -52,7 +52,8 @@ pub fn by_leader<'a>(
     leaders
 }
 
-/// `timestamp` is a time, or one of the constants of `kafka_client::admin::offsets`. An offset of -1 means that no record is so new.
+/// `timestamp` is a time, or one of the constants of `kafka_client::admin::offsets`. An offset of -1 means
+/// that there is no record at or after the timestamp.
 pub fn list<'a>(
     brokers: &Brokers,
     partitions: impl IntoIterator<Item = (&'a str, &'a Partition)>,
@@ -82,7 +83,7 @@ pub fn list<'a>(
     found
 }
 
-/// The same for log start offsets or high watermarks.
+/// Like `list`, for log start offsets or high watermarks.
 pub fn bounds<'a>(
     brokers: &Brokers,
     partitions: impl IntoIterator<Item = (&'a str, &'a Partition)>,

@@ -76,7 +76,7 @@ struct Load {
     replica_count: usize,
 }
 
-/// Of every broker that is registered or has a replica.
+/// The leader and replica counts of every broker that is registered or has a replica.
 fn loads(brokers: &Brokers, topics: &Topics) -> BTreeMap<i32, Load> {
     let mut loads: BTreeMap<i32, Load> =
         brokers.registry.brokers.keys().map(|id| (*id, Load::default())).collect();
@@ -100,7 +100,8 @@ fn quorum(cluster: &mut Cluster) -> Result<ResponsePartitionData<'static>, Failu
     partition.ok_or_else(|| exception_of(&client::Error::Missing("partition")).into())
 }
 
-/// The partitions that reject `acks=all`. One with a full ISR never does, because brokers cap the minimum at the replica count.
+/// The partitions that reject `acks=all`. A partition with a full ISR never does, because brokers cap the
+/// minimum at the replica count.
 fn under_min_isr<'a>(
     cluster: &mut Cluster,
     under_replicated: &Partitions<'a>,

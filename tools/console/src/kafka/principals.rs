@@ -1,4 +1,4 @@
-//! Who has access: SCRAM users, ACLs and client quotas. Each list fails on its own.
+//! The access page: SCRAM users, ACLs and client quotas. Each list fails on its own.
 
 use super::context::Context;
 use super::page::Page;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let page = Page::of(call)?;
-    // It fails the whole call if this node does not respond, instead of each list in turn.
+    // Fails the whole call if this node does not respond, instead of each list in turn.
     context.brokers()?;
     let cluster = context.cluster();
     let section = |list: Result<Value, Failure>| {

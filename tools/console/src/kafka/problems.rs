@@ -1,4 +1,4 @@
-//! What is wrong with a cluster, why, and where the manual says what to do. It sends no request.
+//! Diagnoses a cluster's problems, each with its cause and a link to the manual. It sends no request.
 
 use super::brokers::Registry;
 use super::log_dirs::{LogDir, LogDirs};
@@ -13,7 +13,7 @@ pub type Partitions<'a> = Vec<(&'a str, &'a Partition)>;
 
 pub struct Health<'a> {
     pub registry: &'a Registry,
-    /// Those that are registered or have a replica.
+    /// The brokers that are registered or have a replica.
     pub broker_ids: Vec<i32>,
     pub dirs: &'a LogDirs,
     pub quorum: &'a Result<ResponsePartitionData<'static>, Failure>,
@@ -49,7 +49,7 @@ struct Problem {
     cause: String,
 }
 
-/// Critical ones first.
+/// Returns the problems, the critical ones first.
 pub fn find(health: &Health<'_>) -> Value {
     let mut problems = of_quorum(health.quorum);
     problems.extend(of_partitions(health));

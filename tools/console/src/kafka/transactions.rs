@@ -80,7 +80,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }))
 }
 
-/// With their coordinators, oldest first.
+/// The open transactions with their coordinators, oldest first.
 fn open(
     brokers: &Brokers,
     page: &Page,
@@ -112,8 +112,8 @@ fn open(
     open
 }
 
-/// Records with old timestamps make any open transaction look overdue, and the page advises to abort a hanging one. So it
-/// lists only those that no coordinator knows and that are still open afterwards.
+/// Records with old timestamps make any open transaction look overdue, and the page advises to abort a
+/// hanging one. So it lists only those that no coordinator knows and that are still open afterwards.
 fn find_hanging(
     context: &mut Context<'_>,
     brokers: &Brokers,
@@ -191,7 +191,8 @@ fn overdue<'a>(
     overdue
 }
 
-/// ListTransactions silently omits the ids that the user may not describe. The id `*` is allowed by a wildcard ACL.
+/// ListTransactions silently omits the ids that the user may not describe. The id `*` is allowed by a
+/// wildcard ACL.
 fn check_all_ids_visible(cluster: &mut Cluster) -> Result<(), Failure> {
     let request = DescribeTransactionsRequest { transactional_ids: vec!["*".into()] };
     let is_denied = cluster.call("describeTransactions", Route::Any, |connection| {

@@ -3,7 +3,7 @@
 use crate::call::{Failure, Kind};
 use serde_json::{Value, json};
 
-/// Without duplicates.
+/// A list of failures without duplicates.
 #[derive(Clone, Debug, Default)]
 pub struct Warnings(Vec<Failure>);
 
@@ -44,7 +44,7 @@ pub fn warning(failure: &Failure) -> Value {
     json!({"kind": kind, "message": failure.message})
 }
 
-/// The error code of a row of a response.
+/// Checks the error code of one entry in a response.
 pub fn checked(code: i16, message: Option<&str>) -> Result<(), Failure> {
     if code == 0 { Ok(()) } else { Err(Failure::of_code(code, message)) }
 }

@@ -1,4 +1,4 @@
-//! Configs of topics, brokers, groups and client metrics: described, changed, and who has some.
+//! Describes, alters and lists the configs of topics, brokers, groups and client metrics.
 
 use super::entry_result;
 use crate::cluster::{Cluster, Route, checked};
@@ -9,7 +9,7 @@ use protocol::client::incremental_alter_configs::{
 };
 use protocol::client::list_config_resources::ListConfigResourcesRequest;
 
-/// What has configs.
+/// The config resource type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(i8)]
 pub enum Resource {
@@ -24,7 +24,7 @@ pub enum Resource {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry {
     pub name: String,
-    /// None for what is secret, or not set.
+    /// `None` if the config is sensitive or unset.
     pub value: Option<String>,
     pub source: i8,
     pub is_sensitive: bool,
@@ -48,7 +48,7 @@ pub const SOURCES: [&str; 10] = [
 /// The number of `DEFAULT_CONFIG`.
 pub const DEFAULT: i8 = 5;
 
-/// What to do with a config: set it, remove it, add to its list or take from that.
+/// The operation of IncrementalAlterConfigs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(i8)]
 pub enum Op {
@@ -58,7 +58,7 @@ pub enum Op {
     Subtract = 3,
 }
 
-/// Who answers for a resource: a broker for its own, anyone for others.
+/// A broker's configs and loggers are routed to that broker, and other resources to any broker.
 fn at(resource: Resource, name: &str) -> Route<'static> {
     match (resource, name.parse()) {
         (Resource::Broker | Resource::BrokerLogger, Ok(id)) => Route::Broker(id),
@@ -105,7 +105,7 @@ impl Cluster {
         })?
     }
 
-    /// Changes configs of one resource, all or none.
+    /// Alters the configs of one resource atomically.
     pub fn alter_configs(
         &mut self,
         resource: Resource,
@@ -125,7 +125,8 @@ impl Cluster {
             }],
             validate_only: false,
         };
-        // Controllers pass on to nobody but keep the configs of all, save for the levels of a node's own loggers.
+        // Controllers do not forward requests, and the active controller stores every broker's configs. Only
+        // log levels are local to a node.
         let at = match resource {
             Resource::Broker if self.uses_controllers() => Route::Controller,
             _ => at(resource, name),
@@ -137,10 +138,10 @@ impl Cluster {
         })?
     }
 
-    /// The names of those that have configs, of one kind.
+    /// Lists the names of the config resources of one type.
     pub fn config_resources(&mut self, resource: Resource) -> Result<Vec<String>, Exception> {
         self.call("listConfigResources", Route::Any, |connection| {
-            // Version 0 knows client metrics alone and has no field for others.
+            // Version 0 lists only client metrics, and has no resource type field.
             let version = connection.version(protocol::ApiKey::ListConfigResources, i16::MAX)?;
             let resource_types = if version == 0 { Vec::new() } else { vec![resource as i8] };
             let response = connection.call(&ListConfigResourcesRequest { resource_types }, version)?;

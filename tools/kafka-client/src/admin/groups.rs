@@ -1,4 +1,4 @@
-//! Groups: who is in them, what they have committed, and the end of either.
+//! Admin calls for groups: list, describe and delete groups, their members and their committed offsets.
 
 use super::entry_result;
 use super::offsets::PartitionName;
@@ -25,24 +25,22 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
     pub id: String,
-    /// `Classic`, `Consumer`, `Share`, `Streams`; empty where the broker is too old to say.
+    /// `Classic`, `Consumer`, `Share` or `Streams`. Empty if the broker is too old to report the type.
     pub kind: String,
-    /// `consumer`, `share`, `connect`, or nothing.
+    /// The protocol type: `consumer`, `share`, `connect`, or empty.
     pub protocol: String,
     pub state: String,
 }
 
-/// A group of consumers.
 #[derive(Clone, Debug)]
 pub struct Described {
     pub id: String,
     pub state: String,
     pub assignor: String,
     pub coordinator: i32,
-    /// Of the group and of its target assignment; none in a classic group.
+    /// The group epoch and the target assignment epoch. `None` in a classic group.
     pub epochs: Option<(i32, i32)>,
     pub members: Vec<Member>,
-    /// Whether the members assign, not the broker.
     pub is_classic: bool,
 }
 
@@ -53,13 +51,12 @@ pub struct Member {
     pub client_id: String,
     pub host: String,
     pub epoch: Option<i32>,
-    /// Whether it speaks the newer protocol, where the broker tells.
+    /// Whether the member uses the KIP-848 protocol. `None` if the broker does not report it.
     pub is_upgraded: Option<bool>,
     pub assignment: Vec<PartitionName>,
     pub target: Vec<PartitionName>,
 }
 
-/// An offset that was committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Committed {
     pub offset: i64,
@@ -93,7 +90,8 @@ impl Described {
         }
     }
 
-    /// The group's leader writes the assignments and no broker checks them, so `keep` chooses which partitions are copied.
+    /// The group's leader writes the assignments and no broker checks them, so `keep` chooses which
+    /// partitions are copied.
     #[must_use]
     pub fn of_classic(
         group: &describe_groups::DescribedGroup<'_>,
@@ -125,7 +123,8 @@ impl Described {
 }
 
 impl Cluster {
-    /// The groups that all brokers have, of these types (all if none is given) and in these states, in the order of Kafka's client.
+    /// Lists the groups of all brokers, in the order of Kafka's client. An empty filter matches every type or
+    /// state.
     pub fn list_groups(&mut self, kinds: &[&str], states: &[&str]) -> Result<Vec<Listed>, Exception> {
         let is_wanted = |text: &str, wanted: &[&str]| {
             wanted.is_empty() || wanted.iter().any(|known| known.eq_ignore_ascii_case(text))
@@ -148,7 +147,7 @@ impl Cluster {
         Ok(out)
     }
 
-    /// Describes a group of consumers of either kind.
+    /// Describes a KIP-848 or classic consumer group.
     pub fn describe_group(&mut self, id: &str) -> Result<Described, Exception> {
         let request =
             ConsumerGroupDescribeRequest { group_ids: vec![id.into()], include_authorized_operations: false };
@@ -160,7 +159,7 @@ impl Cluster {
             }
             let response = connection.call_highest(&request)?;
             let group = response.groups.first().ok_or(Error::Missing("group"))?;
-            // No group of the newer kind: it may be one of the older.
+            // The group may be a classic group.
             if matches!(group.error_code, GROUP_ID_NOT_FOUND | UNSUPPORTED_VERSION) {
                 return Ok(Ok(None));
             }
@@ -191,7 +190,7 @@ impl Cluster {
         })?
     }
 
-    /// All that a group has committed.
+    /// Fetches all committed offsets of a group.
     pub fn committed(&mut self, group: &str) -> Result<Commits, Exception> {
         self.call("listConsumerGroupOffsets", Route::Group(group), |connection| {
             let (_, code, commits) = commits(connection, &[group])?.pop().ok_or(Error::Missing("group"))?;
@@ -199,7 +198,7 @@ impl Cluster {
         })?
     }
 
-    /// Commits offsets for a group that nobody is in. Of several errors the first is told.
+    /// Commits offsets for an empty group. Returns the first error.
     pub fn commit(&mut self, group: &str, offsets: &[(PartitionName, i64)]) -> Result<(), Exception> {
         let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition<'_>>> = BTreeMap::new();
         for ((topic, index), offset) in offsets {
@@ -237,7 +236,7 @@ impl Cluster {
         })?
     }
 
-    /// Deletes offsets of a group: the error of each partition, or one of the whole.
+    /// Deletes committed offsets. Returns a result for each partition, or the top-level error.
     pub fn delete_offsets(
         &mut self,
         group: &str,
@@ -268,10 +267,10 @@ impl Cluster {
         })?
     }
 
-    /// Takes members out of a classic group.
+    /// Removes members from a classic group.
     pub fn remove_members(&mut self, group: &str, members: &[Member]) -> Result<(), Exception> {
         let identity = |member: &Member| MemberIdentity {
-            // A static member is known by its instance.
+            // A static member is identified by its `group.instance.id`.
             member_id: if member.instance_id.is_some() { "".into() } else { member.id.clone().into() },
             group_instance_id: member.instance_id.clone().map(Into::into),
             reason: Some("member was removed by an admin".into()),
@@ -295,7 +294,7 @@ impl Cluster {
         })?
     }
 
-    /// Deletes a group that nobody is in.
+    /// Deletes an empty group.
     pub fn delete_group(&mut self, group: &str) -> Result<(), Exception> {
         let request = DeleteGroupsRequest { groups_names: vec![group.into()] };
         self.call("deleteConsumerGroups", Route::Group(group), |connection| {
@@ -372,13 +371,13 @@ fn partitions(assignment: &Assignment<'_>) -> Vec<PartitionName> {
         .collect()
 }
 
-/// Brokers write types in small letters, tools do not.
+/// Brokers return group types in lower case, and the tools print them capitalised.
 fn capitalised(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or(String::new(), |first| first.to_ascii_uppercase().to_string() + letters.as_str())
 }
 
-/// What the leader of a classic group has given a member; nothing where that cannot be read.
+/// Decodes the assignment of a classic group member. A malformed assignment counts as empty.
 fn assigned(bytes: &[u8], keep: &dyn Fn(&str, i32) -> bool) -> Vec<PartitionName> {
     let Some((version, body)) = bytes.split_first_chunk::<2>() else { return Vec::new() };
     let version = i16::from_be_bytes(*version).min(ConsumerProtocolAssignment::MAX_VERSION);

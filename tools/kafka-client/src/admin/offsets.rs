@@ -1,4 +1,4 @@
-//! Offsets of partitions, asked of their leaders, and records deleted there.
+//! ListOffsets and DeleteRecords, routed to the partition leaders.
 
 use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
@@ -16,13 +16,13 @@ pub type PartitionName = (String, i32);
 /// An offset or an error for each partition.
 pub type Offsets = BTreeMap<PartitionName, Result<i64, Exception>>;
 
-/// As Kafka writes one: `orders-3`.
+/// Formats a partition as Kafka does: `orders-3`.
 #[must_use]
 pub fn shown((topic, index): &PartitionName) -> String {
     format!("{topic}-{index}")
 }
 
-/// What ListOffsets takes in the place of a time.
+/// The special timestamps of ListOffsets.
 pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 pub const MAX_TIMESTAMP: i64 = -3;
@@ -39,12 +39,13 @@ struct Retry {
 }
 
 impl Cluster {
-    /// The first offset at or behind a time, or one of the constants above, in each partition; -1 where there is none.
+    /// Lists each partition's first offset at or after a timestamp, which may be a special timestamp. The
+    /// offset is -1 if there is no such record.
     pub fn offsets(&mut self, partitions: &[(PartitionName, i64)]) -> Result<Offsets, Exception> {
         self.list_offsets(partitions, Retry { unknown: self.timeout(), leaderless: self.timeout() })
     }
 
-    /// The same, but a partition that does not exist or has no leader fails at once.
+    /// Like `offsets`, but an unknown or leaderless partition fails without retries.
     pub fn available_offsets(&mut self, partitions: &[(PartitionName, i64)]) -> Result<Offsets, Exception> {
         self.list_offsets(partitions, Retry { unknown: Duration::ZERO, leaderless: Duration::ZERO })
     }
@@ -61,7 +62,7 @@ impl Cluster {
         })
     }
 
-    /// Deletes records below an offset in each partition, -1 for all. Gives the log start offsets.
+    /// Deletes records below an offset in each partition, -1 for all. Returns the log start offsets.
     pub fn delete_records(&mut self, partitions: &[(PartitionName, i64)]) -> Result<Offsets, Exception> {
         let retry = Retry { unknown: PROPAGATION, leaderless: self.timeout() };
         self.of_leaders(partitions, retry, |cluster, leader, part| {
@@ -85,7 +86,7 @@ impl Cluster {
         })
     }
 
-    /// Asks the leader of each partition, and again where it has moved or there is none yet.
+    /// Sends a request to each partition's leader. Retries if the leader has changed or is not elected yet.
     fn of_leaders(
         &mut self,
         partitions: &[(PartitionName, i64)],
@@ -161,7 +162,8 @@ impl Cluster {
     }
 }
 
-/// Sends one ListOffsets request to the leader of these partitions. Returns the error code and the offset of each.
+/// Sends one ListOffsets request to the leader of these partitions. Returns the error code and the offset of
+/// each.
 pub fn list(
     connection: &mut Connection,
     partitions: &[(PartitionName, i64)],

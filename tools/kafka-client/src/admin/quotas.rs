@@ -4,7 +4,7 @@ use crate::cluster::{Cluster, Route, checked};
 use crate::failure::Exception;
 use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
 
-/// Quotas of one entity: parts of its name, none where the default is meant, and values.
+/// The quotas of one entity. A name of `None` means the default entity.
 #[derive(Clone, Debug)]
 pub struct Quotas {
     pub entity: Vec<(String, Option<String>)>,

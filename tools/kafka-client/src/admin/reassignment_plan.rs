@@ -9,18 +9,18 @@ use std::collections::BTreeMap;
 /// The brokers of each partition.
 pub type Assignment = BTreeMap<PartitionName, Vec<i32>>;
 
-/// A broker and the partition that it has a replica of.
+/// A broker id, a topic and a partition index.
 pub type Replica = (i32, String, i32);
 
 /// Log directories of replicas, where one is named.
 pub type Dirs = BTreeMap<Replica, String>;
 
-/// What a file says, in its order: a partition may be there twice.
+/// An unvalidated plan in file order. It may list a partition twice.
 pub type Raw = (Vec<(PartitionName, Vec<i32>)>, Dirs);
 
 pub const FIELDS: [&str; 5] = ["partitions", "topic", "partition", "replicas", "log_dirs"];
 
-/// Any directory will do.
+/// Lets the broker choose the log directory.
 const ANY: &str = "any";
 
 pub fn decode(file: &Value) -> Result<Raw, Exception> {

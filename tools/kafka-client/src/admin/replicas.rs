@@ -12,7 +12,7 @@ use protocol::client::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDir
 use protocol::client::elect_leaders::{ElectLeadersRequest, TopicPartitions};
 use std::collections::BTreeMap;
 
-/// All there are.
+/// Fetches the metadata of all partitions.
 pub fn partitions(cluster: &mut Cluster) -> Result<BTreeMap<PartitionName, Partition>, Exception> {
     let rows = cluster.topics(None)?.into_iter().flat_map(|topic| {
         topic.partitions.into_iter().map(move |partition| ((topic.name.clone(), partition.index), partition))
@@ -51,7 +51,7 @@ pub fn elect(
     })
 }
 
-/// Asks for new replicas, or with none that a move is given up. Gives those that were refused.
+/// Starts reassignments, or cancels them where the replicas are `None`. Returns the partitions that failed.
 pub fn reassign(
     cluster: &mut Cluster,
     wanted: &BTreeMap<PartitionName, Option<Vec<i32>>>,

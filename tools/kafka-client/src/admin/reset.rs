@@ -69,7 +69,7 @@ pub fn resolve(
     }
 }
 
-/// That all partitions are there and have a leader.
+/// Checks that all partitions exist and have a leader.
 pub fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Result<(), Exception> {
     let mut names: Vec<String> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
     names.sort();
@@ -97,7 +97,7 @@ pub fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Result<(), 
     Ok(())
 }
 
-/// What ListOffsets finds for each; all have to be found.
+/// Lists the offset of each partition. Fails if any partition fails.
 pub fn list_offsets(cluster: &mut Cluster, wanted: Plan) -> Result<Plan, Exception> {
     let mut out = Plan::new();
     for (name, offset) in cluster.offsets(&wanted).map_err(Exception::wrapped)? {
@@ -106,7 +106,7 @@ pub fn list_offsets(cluster: &mut Cluster, wanted: Plan) -> Result<Plan, Excepti
     Ok(out)
 }
 
-/// What was asked for, no lower than a log's start and no higher than its end.
+/// Clamps each offset to the log start and end offsets.
 pub fn clamp(cluster: &mut Cluster, wanted: Plan) -> Result<Resolution, Exception> {
     let at = |which: i64| wanted.iter().map(|(name, _)| (name.clone(), which)).collect::<Plan>();
     let starts: BTreeMap<PartitionName, i64> = list_offsets(cluster, at(EARLIEST))?.into_iter().collect();
@@ -125,7 +125,7 @@ pub fn clamp(cluster: &mut Cluster, wanted: Plan) -> Result<Resolution, Exceptio
     Ok(out)
 }
 
-/// The first offsets from a time on; where nothing is so new, the ends.
+/// Lists the first offset at or after each timestamp, or the log end offset if there is no such record.
 fn from_time(cluster: &mut Cluster, wanted: Plan) -> Result<Resolution, Exception> {
     let (mut out, old): (Plan, Plan) =
         list_offsets(cluster, wanted)?.into_iter().partition(|(_, offset)| *offset >= 0);

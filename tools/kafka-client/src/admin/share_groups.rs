@@ -97,7 +97,8 @@ impl Cluster {
         })?
     }
 
-    /// Deletes an empty group's state for these topics: the result for each, or an error of the whole request.
+    /// Deletes an empty group's state for these topics: the result for each, or an error of the whole
+    /// request.
     pub fn delete_share_offsets(
         &mut self,
         id: &str,

@@ -8,8 +8,8 @@ pub fn subtopologies<'a, 'b>(group: &'a DescribedGroup<'b>) -> impl Iterator<Ite
     group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten())
 }
 
-/// The partitions of a member's active tasks. A subtopology has as many tasks as its widest source has partitions, so some
-/// of these may not exist.
+/// The partitions of a member's active tasks. A subtopology has as many tasks as its widest source has
+/// partitions, so some of these may not exist.
 #[must_use]
 pub fn active_partitions(group: &DescribedGroup<'_>, member: &Member<'_>) -> BTreeSet<PartitionName> {
     let mut partitions = BTreeSet::new();

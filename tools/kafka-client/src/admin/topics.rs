@@ -1,4 +1,4 @@
-//! Topics in detail, and where their partitions are being moved to.
+//! Admin calls for topics: create, describe, delete, add partitions, and list reassignments.
 
 use super::entry_result;
 use crate::cluster::{Cluster, Route, checked};
@@ -28,16 +28,16 @@ pub struct Described {
 #[derive(Clone, Debug)]
 pub struct Partition {
     pub index: i32,
-    /// -1: none.
+    /// -1 if the partition has no leader.
     pub leader: i32,
     pub replicas: Vec<i32>,
     pub isr: Vec<i32>,
-    /// Not known where the broker is too old, or was asked by id.
+    /// `None` if the broker is too old, or the topic was described by id.
     pub elr: Option<Vec<i32>>,
     pub last_known_elr: Option<Vec<i32>>,
 }
 
-/// Where a partition is being moved.
+/// A reassignment in progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reassignment {
     pub replicas: Vec<i32>,
@@ -46,7 +46,7 @@ pub struct Reassignment {
 }
 
 impl Cluster {
-    /// Describes topics, at most `limit` partitions an answer, in the order in which Kafka's client has them.
+    /// Describes topics in the order of Kafka's client, with at most `limit` partitions per response.
     pub fn describe_topics(&mut self, names: &[String], limit: i32) -> Result<Vec<Described>, Exception> {
         let mut sorted: Vec<&String> = names.iter().collect();
         sorted.sort();
@@ -63,7 +63,7 @@ impl Cluster {
             };
             let response = self.call("describeTopicPartitions", Route::Any, |connection| {
                 match connection.version(ApiKey::DescribeTopicPartitions, i16::MAX) {
-                    // Older brokers tell less.
+                    // Older brokers support only Metadata.
                     Err(Error::NoVersion(_)) => Ok(None),
                     Err(error) => Err(error),
                     Ok(version) => Ok(Some(connection.call(&request, version)?.into_owned())),
@@ -87,7 +87,7 @@ impl Cluster {
                     }),
                 }
             }
-            // What comes before the topic that the cursor names is complete.
+            // The topics before the cursor's topic are complete.
             let Some((topic, index)) = next else { break };
             if cursor.as_ref() == Some(&(topic.clone(), index)) {
                 let why = "The broker answered twice with the same cursor";
@@ -116,7 +116,7 @@ impl Cluster {
         Ok(out)
     }
 
-    /// What is being moved: of these partitions, or of all.
+    /// Lists the reassignments in progress, for the given partitions or for all.
     pub fn reassignments(
         &mut self,
         of: Option<&[(String, i32)]>,
@@ -151,14 +151,14 @@ impl Cluster {
         })
     }
 
-    /// Deletes topics. Of several errors the first is told.
+    /// Deletes topics. Returns the first error.
     pub fn delete_topics(&mut self, names: &[String]) -> Result<(), Exception> {
         use protocol::client::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
         if names.is_empty() {
             return Ok(());
         }
         self.call("deleteTopics", Route::Controller, |connection| {
-            // Up to version 5 a topic is named in a list of its own.
+            // Up to version 5 the request has a plain list of topic names.
             let is_plain = connection.version(ApiKey::DeleteTopics, i16::MAX)? <= 5;
             let mut request = DeleteTopicsRequest { timeout_ms: 30_000, ..Default::default() };
             if is_plain {
@@ -191,7 +191,7 @@ fn partition(row: DescribeTopicPartitionsResponsePartition) -> Partition {
     }
 }
 
-/// What Metadata says, which is silent about ELRs.
+/// Converts a topic from a Metadata response, which has no ELR.
 #[must_use]
 pub fn from_metadata(topic: crate::cluster::Topic) -> Described {
     let partitions = topic.partitions.into_iter().map(|row| Partition {
@@ -210,7 +210,7 @@ pub fn from_metadata(topic: crate::cluster::Topic) -> Described {
     }
 }
 
-/// How many partitions the topic has got, or why the controller refuses it.
+/// Returns the new topic's partition count, or the controller's error.
 pub fn create_topic(
     cluster: &mut Cluster,
     topic: CreatableTopic<'_>,

@@ -21,7 +21,7 @@ pub struct Listed {
     pub state: String,
 }
 
-/// What a coordinator knows of an id.
+/// The coordinator's state of a transactional id.
 #[derive(Debug)]
 pub struct Described {
     pub producer_id: i64,
@@ -89,7 +89,8 @@ pub fn is_overdue(state: &ProducerState, now: i64, timeout_ms: i64) -> bool {
     state.current_txn_start_offset >= 0 && now.saturating_sub(state.last_timestamp) > timeout_ms
 }
 
-/// Those of the open transactions that their coordinator will not end: it knows nothing of them, or not of the partition.
+/// Returns the open transactions that their coordinator will not end, because it does not know the producer,
+/// or the partition is not in the producer's transaction.
 pub fn hanging(
     cluster: &mut Cluster,
     open: Vec<(PartitionName, ProducerState)>,

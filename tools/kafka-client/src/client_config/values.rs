@@ -1,7 +1,7 @@
 //! Finds the line of an invalid value in a client properties file.
 //!
-//! A client sees its configs only after the file and the command line are merged, so its exception cannot name a line. This
-//! only warns: the value may still be overridden, and then Kafka accepts the file.
+//! A client sees its configs only after the file and the command line are merged, so its exception cannot
+//! name a line. This only warns: the value may still be overridden, and then Kafka accepts the file.
 
 use super::Client;
 use crate::consumer::ConsumerConfig;

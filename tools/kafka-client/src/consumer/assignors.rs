@@ -1,4 +1,4 @@
-//! Who of a classic group reads what: the assignors that its leader runs, and what members tell one another.
+//! The client-side assignors of classic groups, and the encoding of subscriptions and assignments.
 
 use crate::failure::Exception;
 use protocol::Reader;
@@ -6,10 +6,9 @@ use protocol::client::consumer_protocol_assignment as assignment;
 use protocol::client::consumer_protocol_subscription as subscription;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A topic and one of its partitions.
 pub type TopicPartition = (String, i32);
 
-/// An assignor of Kafka's that is known here.
+/// The built-in values of `partition.assignment.strategy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
     Range,
@@ -24,13 +23,13 @@ pub struct Member {
     pub id: String,
     pub instance_id: Option<String>,
     pub topics: Vec<String>,
-    /// The partitions it had in `generation`.
+    /// The partitions that the member owned in `generation`.
     pub owned: Vec<TopicPartition>,
     pub generation: i32,
 }
 
 impl Assignor {
-    /// By the name of its class.
+    /// Looks up an assignor by its Java class name.
     #[must_use]
     pub fn of_class(class: &str) -> Option<Self> {
         match class.trim().strip_prefix("org.apache.kafka.clients.consumer.")? {
@@ -42,7 +41,7 @@ impl Assignor {
         }
     }
 
-    /// Its name within a group.
+    /// The protocol name in JoinGroup.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -53,14 +52,14 @@ impl Assignor {
         }
     }
 
-    /// Partitions by member id; `counts` says how many each topic has.
+    /// Returns the partitions by member id. `counts` has the partition count of each topic.
     #[must_use]
     pub fn assign(
         self,
         mut members: Vec<Member>,
         counts: &BTreeMap<String, i32>,
     ) -> BTreeMap<String, Vec<TopicPartition>> {
-        // Static members by their instance ids, so that they keep what they have when they come back.
+        // Static members are sorted by instance id, so that they keep their partitions when they rejoin.
         members.sort_by(|a, b| match (&a.instance_id, &b.instance_id) {
             (Some(a), Some(b)) => a.cmp(b),
             (Some(_), None) => std::cmp::Ordering::Less,
@@ -107,10 +106,10 @@ impl Assignor {
     }
 }
 
-/// What a member tells of itself when it joins.
+/// Encodes the subscription for JoinGroup.
 #[must_use]
 pub fn put_subscription(topics: &[String]) -> Vec<u8> {
-    /// With the partitions that a member has, which only cooperative assignors read.
+    /// Version 1 has the owned partitions, which only cooperative assignors read.
     const VERSION: i16 = 1;
     let message = subscription::ConsumerProtocolSubscription {
         topics: topics.iter().map(|topic| topic.as_str().into()).collect(),
@@ -121,7 +120,7 @@ pub fn put_subscription(topics: &[String]) -> Vec<u8> {
     bytes
 }
 
-/// A member with what its subscription says.
+/// Decodes a member's subscription.
 pub fn read_member(
     id: &str,
     instance_id: Option<String>,
@@ -143,7 +142,8 @@ pub fn read_member(
     Ok(Member { id: id.to_owned(), instance_id, topics, owned, generation })
 }
 
-/// The user data of the eager sticky assignor: the previous assignment and, from its version 1, the generation.
+/// The user data of the eager sticky assignor: the previous assignment and, from its version 1, the
+/// generation.
 fn read_sticky_data(bytes: &[u8]) -> Option<(Vec<TopicPartition>, i32)> {
     // The list has the layout of an assignment, whose null user data takes the place of the generation.
     let padded = [bytes, &[0xff; 4]].concat();
@@ -153,7 +153,7 @@ fn read_sticky_data(bytes: &[u8]) -> Option<(Vec<TopicPartition>, i32)> {
     })
 }
 
-/// A member's partitions as the leader sends them.
+/// Encodes a member's assignment for SyncGroup.
 #[must_use]
 pub fn put_assignment(partitions: &[TopicPartition]) -> Vec<u8> {
     let mut by_topic: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
@@ -170,7 +170,7 @@ pub fn put_assignment(partitions: &[TopicPartition]) -> Vec<u8> {
     bytes
 }
 
-/// What the leader has given us. Nothing at all is no partitions.
+/// Decodes the assignment from SyncGroup. Empty bytes mean no partitions.
 pub fn read_assignment(bytes: &[u8]) -> Result<Vec<TopicPartition>, Exception> {
     if bytes.is_empty() {
         return Ok(Vec::new());

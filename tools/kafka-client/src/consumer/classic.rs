@@ -1,10 +1,7 @@
-//! A member of a classic group: it joins, its leader assigns, and everybody joins again when something changes.
+//! A member of a classic group. The group leader computes the assignment, and all members rejoin on a change.
 //!
-//! ```text
-//! Out --JoinGroup--> Joining --SyncGroup--> Syncing --> In --Heartbeat--> In
-//!  ^                    |                      |         |
-//!  +--------------------+----------------------+---------+  the group rebalances, or does not know the member
-//! ```
+//! JoinGroup takes the member from `Unjoined` to `Joining`, SyncGroup to `Syncing`, and the assignment to
+//! `Stable`, where it sends heartbeats. A rebalance or UNKNOWN_MEMBER_ID takes it back to `Unjoined`.
 
 use super::assignors::{self, Assignor, TopicPartition};
 use super::group::{Change, CoordinatorClient, MemberInfo};
@@ -25,11 +22,11 @@ pub struct ClassicMember {
     pub session_timeout_ms: i32,
     pub rebalance_timeout_ms: i32,
     pub heartbeat_interval: Duration,
-    /// Those that it understands, best first.
+    /// The supported assignors, in order of preference.
     pub assignors: Vec<Assignor>,
     member_id: String,
     generation: i32,
-    /// The topics of its last JoinGroup, with their partitions.
+    /// The topics of the last JoinGroup, with their partition counts.
     joined_for: BTreeMap<String, i32>,
     state: State,
 }
@@ -42,7 +39,6 @@ enum State {
     Stable,
 }
 
-/// What JoinGroup has told.
 struct JoinResult {
     code: i16,
     generation: i32,
@@ -81,7 +77,7 @@ impl ClassicMember {
         cluster: &mut Cluster,
         topics: &BTreeMap<String, i32>,
     ) -> Result<Option<Change>, Exception> {
-        // The topics are others than it has joined for, or have more partitions.
+        // The subscribed topics or their partition counts have changed since JoinGroup.
         if self.state == State::Stable && !self.coordinator.is_in_flight() && self.joined_for != *topics {
             return Ok(self.rejoin(Some(Change::Keep(Vec::new()))));
         }
@@ -118,7 +114,7 @@ impl ClassicMember {
                     protocols: protocols.collect(),
                     reason: None,
                 };
-                // The answer comes when all members are there.
+                // The coordinator responds only when all members have joined.
                 let others = Duration::from_millis(self.rebalance_timeout_ms.max(0) as u64);
                 self.coordinator.send_request(cluster, i16::MAX, others, |_| request)?;
                 self.state = State::Joining;
@@ -133,7 +129,7 @@ impl ClassicMember {
                 self.coordinator.send_request(cluster, i16::MAX, Duration::ZERO, |_| request)?;
                 self.coordinator.due = Instant::now() + self.heartbeat_interval;
             }
-            // The answer was lost with its connection.
+            // The response was lost with the connection.
             State::Joining | State::Syncing => self.state = State::Unjoined,
         }
         Ok(())
@@ -181,7 +177,7 @@ impl ClassicMember {
             assignments,
         };
         self.coordinator.send_request(cluster, i16::MAX, Duration::ZERO, |version| {
-            // Only the newest version names the protocol.
+            // SyncGroup has the protocol type and name from version 5 on.
             let has_protocol = version >= 5;
             SyncGroupRequest {
                 protocol_type: request.protocol_type.filter(|_| has_protocol),
@@ -243,7 +239,7 @@ impl ClassicMember {
     fn on_heartbeat_response(&mut self) -> Result<Option<Change>, Exception> {
         match self.coordinator.take_response::<HeartbeatRequest<'_>, _>(|response| response.error_code) {
             None | Some(Ok(0)) => Ok(None),
-            // The coordinator is elsewhere, and knows the member as this one did.
+            // The connection failed. The membership stays valid, also at a new coordinator.
             Some(Err(_)) => Ok(None),
             Some(Ok(code)) if CoordinatorClient::is_coordinator_error(code_of(code)) => {
                 self.coordinator.disconnect();
@@ -256,7 +252,7 @@ impl ClassicMember {
         }
     }
 
-    /// Begins again where that can help.
+    /// Rejoins the group if the error is recoverable.
     fn on_error(&mut self, code: ErrorCode) -> Result<Option<Change>, Exception> {
         match code {
             ErrorCode::UnknownMemberId => self.member_id.clear(),
@@ -278,7 +274,7 @@ impl ClassicMember {
         change
     }
 
-    /// A static member keeps its seat until its session is over.
+    /// A static member does not leave. It stays in the group until its session times out.
     pub fn leave(&mut self, cluster: &mut Cluster, until: Instant) {
         if self.member_id.is_empty() || self.instance_id.is_some() {
             return;

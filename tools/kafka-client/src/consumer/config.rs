@@ -1,4 +1,4 @@
-//! The settings of a consumer, by the names and with the defaults of Kafka's own.
+//! The consumer configs, with the names and defaults of Kafka's consumer.
 
 use super::assignors::Assignor;
 use crate::calendar;
@@ -24,7 +24,7 @@ pub struct ConsumerConfig {
     pub session_timeout_ms: i32,
     pub poll_interval_max_ms: i32,
     pub heartbeat_interval: Duration,
-    /// Of KIP-848.
+    /// Whether `group.protocol` is `consumer` (KIP-848).
     pub is_consumer_protocol: bool,
     pub remote_assignor: Option<String>,
     pub assignors: Vec<Assignor>,
@@ -35,14 +35,14 @@ pub struct ConsumerConfig {
     pub receive_buffer_size: i32,
 }
 
-/// Where to begin in a partition that nothing was committed of, or where that is gone.
+/// `auto.offset.reset`: the start position if there is no committed offset, or it is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reset {
     Earliest,
     Latest,
-    /// So many milliseconds ago.
+    /// `by_duration`, in milliseconds.
     Ago(i64),
-    /// Nowhere: it is an error.
+    /// Fails with `NoOffsetForPartitionException`.
     None,
 }
 

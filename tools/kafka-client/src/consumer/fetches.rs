@@ -1,6 +1,6 @@
-//! The consumer's lines to the brokers that lead: where to begin in a partition, and what is in it from there.
+//! The consumer's ListOffsets and Fetch requests to partition leaders.
 //!
-//! Invariant: each line has one question under way at most.
+//! Invariant: each connection has at most one request in flight.
 
 use super::records::Fetched;
 use super::{ABSENT_INTERVAL, Assigned, Consumer, TopicPartition};
@@ -16,10 +16,10 @@ use std::time::{Duration, Instant};
 
 /// The last version of Fetch that names topics.
 const FETCH_VERSION_MAX: i16 = 12;
-/// How soon leaders are asked for anew when one has failed.
+/// The backoff before a metadata refresh after a leader has failed.
 const LEADERS_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The line to one broker.
+/// The connection to one broker, with its request in flight.
 #[derive(Debug)]
 pub struct Link {
     node_connection: NodeConnection,
@@ -29,11 +29,11 @@ pub struct Link {
 #[derive(Clone, Copy, Debug)]
 struct InFlight {
     api: ApiKey,
-    /// Until when the answer is waited for.
+    /// The request times out at this time.
     due: Instant,
 }
 
-/// What a partition's row of an answer says.
+/// A partition's entry in a ListOffsets or Fetch response.
 struct PartitionResult {
     at: TopicPartition,
     code: i16,
@@ -46,21 +46,20 @@ enum Payload {
 }
 
 impl Assigned {
-    /// Whether there is something to ask its leader.
+    /// Whether the partition belongs in the next request to its leader.
     fn needs_request(&self) -> bool {
         self.leader >= 0
             && !self.is_in_flight
             && if self.needs_position() { self.committed.is_some() } else { self.queued < 2 }
     }
 
-    /// Nobody has said where to begin.
     fn needs_position(&self) -> bool {
         self.fetch_at.is_none()
     }
 }
 
 impl Consumer {
-    /// Has somebody ask who leads if that is due, and takes what has been answered.
+    /// Applies a completed metadata lookup, and starts the next one if it is due.
     pub(super) fn find_leaders(&mut self) -> Result<(), Exception> {
         let now = Instant::now();
         match MetadataLookup::take_result(&mut self.metadata_lookup) {
@@ -79,7 +78,7 @@ impl Consumer {
         names.sort_unstable();
         names.dedup();
         if !names.is_empty() {
-            // Who has a connection is there, most likely.
+            // Connected brokers are tried first, since they are most likely alive.
             let up = self
                 .links
                 .iter()
@@ -115,7 +114,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Asks each leader that has no question, about all partitions that have one.
+    /// Sends ListOffsets or Fetch to each leader that has no request in flight.
     pub(super) fn send_to_leaders(&mut self) -> Result<(), Exception> {
         if self.is_paused {
             return Ok(());
@@ -138,7 +137,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Whether a leader takes a question now. If there is no line to it, one is made meanwhile.
+    /// Whether a request can be sent to the leader now. Starts to connect if there is no connection.
     fn is_ready(&mut self, leader: i32) -> Result<bool, Exception> {
         let Some(address) = self.nodes.get(&leader) else {
             self.forget_leader(leader);
@@ -168,7 +167,7 @@ impl Consumer {
         }
     }
 
-    /// Asks where to begin in partitions of which nobody has said so.
+    /// Sends ListOffsets for the partitions that have no fetch position.
     fn send_list_offsets(&mut self, leader: i32) -> Result<Result<(), Error>, Exception> {
         let time = self.reset_time()?;
         let mut topics: Vec<ListOffsetsTopic<'static>> = Vec::new();
@@ -219,7 +218,7 @@ impl Consumer {
                 }),
             }
         }
-        // Who has something to show already looks whether there is more, and does not wait for it.
+        // While records are queued for the caller, the Fetch does not wait at the broker.
         let is_waited_for = self.queue.is_empty();
         let wait = if is_waited_for { self.config.fetch_time_max } else { Duration::ZERO };
         let request = FetchRequest {
@@ -235,7 +234,7 @@ impl Consumer {
         })
     }
 
-    /// Sends a question that the leader may take `at_most` for.
+    /// Sends a request. The leader may delay it for `at_most`, which is added to the request timeout.
     fn send_request(
         &mut self,
         leader: i32,
@@ -253,7 +252,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Waits for answers, for the group and for whatever is due.
+    /// Waits for a response from a leader or the coordinator, or for the next timer.
     pub(super) fn wait(&mut self, at_most: Duration) -> Result<(), Exception> {
         let now = Instant::now();
         let (mut polled, mut interests, mut until) = (Vec::new(), Vec::new(), now + at_most);
@@ -290,7 +289,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// The rows of an answer, if it is here.
+    /// Returns the partition entries of the response, if it has arrived.
     fn take_response(&mut self, leader: i32, is_ready: bool) -> Result<Vec<PartitionResult>, Error> {
         let Some(link) = self.links.get_mut(&leader) else { return Ok(Vec::new()) };
         let (Some(in_flight), Some(connection)) = (link.in_flight, link.node_connection.connection()) else {
@@ -339,7 +338,7 @@ impl Consumer {
         part.is_in_flight = false;
         let at = part.fetch_at.unwrap_or_default();
         match (ErrorCode::try_from(row.code).unwrap_or(ErrorCode::UnknownServerError), row.found) {
-            // No record is as new as the time that was asked for.
+            // The partition has no record at or after the timestamp.
             (ErrorCode::None, Payload::Offset(..0)) => part.begins_at_end = true,
             (ErrorCode::None, Payload::Offset(offset)) => {
                 (part.fetch_at, part.consumed) = (Some(offset), Some(offset));
@@ -352,7 +351,7 @@ impl Consumer {
                     self.queue.push_back(fetched);
                 }
             }
-            // Looked up anew, by the rules for what was never committed.
+            // `auto.offset.reset` applies, as if no offset had been committed.
             (ErrorCode::OffsetOutOfRange, _) => (part.fetch_at, part.committed) = (None, Some(-1)),
             (ErrorCode::TopicAuthorizationFailed, _) => return Err(Exception::unauthorized(&[topic])),
             (ErrorCode::CorruptMessage, _) => {
@@ -372,13 +371,12 @@ impl Consumer {
         Ok(())
     }
 
-    /// A line is of no more use.
     fn disconnect(&mut self, leader: i32) {
         self.links.remove(&leader);
         self.forget_leader(leader);
     }
 
-    /// Another broker may lead by now.
+    /// Schedules a metadata refresh, since the leader may have changed.
     fn forget_leader(&mut self, leader: i32) {
         for part in self.assigned.iter_mut().filter(|part| part.leader == leader) {
             (part.leader, part.is_in_flight) = (-1, false);

@@ -1,7 +1,7 @@
-//! A seat in a group: what both kinds of groups have in common, and which of them is meant.
+//! Group membership: the parts that the classic and the KIP-848 protocol share.
 //!
-//! A member never waits: `advance` sends what is due, takes what has come, and tells what that changes. Whoever owns it waits for its
-//! descriptor and its time.
+//! A member never blocks. `advance` sends the request that is due, handles a response that has arrived, and
+//! returns any change of the assignment. The consumer polls the member's socket and timer.
 
 use super::assignors::TopicPartition;
 use super::classic::ClassicMember;
@@ -18,35 +18,35 @@ use std::panic::resume_unwind;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// What a member has to do or may do from now on.
+/// A change of the assignment that the consumer must apply.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Commit and give up all partitions but these.
+    /// Commit, then revoke all partitions except these.
     Keep(Vec<TopicPartition>),
-    /// Others have them by now: nothing may be committed.
+    /// The partitions may have new owners, so their offsets must not be committed.
     Lost,
-    /// These are all that it has.
+    /// The complete new assignment.
     Assigned(Vec<TopicPartition>),
 }
 
-/// By which rules the group goes.
+/// A member of either group protocol.
 #[derive(Debug)]
 pub enum Membership {
     Classic(ClassicMember),
     Consumer(ConsumerMember),
 }
 
-/// How a member names itself when it commits or reads offsets.
+/// Identifies the member in OffsetCommit and OffsetFetch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberInfo {
     pub member_id: String,
     pub instance_id: Option<String>,
-    /// Or the member's epoch.
+    /// The generation id, or the member epoch under KIP-848.
     pub generation: i32,
 }
 
 impl Membership {
-    /// Does what is due; `topics` are those that the member wants, with the number of their partitions.
+    /// Drives the group protocol. `topics` has the subscribed topics with their partition counts.
     pub fn advance(
         &mut self,
         cluster: &mut Cluster,
@@ -58,17 +58,17 @@ impl Membership {
         }
     }
 
-    /// The partitions that were given are in use, and no others.
+    /// Confirms that the consumer now owns exactly these partitions.
     pub fn acknowledge(&mut self, partitions: &[TopicPartition]) {
         if let Self::Consumer(member) = self {
             member.acknowledge(partitions);
         }
     }
 
-    /// The topics have changed.
+    /// Called when the subscribed topics have changed.
     pub fn resubscribe(&mut self) {
         match self {
-            // It sees by itself that it has joined for others.
+            // A classic member detects the change in `advance`.
             Self::Classic(_) => {}
             Self::Consumer(member) => member.resubscribe(),
         }
@@ -82,7 +82,7 @@ impl Membership {
         }
     }
 
-    /// What to wait for, and until when.
+    /// The socket to poll, and when `advance` is due at the latest.
     #[must_use]
     pub fn interest(&self) -> (Option<sockets::Interest>, Instant) {
         match self {
@@ -91,7 +91,7 @@ impl Membership {
         }
     }
 
-    /// Leaves, as far as somebody hears it by then.
+    /// Leaves the group on a best-effort basis, waiting no longer than `until`.
     pub fn leave(&mut self, cluster: &mut Cluster, until: Instant) {
         match self {
             Self::Classic(member) => member.leave(cluster, until),
@@ -100,18 +100,18 @@ impl Membership {
     }
 }
 
-/// The connection to the coordinator, with one request under way at most. Nothing waits for it but who leaves.
+/// The connection to the group coordinator, with at most one request in flight. It blocks only when leaving.
 #[derive(Debug)]
 pub struct CoordinatorClient {
     pub group: String,
-    /// How long a question may go unanswered, beyond what the coordinator may take for it.
+    /// Added to the time for which the coordinator may delay a request.
     pub request_timeout: Duration,
     connection: Option<Connection>,
-    /// Who looks for the coordinator.
+    /// The thread that finds the coordinator and connects to it.
     lookup: Option<JoinHandle<Result<Connection, Exception>>>,
-    /// Until when the answer to the question under way is waited for.
+    /// When the request in flight times out.
     response_deadline: Option<Instant>,
-    /// Nothing is sent before.
+    /// No request is sent before this time.
     pub due: Instant,
 }
 
@@ -147,7 +147,8 @@ impl CoordinatorClient {
         self.response_deadline.is_some()
     }
 
-    /// Whether it is time for the next question and somebody is there to ask. If nobody is, the coordinator is looked for meanwhile.
+    /// Whether the next request is due and the coordinator is connected. Starts a coordinator lookup if
+    /// needed.
     pub fn is_ready(&mut self, cluster: &Cluster) -> Result<bool, Exception> {
         if self.is_in_flight() || self.due > Instant::now() {
             return Ok(false);
@@ -168,7 +169,7 @@ impl CoordinatorClient {
         Ok(self.connection.is_some())
     }
 
-    /// What Kafka's client says of a group that its user may not join.
+    /// Adds the group id to an authorization error, as Kafka's client does.
     #[must_use]
     pub fn with_group_id(&self, exception: Exception) -> Exception {
         if exception.is("GroupAuthorization") {
@@ -180,8 +181,8 @@ impl CoordinatorClient {
         exception
     }
 
-    /// Sends a question in the highest version up to this one; `make` has it for the version that is taken. The coordinator may take
-    /// `at_most` for it. Who has not asked whether somebody is there waits for that.
+    /// Sends the request that `make` builds for the negotiated version. The coordinator may delay it for
+    /// `at_most`. Blocks to find the coordinator if there is no connection.
     pub fn send_request<'q, R: Request<'q>>(
         &mut self,
         cluster: &mut Cluster,
@@ -207,8 +208,7 @@ impl CoordinatorClient {
         Ok(())
     }
 
-    /// What `read` makes of the answer, if it is here. That the connection is lost, or that nothing has come for too long, is one error
-    /// of many.
+    /// Passes the response to `read`, if it has arrived. A disconnect or a timeout becomes NETWORK_EXCEPTION.
     pub fn take_response<'q, R: Request<'q>, T>(
         &mut self,
         read: impl for<'r> FnOnce(R::Response<'r>) -> T,
@@ -227,7 +227,8 @@ impl CoordinatorClient {
         }))
     }
 
-    /// Waits a little for an answer that nobody needs, so that the question is heard before the connection goes.
+    /// Waits briefly for the pending response, so that the coordinator handles the request before the
+    /// disconnect.
     pub fn await_response(&mut self, until: Instant) {
         const MOMENT: Duration = Duration::from_secs(2);
         let until = until.min(Instant::now() + MOMENT);
@@ -241,13 +242,13 @@ impl CoordinatorClient {
         (self.connection, self.response_deadline) = (None, None);
     }
 
-    /// Looks for the coordinator anew, after a moment.
+    /// Drops the connection. The coordinator is looked up again after a backoff.
     pub fn disconnect(&mut self) {
         (self.connection, self.response_deadline) = (None, None);
         self.due = Instant::now() + RETRY_BACKOFF;
     }
 
-    /// Whether the error says that somebody else coordinates the group, or nobody yet.
+    /// Whether the error means that the coordinator has moved or is unavailable.
     #[must_use]
     pub fn is_coordinator_error(code: ErrorCode) -> bool {
         matches!(
@@ -260,11 +261,11 @@ impl CoordinatorClient {
     }
 }
 
-/// A connection to a group's coordinator, of which it is known which versions it speaks.
+/// Connects to the group's coordinator and negotiates API versions.
 fn find(cluster: &mut Cluster, group: &str) -> Result<Connection, Exception> {
     let mut connection = cluster.connect(Route::Group(group))?;
     let ready = connection.versions().map(|_| ()).and_then(|()| connection.set_nonblocking());
-    // Whoever hangs up at once is not there.
+    // An immediate disconnect is retried like a timeout.
     ready.map_err(|error| Exception::kafka("Timeout", error.to_string()))?;
     Ok(connection)
 }

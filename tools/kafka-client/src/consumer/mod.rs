@@ -1,14 +1,15 @@
-//! A consumer as Kafka's is, for tools: alone with partitions of its choice, or as a member of a group.
+//! A consumer modelled on Kafka's, with manual assignment or as a member of a group.
 //!
-//! It runs in the caller's thread: fetches go out and answers come in while the caller waits in `poll`, and one fetch for each
-//! broker is under way while the caller looks at what came before. Heartbeats go out there too, so whoever lets more than a
-//! session pass between two calls loses its seat, as it would in Kafka after `max.poll.interval.ms`.
+//! It runs in the caller's thread, and does its I/O in `poll`. One Fetch per broker is in flight while the
+//! caller processes earlier records. Heartbeats are sent from `poll` too, so a caller that does not poll
+//! within the session timeout is removed from the group, as it would be in Kafka after
+//! `max.poll.interval.ms`.
 //!
 //! Invariants:
-//! - one broker that is dead or silent holds up its own partitions alone; a question that it does not answer within
-//!   `request.timeout.ms` is asked again, of whoever leads then;
-//! - of each partition at most two answers are held;
-//! - only what the caller has looked at (`consumed`) is committed.
+//! - a dead or unresponsive broker delays only its own partitions, and after `request.timeout.ms` the request
+//!   is retried at the current leader;
+//! - at most two responses are buffered per partition;
+//! - only offsets that the caller has marked as `consumed` are committed.
 
 mod assignors;
 mod classic;
@@ -42,67 +43,63 @@ use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
-/// How soon a topic that is not there is asked for again.
+/// The metadata refresh interval while a topic or a leader is missing.
 const ABSENT_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How long a consumer closes unless the caller says otherwise.
+/// The default timeout of `close`.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a question to the cluster may take before the caller's own time is looked at again.
+/// The time limit of a blocking lookup or commit, after which `poll` checks the caller's deadline again.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What is to be read.
 #[derive(Clone, Debug)]
 pub enum Subscription {
     Topics(Vec<String>),
     /// Topics whose whole name matches.
     Matching(FullMatch),
-    /// Partitions of the caller's choice, outside any group.
+    /// Manual assignment, without group membership.
     Partitions(Vec<TopicPartition>),
 }
 
-/// One partition that is being read.
 #[derive(Debug)]
 struct Assigned {
     at: TopicPartition,
     leader: i32,
     /// Where the next fetch begins.
     fetch_at: Option<i64>,
-    /// Behind what the caller has looked at.
+    /// The offset after the last record that the caller has processed.
     consumed: Option<i64>,
     committed: Option<i64>,
-    /// No record is as new as the one to begin with: it begins at the end.
+    /// The reset timestamp is after the last record, so the position is reset to the log end offset.
     begins_at_end: bool,
-    /// Its leader is asked about it.
     is_in_flight: bool,
-    /// Answers that the caller has not got yet.
+    /// The number of buffered responses that `poll` has not returned yet.
     queued: usize,
 }
 
-/// See the module's comment.
 #[derive(Debug)]
 pub struct Consumer {
     config: ConsumerConfig,
     cluster: Cluster,
     subscription: Subscription,
     membership: Option<Membership>,
-    /// Topics that are read, with the number of their partitions.
+    /// The subscribed topics with their partition counts.
     topics: BTreeMap<String, i32>,
     topics_due: Instant,
     assigned: Vec<Assigned>,
     links: BTreeMap<i32, Link>,
-    /// Where the brokers are.
+    /// Broker addresses by id.
     nodes: BTreeMap<i32, String>,
     queue: VecDeque<Fetched>,
     commit_due: Instant,
     leaders_due: Option<Instant>,
     metadata_lookup: Option<MetadataLookup>,
     is_paused: bool,
-    /// What has happened to the assignment, for callers who want to know.
+    /// Assignment changes that `event` has not returned yet.
     events: VecDeque<Event>,
 }
 
-/// A change of what is read.
+/// A change of the assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     Revoked(Vec<TopicPartition>),
@@ -115,7 +112,7 @@ pub(crate) fn random_member_id() -> Uuid {
 }
 
 impl Consumer {
-    /// `props` are Kafka's settings of a consumer; `bootstrap.servers` among them.
+    /// `props` are Kafka's consumer configs, including `bootstrap.servers`.
     pub fn new(mut props: Props, subscription: Subscription) -> Result<Self, Exception> {
         crate::client_config::resolve(&mut props)?;
         let config = ConsumerConfig::new(&props)?;
@@ -180,12 +177,12 @@ impl Consumer {
         &self.config
     }
 
-    /// What has happened to the assignment since this was last asked.
+    /// Takes the oldest unreported change of the assignment.
     pub fn event(&mut self) -> Option<Event> {
         self.events.pop_front()
     }
 
-    /// Reads a partition from `offset` on, which must be one of those that were asked for.
+    /// Sets the fetch position of an assigned partition.
     pub fn seek(&mut self, topic: &str, partition: i32, offset: i64) {
         self.queue.retain(|fetched| fetched.topic != topic || fetched.partition != partition);
         if let Some(part) = self.assigned.iter_mut().find(|part| part.at.0 == topic && part.at.1 == partition)
@@ -204,7 +201,7 @@ impl Consumer {
         loop {
             let done = self.turn(until);
             match done {
-                // Brokers that are away may come back.
+                // Unreachable brokers may recover before the deadline.
                 Err(exception) if exception.is("Timeout") && Instant::now() < until => {}
                 Err(exception) if exception.is("Timeout") => return Ok(None),
                 Ok(None) if Instant::now() < until => {}
@@ -225,7 +222,7 @@ impl Consumer {
             }
         }
         match self.find_committed() {
-            // Partitions that were read already are read on.
+            // Partitions that already have a position keep fetching.
             Err(exception) if exception.is("Timeout") => {}
             done => done?,
         }
@@ -234,26 +231,25 @@ impl Consumer {
         Ok(None)
     }
 
-    /// What is being read.
     #[must_use]
     pub fn assignment(&self) -> Vec<TopicPartition> {
         self.assigned.iter().map(|part| part.at.clone()).collect()
     }
 
-    /// Whether it is known where to begin in every partition.
+    /// Whether every assigned partition has a fetch position.
     #[must_use]
     pub fn has_positions(&self) -> bool {
         !self.assigned.is_empty() && self.assigned.iter().all(|part| part.fetch_at.is_some())
     }
 
-    /// The caller has looked at all records of a partition before `offset`.
+    /// Marks the partition's records before `offset` as processed.
     pub fn consumed(&mut self, topic: &str, partition: i32, offset: i64) {
         if let Some(part) = self.part(topic, partition) {
             part.consumed = Some(offset);
         }
     }
 
-    /// Commits if that is the consumer's habit, and leaves its group, as far as both are heard within `at_most`.
+    /// Commits if `enable.auto.commit` is set, and leaves the group. Both are best effort within `at_most`.
     pub fn close(mut self, at_most: Duration) {
         let until = Instant::now() + at_most;
         self.cluster.set_timeout(at_most.min(LOOKUP_TIMEOUT));
@@ -270,7 +266,7 @@ impl Consumer {
         self.assigned.iter_mut().find(|part| part.at.1 == partition && part.at.0 == topic)
     }
 
-    /// Keeps the seat in the group, and does what the group asks for.
+    /// Refreshes the subscription, drives the group protocol and applies assignment changes.
     fn coordinate(&mut self) -> Result<(), Exception> {
         if !matches!(self.subscription, Subscription::Partitions(_)) && self.topics_due <= Instant::now() {
             let topics = self.find_topics()?;
@@ -338,7 +334,8 @@ impl Consumer {
         self.queue.retain(is_used);
     }
 
-    /// The topics that are wanted and there. Those that are named are made by the broker, if it does that.
+    /// Returns the subscribed topics that exist. The broker may auto-create topics that are subscribed by
+    /// name.
     fn find_topics(&mut self) -> Result<BTreeMap<String, i32>, Exception> {
         let names = match &self.subscription {
             Subscription::Topics(names) => Some(names.clone()),

@@ -1,6 +1,7 @@
-//! A member of a group of KIP-848: it tells what it wants and what it has, and the coordinator answers with what it is to have.
+//! A member of a KIP-848 group. Its heartbeats carry the subscription and the owned partitions, and the
+//! coordinator responds with the assignment.
 //!
-//! Invariant: what the member is told to give up is told back as given up before it gets anything else.
+//! Invariant: the member acknowledges a revocation before it takes new partitions.
 
 use super::assignors::TopicPartition;
 use super::group::{Change, CoordinatorClient, MemberInfo};
@@ -19,16 +20,15 @@ pub struct ConsumerMember {
     pub assignor: Option<String>,
     member_id: String,
     epoch: i32,
-    /// What the coordinator has last been told that we have; `None` is to be told again.
+    /// The owned partitions in the last heartbeat. `None` means that they must be sent again.
     reported: Option<Vec<TopicPartition>>,
     owned: Vec<TopicPartition>,
-    /// What it is to have once it has given up the rest.
+    /// The assignment to apply after the revocation.
     target: Option<Vec<TopicPartition>>,
     is_subscription_sent: bool,
     ids: BTreeMap<Uuid, String>,
 }
 
-/// What a heartbeat's answer says.
 struct HeartbeatResult {
     code: i16,
     message: Option<String>,
@@ -140,7 +140,7 @@ impl ConsumerMember {
         };
         self.coordinator.send_request(cluster, i16::MAX, Duration::ZERO, |version| {
             ConsumerGroupHeartbeatRequest {
-                // Before version 1 the coordinator gives out the ids.
+                // Before version 1 the coordinator generates the member id.
                 member_id: if is_first && version == 0 { "".into() } else { request.member_id },
                 ..request
             }

@@ -1,4 +1,4 @@
-//! Where a consumer begins, and how far it says it has come.
+//! The consumer's start positions and offset commits.
 
 use super::group::MemberInfo;
 use super::{Consumer, Reset, TopicPartition};
@@ -24,7 +24,7 @@ pub(super) const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
 impl Consumer {
-    /// Asks the group where it stands in partitions that are new here.
+    /// Fetches the committed offsets of newly assigned partitions.
     pub(super) fn find_committed(&mut self) -> Result<(), Exception> {
         let is_unknown = |part: &&super::Assigned| part.fetch_at.is_none() && part.committed.is_none();
         let unknown: Vec<TopicPartition> =
@@ -49,7 +49,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Where to begin in partitions that nothing was committed of, as a time for ListOffsets.
+    /// The ListOffsets timestamp for `auto.offset.reset`.
     pub(super) fn reset_time(&self) -> Result<i64, Exception> {
         Ok(match self.config.reset {
             Reset::Earliest => EARLIEST,
@@ -66,7 +66,7 @@ impl Consumer {
         })
     }
 
-    /// What the group has committed; -1 where that is nothing.
+    /// Sends OffsetFetch. A partition without a committed offset gets -1.
     fn committed(
         &mut self,
         group: &str,
@@ -106,7 +106,7 @@ impl Consumer {
             checked(response.error_code, None)?;
             let mut found = BTreeMap::new();
             let mut take = |topic: &str, partition: i32, code: i16, offset: i64| {
-                // What a transaction is about to commit is waited for.
+                // A pending transactional commit returns UNSTABLE_OFFSET_COMMIT, which is retried.
                 checked(code, None)?;
                 found.insert((topic.to_owned(), partition), offset);
                 Ok::<(), Error>(())
@@ -128,18 +128,18 @@ impl Consumer {
         })
     }
 
-    /// Commits every so often, if that is the consumer's habit.
+    /// Commits every `auto.commit.interval.ms` if `enable.auto.commit` is set.
     pub(super) fn maybe_commit(&mut self) {
         if !self.config.is_auto_commit || self.membership.is_none() || Instant::now() < self.commit_due {
             return;
         }
-        // What could not be said now is said the next time.
+        // The next auto-commit makes up for a failed one.
         let _ = self.commit(None);
         self.commit_due = Instant::now() + self.config.commit_interval;
     }
 
-    /// Tells the group how far its member has come, in one partition or in all. Gives what was committed, with the error of each
-    /// partition.
+    /// Commits the consumed offset of one partition or of all. Returns each partition's offset and error
+    /// code.
     pub fn commit(
         &mut self,
         only: Option<&TopicPartition>,
@@ -188,7 +188,7 @@ impl Consumer {
             for topic in &response.topics {
                 for row in &topic.partitions {
                     let code = ErrorCode::try_from(row.error_code).unwrap_or(ErrorCode::UnknownServerError);
-                    // Of a coordinator that is elsewhere all rows say so.
+                    // OffsetCommit reports coordinator errors in every partition entry.
                     if code.retriable() && code != ErrorCode::UnknownTopicOrPartition {
                         checked(row.error_code, None)?;
                     }

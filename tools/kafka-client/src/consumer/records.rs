@@ -1,8 +1,9 @@
-//! The records of one fetched partition, one at a time out of the bytes that the broker sent.
+//! Iterates over the records of one partition in a Fetch response.
 //!
 //! Invariants:
-//! - only committed records come out where that was asked for, and never those of control batches;
-//! - one batch is unpacked at a time; a record is copied only where it was compressed or is of an old format.
+//! - control batches are always skipped, and aborted records are skipped under `read_committed`;
+//! - one batch is decompressed at a time, and a record is copied only if it is compressed or in a legacy
+//!   format.
 
 use crate::failure::Exception;
 use client::{Aborted, FetchedRecord, unpack_records};
@@ -10,10 +11,10 @@ use protocol::compress::{Codec, Scratch, decompress};
 use protocol::records::{BatchError, Headers, MixedBatch, OldError, Record, TimestampType};
 use protocol::{Offset, ProducerId, Timestamp};
 
-/// The most that one batch may unpack to.
+/// The maximum size of a decompressed batch.
 const DECOMPRESSED_SIZE_MAX: u64 = 1 << 30;
 
-/// What came of one partition.
+/// The fetched records of one partition.
 #[derive(Debug)]
 pub struct Fetched {
     pub topic: String,
@@ -21,20 +22,20 @@ pub struct Fetched {
     bytes: Vec<u8>,
     /// Where the next batch begins.
     at: usize,
-    /// Records before it were not asked for, or have been given out.
+    /// Records before this offset precede the fetch offset, or have been returned.
     next: Offset,
     aborted: Aborted,
     batch: Option<Batch>,
-    /// Records of an old batch, the next one last.
+    /// The records of a legacy batch, in reverse order.
     old: Vec<FetchedRecord>,
     decompressed: Vec<u8>,
     scratch: Scratch,
 }
 
-/// The batch whose records are being given out.
+/// The batch that is being iterated.
 #[derive(Clone, Copy, Debug)]
 struct Batch {
-    /// Where the next record begins: in the bytes or, if `is_packed`, in what was unpacked of them.
+    /// The position of the next record: in `bytes`, or in `decompressed` if `is_compressed`.
     at: usize,
     end: usize,
     is_compressed: bool,
@@ -42,23 +43,22 @@ struct Batch {
     base_offset: Offset,
     next_offset: Offset,
     base_timestamp: Timestamp,
-    /// The broker's time, where it put one.
+    /// Set if the timestamp type is LogAppendTime.
     append_time: Option<Timestamp>,
 }
 
 impl Batch {
-    /// The same behind its next record.
+    /// Advances past one record of `size` bytes.
     fn advance(self, size: usize) -> Self {
         Self { at: self.at + size, left: self.left - 1, ..self }
     }
 }
 
-/// One record.
 #[derive(Clone, Copy, Debug)]
 pub struct ConsumerRecord<'a> {
     pub offset: i64,
     pub timestamp: i64,
-    /// None in the oldest format.
+    /// `None` in message format v0.
     pub timestamp_type: Option<TimestampType>,
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
@@ -89,13 +89,13 @@ impl Fetched {
         }
     }
 
-    /// The offset behind what was given out so far, and behind whatever there was to skip.
+    /// The offset after the last returned or skipped record.
     #[must_use]
     pub fn position(&self) -> i64 {
         self.next.0
     }
 
-    /// The offset behind all whole batches: where to fetch next.
+    /// The offset after the last complete batch, which is the next fetch offset.
     #[must_use]
     pub fn end(&self) -> Offset {
         let (mut rest, mut end) = (&self.bytes[self.at..], self.next);
@@ -106,7 +106,6 @@ impl Fetched {
         end
     }
 
-    /// The next record; `None` behind the last.
     pub fn next_record(&mut self) -> Result<Option<ConsumerRecord<'_>>, Exception> {
         while self.old.is_empty() {
             match self.batch {
@@ -153,11 +152,11 @@ impl Fetched {
         Record::parse(&bytes[batch.at..batch.end]).map_err(|why| fetch_error(format!("{why:?}")))
     }
 
-    /// Goes on to the next batch; false: there is none.
+    /// Opens the next batch. Returns false if there is none.
     fn open_next(&mut self) -> Result<bool, Exception> {
         let bytes = &self.bytes[self.at..];
         let batch = match MixedBatch::parse(bytes) {
-            // The broker cuts its answer where it is full.
+            // The broker may truncate the last batch at the fetch size limit.
             _ if bytes.is_empty() => return Ok(false),
             Err(OldError::Batch(BatchError::Torn { .. })) => return Ok(false),
             parsed => parsed.map_err(|why| fetch_error(format!("{why:?}")))?,
@@ -208,7 +207,7 @@ impl Fetched {
             append_time: (view.timestamp_type() == TimestampType::LogAppendTime)
                 .then(|| view.max_timestamp()),
         };
-        // The first batch may begin before what was asked for.
+        // The first batch may begin before the fetch offset.
         while batch.left > 0 && batch.base_offset < self.next {
             let record = self.record(&batch)?;
             if batch.base_offset.plus(i64::from(record.offset_delta)) >= self.next {
@@ -220,7 +219,7 @@ impl Fetched {
         Ok(true)
     }
 
-    /// Gives out a record that nothing else holds.
+    /// Copies a legacy record into the buffer, so that the result can borrow from it.
     fn keep_old(&mut self, record: FetchedRecord) -> ConsumerRecord<'_> {
         self.next = record.offset.plus(1);
         self.decompressed.clear();

@@ -1,10 +1,10 @@
 //! The sticky assignors: a balanced assignment in which members keep as many of their partitions as possible.
 //!
-//! Our own consumer revokes all its partitions before it rejoins, as Kafka's does with its default assignors. Other members of
-//! a cooperative group (KIP-429) keep reading during a rebalance.
+//! Our own consumer revokes all its partitions before it rejoins, as Kafka's does with its default assignors.
+//! Other members of a cooperative group (KIP-429) keep reading during a rebalance.
 //!
-//! Invariant: in a cooperative group a partition that changes its owner is assigned to no member in this generation. Its owner
-//! then revokes it and rejoins, and the next generation assigns it.
+//! Invariant: in a cooperative group a partition that changes its owner is assigned to no member in this
+//! generation. Its owner then revokes it and rejoins, and the next generation assigns it.
 
 use super::assignors::{Member, TopicPartition};
 use std::collections::BTreeMap;

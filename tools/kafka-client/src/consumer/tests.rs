@@ -1,4 +1,4 @@
-//! The consumer against brokers that fail it.
+//! Tests of the consumer against failing brokers.
 
 use super::*;
 use crate::stub::{Reply, StubRequest, brokers};
@@ -19,7 +19,7 @@ fn partitions(count: i32) -> Subscription {
     Subscription::Partitions((0..count).map(|index| ("t".to_owned(), index)).collect())
 }
 
-/// Answers a Fetch with one record in each of the partitions that the node leads.
+/// Responds to a Fetch with one record in the partition that the node leads.
 fn a_record(request: &StubRequest<'_>) -> Reply {
     let mut batch = BatchBuilder::new(Offset::ZERO);
     batch.append(Timestamp(0), None, Some(b"v"), []);

@@ -1,4 +1,5 @@
-//! The file of a drain: a reassignment plan with the original replica order, and whose drain it is.
+//! The file of a drain: a reassignment plan with the original replica order, the cluster id and the drained
+//! brokers.
 //!
 //! A file of an earlier release is only the plan, and is accepted for any cluster.
 

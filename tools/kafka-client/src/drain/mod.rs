@@ -1,7 +1,8 @@
-//! `corelog cluster drain` and `restore`: leadership off a broker before maintenance, and back after it.
+//! Moves leadership off a broker before maintenance, and back after it.
 //!
-//! No record is copied. The broker goes to the end of its partitions' lists of replicas, so that the controller's own balancing
-//! leaves it alone, and the preferred leaders are elected. Both commands may be broken off and run again.
+//! No record is copied. The broker moves to the end of each replica list, so that the controller's leader
+//! rebalancing leaves it alone, and the preferred leaders are elected. Both commands may be interrupted and
+//! run again.
 //!
 //! Invariants:
 //! - The order of a partition's replicas is in the file before it is changed, and in the cluster's record if
@@ -25,7 +26,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// Partitions in one request; a controller refuses more than 10,000 changes at once.
+/// The partitions per request. A controller rejects more than 10,000 changes at once.
 const PARTITIONS_MAX: usize = 2_000;
 const PREFERRED: i8 = 0;
 
@@ -60,7 +61,7 @@ pub fn drain(
         let mut led = partitions(cluster)?;
         let mut wanted = Assignment::new();
         for (name, partition) in led.iter().filter(|(name, _)| !moving.contains_key(name)) {
-            // Where it only follows it goes to the end as well, or it would lead when the next broker stops.
+            // A follower moves to the end as well, or it would become leader when the next broker stops.
             let is_ahead = partition.replicas.iter().rev().skip(1).any(|id| *id == broker);
             if let Some(replicas) =
                 drained(partition, broker).filter(|_| is_ahead || partition.leader == broker)
@@ -158,7 +159,7 @@ pub fn restore(
     }
 }
 
-/// Those of `brokers` that the cluster's record or a file in `dir` has as drained.
+/// Returns the `brokers` that are drained according to the cluster's record or a file in `dir`.
 pub fn drained_brokers(
     cluster: &mut Cluster,
     brokers: impl IntoIterator<Item = i32>,
@@ -270,7 +271,8 @@ fn delete(cluster: &mut Cluster, saved: &DrainFile, file: &str) -> Result<Option
     }))
 }
 
-/// The broker's replicas in topics that the user may not describe. DescribeLogDirs ignores the ACLs of topics.
+/// The broker's replicas in topics that the user may not describe. DescribeLogDirs ignores the ACLs of
+/// topics.
 fn hidden_count(cluster: &mut Cluster, broker: i32) -> Result<usize, Exception> {
     // The broker may have stopped during the drain.
     if !cluster.nodes()?.iter().any(|node| node.id == broker) {
@@ -296,12 +298,13 @@ fn retain_hidden(cluster: &mut Cluster, orders: &mut Assignment) -> Result<(), E
     Ok(())
 }
 
-/// In any order.
+/// Compares the replica sets, ignoring their order.
 fn has_replicas(partition: &Partition, replicas: &[i32]) -> bool {
     partition.replicas.len() == replicas.len() && replicas.iter().all(|id| partition.replicas.contains(id))
 }
 
-/// The same replicas with one that can lead in front and the broker last; `None` if no other can lead.
+/// Reorders the replicas with an in-sync replica first and the broker last. `None` if no other replica is in
+/// sync.
 fn drained(partition: &Partition, broker: i32) -> Option<Vec<i32>> {
     let mut replicas = partition.replicas.clone();
     replicas.sort_by_key(|id| (*id == broker, !partition.isr.contains(id)));
@@ -311,13 +314,14 @@ fn drained(partition: &Partition, broker: i32) -> Option<Vec<i32>> {
         .then_some(replicas)
 }
 
-/// Whether a partition has the replicas that it had, but not yet their order or this leader.
+/// Whether the partition still has its original replicas, but not yet their order or this leader.
 fn needs_restore(now: &Partition, before: &[i32], broker: i32) -> bool {
     has_replicas(now, before)
         && (now.replicas != before || (before.first() == Some(&broker) && now.leader != broker))
 }
 
-/// Asks for these orders and for their first replicas to lead. What comes of it is seen in the metadata a moment later.
+/// Reassigns the replica orders and elects the preferred leaders. The metadata shows the result a moment
+/// later.
 fn reorder(cluster: &mut Cluster, wanted: &Assignment) -> Result<(), Exception> {
     let names: Vec<PartitionName> = wanted.keys().cloned().collect();
     for names in names.chunks(PARTITIONS_MAX) {

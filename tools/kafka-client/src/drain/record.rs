@@ -19,7 +19,7 @@ pub(super) type Records = BTreeMap<i32, Assignment>;
 const PREFIX: &str = "corelog.drained.";
 /// A key ends with the first partition that takes it past this size.
 const KEY_SIZE: usize = 4 << 10;
-/// For one broker. Every node keeps the keys in memory, and returns them with its configs.
+/// The limit per broker. Every node keeps the keys in memory, and returns them with its configs.
 const KEYS_COUNT_MAX: usize = 128;
 /// Stands for a dot in a topic name, because brokers classify a key by the words between its dots.
 const DOT: &str = "~";

@@ -1,4 +1,4 @@
-//! The settings of a producer, by the names and with the defaults of Kafka's own.
+//! The producer configs, with the names and defaults of Kafka's producer.
 //!
 //! `client_config.rs` lists the keys that are read here, and deals with all others.
 
@@ -18,13 +18,13 @@ pub struct ProducerConfig {
     pub linger: Duration,
     pub request_size_max: usize,
     pub request_timeout: Duration,
-    /// From when a batch was begun to when it has failed.
+    /// Measured from the creation of a batch.
     pub delivery_timeout: Duration,
     pub retries: u32,
     pub retry_backoff: Duration,
-    /// Bytes of records that wait for an answer.
+    /// `buffer.memory`: the limit on bytes of unacknowledged records.
     pub buffer_size_max: usize,
-    /// How long a record may wait for metadata or for room.
+    /// `max.block.ms`: how long `send` may wait for metadata or buffer memory.
     pub block_time_max: Duration,
     pub in_flight_max: usize,
     pub is_idempotent: bool,
@@ -63,7 +63,7 @@ impl ProducerConfig {
             None => None,
             Some(value) => Some(flag("enable.idempotence", value)?),
         };
-        // Without a word on it, it is given up for whatever does not go with it.
+        // Unless `enable.idempotence` is set explicitly, a conflicting config disables idempotence.
         let clash = if acks != -1 {
             Some(
                 "Must set acks to all in order to use the idempotent producer. Otherwise we cannot guarantee idempotence.",
@@ -136,7 +136,7 @@ fn flag(key: &str, value: &str) -> Result<bool, Exception> {
     }
 }
 
-/// A number within its bounds.
+/// Parses a numeric config and checks its bounds.
 pub fn number<T>(
     props: &Props,
     key: &str,
@@ -158,9 +158,9 @@ where
     Ok(number)
 }
 
-/// A time in milliseconds. Kafka's largest is longer than any run.
+/// Parses a config in milliseconds.
 pub fn ms(props: &Props, key: &str, default: i64) -> Result<Duration, Exception> {
-    /// A year: far enough, and no sum with it overflows.
+    /// One year is longer than any run, and cannot overflow a deadline.
     const LONGEST_MS: i64 = 365 * 86_400_000;
     let ms = number(props, key, default, 0..=i64::MAX)?;
     Ok(Duration::from_millis(ms.min(LONGEST_MS) as u64))

@@ -1,4 +1,4 @@
-//! Who a producer is to the brokers: the id behind idempotence, and transactions.
+//! The producer id and epoch, and transactions.
 
 use super::Producer;
 use super::links::InFlightBatch;
@@ -21,9 +21,9 @@ const END_TXN_VERSION_MAX: i16 = 4;
 #[derive(Debug)]
 pub struct Transaction {
     id: String,
-    /// Topic and partition, by their places.
+    /// Indexes into the producer's topics and their partitions.
     added: BTreeSet<(usize, usize)>,
-    /// Why it cannot be committed any more: a record of it is not stored.
+    /// The first send failure, after which the transaction can only be aborted.
     failure: Option<Exception>,
 }
 
@@ -34,7 +34,7 @@ impl Transaction {
 }
 
 impl<M> Producer<M> {
-    /// Takes over the transactional id of the settings: what another producer had open under it is aborted.
+    /// Initializes `transactional.id`, which aborts a transaction that an earlier producer left open.
     pub fn init_transactions(&mut self) -> Result<(), Exception> {
         let id = self.config.transactional_id.clone().ok_or_else(|| {
             let why = "Transactional method invoked on a non-transactional producer.";
@@ -46,8 +46,8 @@ impl<M> Producer<M> {
         Ok(())
     }
 
-    /// Ends the transaction when all its records are stored; if one of them is not, none is to be seen, and the exception says why.
-    /// The next record begins another one.
+    /// Flushes and commits. If a record has failed, aborts and returns its exception. The next record begins
+    /// a new transaction.
     pub fn commit(&mut self) -> Result<(), Exception> {
         self.check_transaction()?;
         self.flush();
@@ -60,8 +60,7 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Takes back what the transaction has written, as far as somebody hears it: the coordinator does so by itself when the transaction
-    /// has taken too long.
+    /// Aborts on a best-effort basis. If EndTxn fails, the coordinator aborts when the transaction times out.
     pub fn abort(&mut self) {
         let text = "Failing batch since transaction was aborted";
         self.fail_all_queued(&Exception::kafka("TransactionAborted", text));
@@ -73,7 +72,7 @@ impl<M> Producer<M> {
         let (Some(transaction), Some(identity)) = (&mut self.transaction, self.identity) else {
             return Ok(());
         };
-        // What holds nothing has not begun.
+        // A transaction without partitions has not begun.
         if std::mem::take(&mut transaction.added).is_empty() {
             return Ok(());
         }
@@ -90,14 +89,14 @@ impl<M> Producer<M> {
         })
     }
 
-    /// A record was not stored, so that a transaction that it belongs to cannot be committed.
+    /// Records a send failure, so that the current transaction cannot be committed.
     pub(super) fn mark_abortable(&mut self, why: &Exception) {
         if let Some(transaction) = &mut self.transaction {
             transaction.failure.get_or_insert_with(|| why.clone());
         }
     }
 
-    /// Nothing is added to a transaction that cannot be committed.
+    /// Fails if the transaction can only be aborted.
     pub(super) fn check_transaction(&self) -> Result<(), Exception> {
         match self.transaction.as_ref().and_then(|transaction| transaction.failure.clone()) {
             None => Ok(()),
@@ -108,7 +107,8 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Sees to it that an idempotent producer has an id. False: it has none yet, and nothing can be sent.
+    /// Obtains a producer id if idempotence needs one. Returns false while there is none, and nothing can be
+    /// sent.
     pub(super) fn identify(&mut self) -> bool {
         if !self.config.is_idempotent || self.identity.is_some() {
             return true;
@@ -118,7 +118,7 @@ impl<M> Producer<M> {
                 self.use_identity(identity);
                 true
             }
-            // The records wait as long as they may.
+            // The records stay queued until `delivery.timeout.ms`.
             Err(exception) if exception.is("Timeout") => false,
             Err(exception) => {
                 self.fail_all_queued(&exception);
@@ -133,8 +133,8 @@ impl<M> Producer<M> {
         partitions.for_each(|partition| partition.identify(identity));
     }
 
-    /// The sequence numbers of a batch were lost. The producer goes on in its next epoch, where they begin anew. A transaction cannot go
-    /// on without what failed, and stays in its own.
+    /// Bumps the epoch after a batch has left a sequence gap, so that sequences restart at 0. A transactional
+    /// producer keeps its epoch, because its transaction must abort anyway.
     pub(super) fn reset_sequences(&mut self, sent: &InFlightBatch<M>) {
         let (None, Some(identity)) = (&self.transaction, self.identity) else { return };
         if !self.topics[sent.topic].partitions[sent.partition].reset_sequences(&sent.batch) {
@@ -144,7 +144,7 @@ impl<M> Producer<M> {
             Some(epoch) if epoch < i16::MAX => {
                 self.use_identity(Identity { epoch: ProducerEpoch(epoch), ..identity });
             }
-            // There is no further one: it needs another id.
+            // The epoch is exhausted, so the producer needs a new id.
             _ => self.identity = None,
         }
     }
@@ -166,8 +166,7 @@ impl<M> Producer<M> {
         })
     }
 
-    /// Tells the coordinator of partitions that are about to get their first records of this transaction.
-    /// False: they cannot get them now.
+    /// Sends AddPartitionsToTxn for partitions that are new to the transaction. Returns false if that fails.
     pub(super) fn add_to_transaction(&mut self, leader: i32, now: Instant) -> bool {
         let (Some(transaction), Some(identity)) = (&self.transaction, self.identity) else { return true };
         let mut new = Vec::new();
@@ -205,7 +204,7 @@ impl<M> Producer<M> {
             let topics = response.results_by_topic_v3_and_below.iter();
             let mut codes =
                 topics.flat_map(|topic| &topic.results_by_partition).map(|row| row.partition_error_code);
-            // Those that were not tried say so; the first with an error of its own tells why.
+            // The first partition error fails the request.
             match codes.find(|&code| code != 0) {
                 Some(code) => Err(Error::Kafka { code, message: None }),
                 None => Ok(()),

@@ -1,8 +1,8 @@
-//! The producer's lines to the brokers that lead: batches go out, answers come in, and what became of each batch follows from them.
+//! Sends Produce requests to partition leaders, and completes or retries batches on their responses.
 //!
 //! Invariants:
-//! - nothing here waits for one broker, so that one that is dead or silent holds up its own partitions alone;
-//! - a line whose oldest request has no answer within `request.timeout.ms` is given up, and its batches are tried again.
+//! - nothing here blocks on one broker, so a dead or unresponsive broker delays only its own partitions;
+//! - a connection whose oldest request exceeds `request.timeout.ms` is closed, and its batches are retried.
 
 use super::metadata::Topic;
 use super::partition::Batch;
@@ -17,14 +17,15 @@ use protocol::{ApiKey, ErrorCode};
 use std::collections::VecDeque;
 use std::time::Instant;
 
-/// The last version of Produce that names topics and leaves it to the client to add partitions to its transaction.
+/// The last version of Produce that names topics and leaves it to the client to add partitions to its
+/// transaction.
 const PRODUCE_VERSION_MAX: i16 = 11;
 
-/// The line to one broker, with the requests under way, oldest first.
+/// The connection to one broker, with its requests in flight, oldest first.
 pub struct Link<M> {
     node_connection: NodeConnection,
     requests: VecDeque<InFlightRequest<M>>,
-    /// Somebody has been told that the broker is not reached.
+    /// The connection failure has been logged.
     is_failure_logged: bool,
 }
 
@@ -33,7 +34,7 @@ struct InFlightRequest<M> {
     batches: Vec<InFlightBatch<M>>,
 }
 
-/// A batch under way: topic and partition by their places.
+/// A batch in flight. `topic` and `partition` are indexes into the producer's topics.
 pub struct InFlightBatch<M> {
     pub topic: usize,
     pub partition: usize,
@@ -51,7 +52,7 @@ impl<M> Link<M> {
 }
 
 impl<M> Producer<M> {
-    /// Sends full batches, one of each partition in a request, as long as their leaders take more.
+    /// Sends closed batches, one per partition and request, until each leader is at its in-flight limit.
     pub(super) fn send_full(&mut self, now: Instant) {
         let mut leaders: Vec<i32> = Vec::new();
         for partition in self.topics.iter().flat_map(|topic| &topic.partitions) {
@@ -80,7 +81,7 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Whether a leader takes a request now. If there is no line to it, one is made meanwhile.
+    /// Whether a request can be sent to the leader now. Starts to connect if there is no connection.
     fn is_ready(&mut self, leader: i32, now: Instant) -> bool {
         let Some(address) = self.metadata.nodes.get(&leader) else {
             self.metadata.is_stale = true;
@@ -99,7 +100,7 @@ impl<M> Producer<M> {
             is_failure_logged: false,
         });
         let mut connected = link.node_connection.ensure_connected(address, &options);
-        // Brokers hang up on who is silent for long: what is sent then would be lost.
+        // Brokers close idle connections, and a request on a closed connection would be lost.
         let is_idle = link.requests.is_empty();
         if let Some(connection) = link.node_connection.connection().filter(|_| is_idle)
             && connection.pull().is_err()
@@ -112,14 +113,14 @@ impl<M> Producer<M> {
                 link.is_failure_logged &= !is_connected;
                 is_connected && link.requests.len() < self.config.in_flight_max
             }
-            // Trying again does not help.
+            // An unsupported version is not retriable.
             Err(error @ Error::NoVersion(_)) => {
                 let batches = self.take_batches(leader, now);
                 self.fail(batches, &error);
                 false
             }
             Err(_) => {
-                // Another broker may lead by now.
+                // The leader may have changed.
                 self.metadata.is_stale = true;
                 if !std::mem::replace(&mut link.is_failure_logged, true) {
                     let text = format!(
@@ -181,7 +182,7 @@ impl<M> Producer<M> {
         }
     }
 
-    /// What is not answered is done when the socket has all of it.
+    /// With acks=0 a batch is complete once it has been written to the socket.
     fn complete_without_acks(&mut self, node: i32) {
         let Some(link) = self.links.get_mut(&node).filter(|_| self.config.acks == 0) else { return };
         if link.node_connection.connection().is_some_and(|connection| !connection.has_unsent()) {
@@ -191,7 +192,7 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Takes the answers that are there or come by `until`. `now` is when the turn began.
+    /// Handles the responses that arrive by `until`. `now` is when the turn began.
     pub(super) fn poll_responses(&mut self, now: Instant, mut until: Instant) {
         let (mut waiting, mut wanted) = (Vec::new(), Vec::new());
         if self.metadata.is_in_flight() {
@@ -228,7 +229,7 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Does what a socket is ready for.
+    /// Writes pending bytes and handles all complete responses.
     fn serve(&mut self, node: i32) -> Result<(), Error> {
         loop {
             let Some(link) = self.links.get_mut(&node) else { return Ok(()) };
@@ -259,7 +260,7 @@ impl<M> Producer<M> {
             let index = topic.partitions[sent.partition].index;
             let row = rows.iter().find(|row| row.0 == topic.name && row.1 == index);
             match row {
-                // It was stored when it was sent before.
+                // DUPLICATE_SEQUENCE_NUMBER (46) means that an earlier attempt succeeded.
                 Some((_, _, 0 | 46, _, offset)) => self.complete(sent, *offset, None),
                 Some((_, _, code, message, _)) => {
                     let error = Error::Kafka { code: *code, message: message.clone() };
@@ -271,7 +272,7 @@ impl<M> Producer<M> {
         Ok(())
     }
 
-    /// A line is of no more use: all that was under way on it may or may not be stored.
+    /// Closes a connection. Its batches in flight may or may not have been appended.
     fn disconnect(&mut self, node: i32, error: Error) {
         let Some(link) = self.links.remove(&node) else { return };
         let disconnected = |code: ErrorCode, how: &str| Error::Kafka {
@@ -288,7 +289,7 @@ impl<M> Producer<M> {
         }
     }
 
-    /// The broker has not stored a batch.
+    /// Handles a partition error. MESSAGE_TOO_LARGE splits the batch.
     fn on_partition_error(&mut self, sent: InFlightBatch<M>, error: &Error) {
         if error.code() != Some(ErrorCode::MessageTooLarge.code()) {
             return self.fail(vec![sent], error);
@@ -308,18 +309,19 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Sends batches again if that can help, and gives them up otherwise.
+    /// Retries the batches if the error is retriable, and fails them otherwise.
     fn fail(&mut self, batches: Vec<InFlightBatch<M>>, error: &Error) {
         self.metadata.is_stale = true;
         let now = Instant::now();
         let code = error.code().and_then(|code| ErrorCode::try_from(code).ok());
         let is_out_of_order =
             matches!(code, Some(ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId));
-        // Nobody knows whether it is stored.
+        // The outcome of the request is unknown.
         let is_lost = matches!(error, Error::Io(_) | Error::Timeout | Error::Closed)
             || matches!(code, Some(ErrorCode::RequestTimedOut | ErrorCode::NetworkException));
         for sent in batches {
-            // What was sent before it is sent again first. Without that only new numbers help, which a transaction does not get.
+            // A sequence gap closes when an earlier batch is retried. Otherwise it needs an epoch bump, which
+            // a transactional producer does not get.
             let is_early = self.topics[sent.topic].partitions[sent.partition].has_earlier(&sent.batch);
             let is_helped = is_out_of_order && (is_early || self.transaction.is_none());
             let may_help = is_lost || is_helped || code.is_some_and(ErrorCode::retriable);
@@ -337,7 +339,7 @@ impl<M> Producer<M> {
                 partition.requeue(sent.batch, now + self.config.retry_backoff);
                 continue;
             }
-            // The broker waits for the numbers that this batch had.
+            // The broker still expects the sequence numbers of this batch.
             if !is_lost {
                 self.reset_sequences(&sent);
             }
@@ -347,7 +349,7 @@ impl<M> Producer<M> {
         }
     }
 
-    /// What Kafka's producer logs of a batch that is not stored yet.
+    /// The message that Kafka's producer logs when it retries a batch.
     fn retry_message(
         &self,
         sent: &InFlightBatch<M>,
@@ -385,13 +387,13 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Gives up what has waited too long for its turn.
+    /// Fails the queued batches that have exceeded `delivery.timeout.ms`.
     pub(super) fn expire(&mut self, now: Instant) {
         let timeout = self.config.delivery_timeout;
         self.fail_queued(|batch| batch.begun + timeout <= now, Self::expired);
     }
 
-    /// Gives up all that waits for its turn.
+    /// Fails all queued batches.
     pub(super) fn fail_all_queued(&mut self, why: &Exception) {
         self.fail_queued(|_| true, |_, _| why.clone());
     }
@@ -450,7 +452,7 @@ impl<M> Producer<M> {
     }
 }
 
-/// The batches as a request has them. They come topic by topic.
+/// Builds the topic entries of a Produce request. `batches` must be grouped by topic.
 fn topic_data<'a, M>(topics: &'a [Topic<M>], batches: &'a [InFlightBatch<M>]) -> Vec<TopicProduceData<'a>> {
     let mut data: Vec<TopicProduceData<'_>> = Vec::new();
     for sent in batches {

@@ -1,6 +1,6 @@
-//! Who leads the partitions of a producer's topics.
+//! The producer's metadata cache.
 //!
-//! A topic is looked up when it is first named, and that is waited for. Later it is asked for anew beside what else goes on.
+//! The first send to a topic blocks for its metadata. Later refreshes run in the background.
 
 use super::partition::Partition;
 use super::{Producer, partitioner};
@@ -14,17 +14,17 @@ use std::time::Instant;
 pub struct Topic<M> {
     pub name: String,
     pub partitions: Vec<Partition<M>>,
-    /// Where records without a key go until a batch's worth of them has gone there.
+    /// The partition for records without a key, until it has received `batch.size` bytes.
     pub sticky: usize,
     pub sticky_size: usize,
     /// Records placed by the round-robin partitioner.
     pub placed_count: usize,
 }
 
-/// What a producer knows of the cluster, and whether somebody is asking for more.
+/// The broker addresses and the state of the metadata refresh.
 pub struct Metadata {
     pub nodes: BTreeMap<i32, String>,
-    /// Something has shown that it is no longer true.
+    /// An error has shown that the metadata needs a refresh.
     pub is_stale: bool,
     requested_at: Instant,
     lookup: Option<MetadataLookup>,
@@ -42,7 +42,7 @@ impl Metadata {
 }
 
 impl<M> Producer<M> {
-    /// The topic's place; it is looked up, and may be made by the broker, when it is first named.
+    /// Returns the topic's index. On first use it fetches the metadata, which may auto-create the topic.
     pub(super) fn topic(&mut self, name: &str) -> Result<usize, Exception> {
         if let Some(position) = self.topics.iter().position(|topic| topic.name == name) {
             return Ok(position);
@@ -99,7 +99,7 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Has somebody ask who leads if that is due, and takes what has been answered.
+    /// Applies a completed metadata lookup, and starts the next one if it is due.
     pub(super) fn refresh(&mut self, now: Instant) {
         match MetadataLookup::take_result(&mut self.metadata.lookup) {
             None => {}
@@ -112,7 +112,7 @@ impl<M> Producer<M> {
             return;
         }
         (self.metadata.is_stale, self.metadata.requested_at) = (false, now);
-        // Who has a connection is there, most likely.
+        // Connected brokers are tried first, since they are most likely alive.
         let up = self.links.iter().filter(|(_, link)| link.is_connected()).map(|(node, _)| node);
         let servers: Vec<String> = up.filter_map(|node| self.metadata.nodes.get(node).cloned()).collect();
         let mut cluster = self.cluster.fork(&servers);
@@ -121,13 +121,13 @@ impl<M> Producer<M> {
         self.metadata.lookup = Some(MetadataLookup::begin(cluster, names, self.may_create_topics));
     }
 
-    /// When metadata is asked for next, if something waits for that.
+    /// The time of the next refresh, if the metadata is stale.
     pub(super) fn refresh_due(&self) -> Option<Instant> {
         let is_due = self.metadata.is_stale && !self.metadata.is_in_flight();
         is_due.then(|| self.metadata.requested_at + self.config.retry_backoff)
     }
 
-    /// Partitions that have come are used from now on; none ever goes.
+    /// Updates the leaders and adds new partitions. Partitions are never removed.
     fn on_metadata(&mut self, response: Leaders) {
         self.metadata.nodes = response.nodes;
         for topic in &mut self.topics {

@@ -1,13 +1,13 @@
-//! A producer as Kafka's is, for tools: records become batches, batches go to the leaders of their partitions, several at a time.
+//! A producer modelled on Kafka's: it batches records and pipelines the batches to the partition leaders.
 //!
-//! It runs in the caller's thread, but for connecting and asking who leads, which others do meanwhile. Answers are taken whenever the
-//! caller sends or waits, so that a tool that has nothing to send calls `wait`. Each record carries a mark of the caller's, which comes
-//! back when the record is stored or has failed (`delivered`).
+//! It runs in the caller's thread. Only connecting and metadata refreshes run in the background. Responses
+//! are handled when the caller sends or waits, so an idle caller must call `wait`. Each record carries a mark
+//! from the caller, which `delivered` returns once the record is acknowledged or has failed.
 //!
 //! Invariants:
-//! - the records of a partition are stored in the order in which they were sent; with idempotence, also once;
-//! - beside one batch for each partition, no more than `buffer.memory` bytes are held, whatever the caller does;
-//! - each mark comes back exactly once.
+//! - the records of a partition are appended in send order, and exactly once with idempotence;
+//! - at most `buffer.memory` bytes are buffered, plus one open batch per partition;
+//! - each mark is returned exactly once.
 
 mod config;
 mod identity;
@@ -36,31 +36,30 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::Write as _;
 use std::time::{Duration, Instant};
 
-/// A record to be sent.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ProducerRecord<'a> {
     pub topic: &'a str,
-    /// None said: by its key, or wherever there is room.
+    /// `None` lets the partitioner choose.
     pub partition: Option<i32>,
-    /// None said: now.
+    /// `None` means the current time.
     pub timestamp: Option<i64>,
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
     pub headers: &'a [Header<'a>],
 }
 
-/// What became of the records of a batch, in order.
+/// The result of a batch, with the marks of its records in order.
 #[derive(Debug)]
 pub struct BatchResult<M> {
     pub topic: String,
     pub partition: i32,
-    /// -1 where the broker was not asked to answer.
+    /// -1 with acks=0.
     pub base_offset: i64,
     pub marks: Vec<M>,
     pub failure: Option<Exception>,
 }
 
-/// See the module's comment. `M` is what the caller wants back of each record.
+/// `M` is the caller's mark, which is returned with each record's result.
 pub struct Producer<M> {
     config: ProducerConfig,
     cluster: Cluster,
@@ -69,11 +68,11 @@ pub struct Producer<M> {
     links: BTreeMap<i32, Link<M>>,
     identity: Option<Identity>,
     transaction: Option<Transaction>,
-    /// Bytes of batches that wait for an answer.
+    /// Bytes of closed batches that are not acknowledged yet.
     buffered: usize,
-    /// How many records were put into batches that are full.
+    /// The number of records in all batches closed so far.
     closed: u64,
-    /// When the oldest batch that is being filled has waited long enough.
+    /// When `linger.ms` ends for the oldest open batch.
     due: Option<Instant>,
     /// A batch is past `linger.ms` and still open, because it could not be sent yet.
     has_overdue: bool,
@@ -84,7 +83,7 @@ pub struct Producer<M> {
     counts: Counts,
 }
 
-/// What a producer has done so far.
+/// Totals since the producer was created.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
     pub records: u64,
@@ -96,7 +95,8 @@ pub struct Counts {
 }
 
 impl<M> Producer<M> {
-    /// For a tool that never begins a transaction. Kafka's producer fails there if it has a `transactional.id`.
+    /// For a tool that never begins a transaction. Kafka's producer fails there if it has a
+    /// `transactional.id`.
     pub fn without_transactions(props: Props) -> Result<Self, Exception> {
         let producer = Self::new(props)?;
         if producer.config.transactional_id.is_some() {
@@ -105,7 +105,7 @@ impl<M> Producer<M> {
         Ok(producer)
     }
 
-    /// `props` are Kafka's settings of a producer; `bootstrap.servers` among them.
+    /// `props` are Kafka's producer configs, including `bootstrap.servers`.
     pub fn new(mut props: Props) -> Result<Self, Exception> {
         crate::client_config::resolve(&mut props)?;
         let config = ProducerConfig::new(&props)?;
@@ -158,8 +158,8 @@ impl<M> Producer<M> {
         self.buffered + size <= self.config.buffer_size_max
     }
 
-    /// Puts a record into a batch, and sends what is due. An exception is of this record alone, whose mark is then gone; a transaction
-    /// cannot do without it.
+    /// Appends a record to a batch, and sends the batches that are due. An error concerns only this record:
+    /// its mark is dropped, and the current transaction can no longer commit.
     pub fn send(&mut self, record: &ProducerRecord<'_>, mark: M) -> Result<(), Exception> {
         self.check_transaction()?;
         let done = self.put(record, mark);
@@ -170,7 +170,7 @@ impl<M> Producer<M> {
         let size = record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
         let size =
             size + record.headers.iter().map(|h| h.key.len() + h.value.map_or(0, <[u8]>::len)).sum::<usize>();
-        // What a record and a batch of its own take at most beside what it holds.
+        // An upper bound that includes the record and batch overhead.
         let whole = size + 80 + 10 * record.headers.len();
         if whole > self.config.request_size_max || whole > self.config.buffer_size_max {
             let (key, limit) = if whole > self.config.request_size_max {
@@ -219,12 +219,12 @@ impl<M> Producer<M> {
         Ok(())
     }
 
-    /// What has become of records since this was last asked.
+    /// Takes the result of the next completed batch.
     pub fn delivered(&mut self) -> Option<BatchResult<M>> {
         self.delivered.pop_front()
     }
 
-    /// Whether nothing waits, neither for more records nor for an answer.
+    /// Whether no batch is open, queued or in flight.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         let idle = |partition: &Partition<M>| {
@@ -233,7 +233,7 @@ impl<M> Producer<M> {
         self.topics.iter().flat_map(|topic| &topic.partitions).all(idle)
     }
 
-    /// Sends what is due and takes answers until `until`, or until something has been delivered.
+    /// Sends batches and handles responses until `until`, or until a batch completes.
     pub fn wait(&mut self, until: Instant) {
         loop {
             let left = until.saturating_duration_since(Instant::now());
@@ -244,7 +244,7 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Sends all there is, whatever time it has waited, and waits until all is answered or has failed.
+    /// Sends all batches regardless of `linger.ms`, and waits until each is acknowledged or has failed.
     pub fn flush(&mut self) {
         self.is_flushing = true;
         while !self.is_idle() {
@@ -253,16 +253,17 @@ impl<M> Producer<M> {
         self.is_flushing = false;
     }
 
-    /// One round: answers that are there, or that come within `at_most`; then batches that are due.
+    /// Handles the responses that arrive within `at_most`, then sends the batches that are due.
     fn turn(&mut self, at_most: Duration) {
         self.turn_from(Instant::now(), at_most);
     }
 
-    /// One `now` decides both what is due and what to wait for. With two, a deadline between them would be in neither.
+    /// One `now` decides both what is due and what to wait for. With two, a deadline between them would be in
+    /// neither.
     fn turn_from(&mut self, now: Instant, at_most: Duration) {
         let before = self.delivered.len();
         self.advance(now);
-        // What has failed by now is not waited for.
+        // A batch that has just completed is reported without waiting.
         let until = if at_most.is_zero() || self.delivered.len() > before {
             now
         } else {
@@ -279,7 +280,8 @@ impl<M> Producer<M> {
         self.send_full(now);
     }
 
-    /// When there is something to do that no answer tells of. What was due before has been done, or something else is in its way.
+    /// The next timer. Timers in the past are ignored, because their work is done or is blocked by something
+    /// else.
     fn next_due(&self, now: Instant) -> Option<Instant> {
         let partitions = self.topics.iter().flat_map(|topic| &topic.partitions);
         let of_partitions = partitions.flat_map(|partition| {
@@ -288,12 +290,12 @@ impl<M> Producer<M> {
             [oldest.and(partition.backoff_until), expiry]
         });
         let due = of_partitions.chain([self.due]).flatten().filter(|due| *due > now);
-        // Nothing is in the way of asking who leads.
+        // A metadata refresh is never blocked, so it counts even when overdue.
         due.chain(self.refresh_due()).min()
     }
 
-    /// As in Kafka's producer, a batch that cannot be sent yet keeps filling past `linger.ms`. Otherwise a connection would
-    /// carry only `max.in.flight.requests.per.connection` lingers of records per round trip.
+    /// As in Kafka's producer, a batch that cannot be sent yet keeps filling past `linger.ms`. Otherwise a
+    /// connection would carry only `max.in.flight.requests.per.connection` lingers of records per round trip.
     fn close_due(&mut self, now: Instant) {
         const OVERDUE_INTERVAL: Duration = Duration::from_millis(1);
         if !self.is_flushing && !self.has_overdue && self.due.is_none_or(|due| now < due) {
@@ -318,7 +320,7 @@ impl<M> Producer<M> {
         self.due = next;
     }
 
-    /// Waits until `size` more bytes may be held.
+    /// Blocks until `buffer.memory` has `size` bytes free.
     fn wait_for_memory(&mut self, size: usize) -> Result<(), Exception> {
         if self.buffered + size <= self.config.buffer_size_max {
             return Ok(());
@@ -378,7 +380,7 @@ impl<M> Producer<M> {
         let time = calendar::log_time(calendar::now());
         let message =
             format!("[{time}] {level} [Producer clientId={}] {text} ({class})\n", self.config.client_id);
-        // Nothing is lost but a warning.
+        // A failed write loses only a log message.
         let _ = std::io::stderr().write_all(message.as_bytes());
     }
 }

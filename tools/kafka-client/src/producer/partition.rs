@@ -1,11 +1,12 @@
-//! What waits for one partition: a batch that is being filled, and batches that are full, in the order of their records.
+//! The accumulator of one partition: an open batch, and a queue of closed batches in record order.
 //!
 //! Invariants:
-//! - batches leave in the order in which they were begun, and a failed one goes back to its place;
-//! - after a failure nothing is sent until all that was under way has come back;
-//! - a batch that may be stored keeps its sequence numbers, by which the broker knows it again;
-//! - the first batch of an identity is stored before the next one leaves;
-//! - batches of two identities are never under way together, since the broker could not put them in order.
+//! - batches are sent in creation order, and a retried batch returns to its position in the queue;
+//! - after a failure nothing is sent until all batches in flight have returned;
+//! - a batch that may have been appended keeps its sequence numbers, so the broker detects the duplicate;
+//! - the first batch of a producer epoch is acknowledged before the next is sent;
+//! - batches of two epochs or producer ids are never in flight together, since the broker could not order
+//!   them.
 
 use client::{FetchedRecord, unpack_records};
 use protocol::compress::Compression;
@@ -14,29 +15,29 @@ use protocol::{Offset, ProducerEpoch, ProducerId};
 use std::collections::VecDeque;
 use std::time::Instant;
 
-/// An idempotent producer as brokers know it.
+/// The producer id and epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
     pub id: ProducerId,
     pub epoch: ProducerEpoch,
 }
 
-/// A batch that is being filled. `marks` are the caller's, one for each record.
+/// A batch that still accepts records. `marks` has the caller's mark for each record.
 pub struct OpenBatch<M> {
     pub builder: BatchBuilder,
     pub marks: Vec<M>,
     pub begun: Instant,
 }
 
-/// A batch as it is sent.
+/// A closed, encoded batch.
 pub struct Batch<M> {
-    /// Its place: how many records of the producer were put into batches before its first one.
+    /// The sort key: the number of records in the producer's earlier batches.
     order: u64,
     pub bytes: Vec<u8>,
     pub marks: Vec<M>,
     pub begun: Instant,
     pub tries: u32,
-    /// Of one that was too large.
+    /// The batch results from splitting an oversized batch.
     is_part: bool,
     stamp: Option<Stamp>,
 }
@@ -45,32 +46,32 @@ pub struct Batch<M> {
 #[derive(Clone, Copy)]
 struct Stamp {
     identity: Identity,
-    /// Of its first record.
+    /// The base sequence.
     sequence: i32,
-    /// The partition's when they were given out.
+    /// The partition's `generation` when the sequence was assigned.
     generation: u32,
 }
 
 pub struct Partition<M> {
     pub index: i32,
-    /// -1: nobody, for now.
+    /// -1 while the partition has no leader.
     pub leader: i32,
     pub open: Option<OpenBatch<M>>,
     pub full: VecDeque<Batch<M>>,
     pub in_flight: usize,
-    /// After a failure: what is under way comes back first.
+    /// Set after a failure: the batches in flight must return before the next is sent.
     is_draining: bool,
-    /// After a failure: nothing is sent before.
+    /// The end of the retry backoff.
     pub backoff_until: Option<Instant>,
-    /// Under which numbers are given out now.
+    /// The producer id and epoch for new sequence numbers.
     identity: Option<Identity>,
     next_sequence: i32,
-    /// How often numbers were discarded: only those of the last generation hold.
+    /// Counts sequence resets. Only sequences of the current generation are valid.
     generation: u32,
-    /// Of what was sent last.
+    /// The producer id and epoch of the last batch sent.
     sent_as: Option<Identity>,
-    /// The broker has stored something under the identity of now. Before that it takes any sequence number, also that of a batch
-    /// whose forerunner it has refused.
+    /// The broker has appended a batch with the current producer id and epoch. Until then it accepts any
+    /// sequence, even that of a batch whose predecessor it rejected.
     is_known: bool,
 }
 
@@ -92,7 +93,7 @@ impl<M> Partition<M> {
         }
     }
 
-    /// Ends the batch that is being filled. `closed` counts the producer's records that are in full batches. Gives the batch's size.
+    /// Closes the open batch and returns its size. `closed` counts the producer's records in closed batches.
     pub fn close(&mut self, closed: &mut u64) -> usize {
         let Some(OpenBatch { builder, marks, begun }) = self.open.take() else { return 0 };
         let (order, bytes) = (*closed, builder.finish());
@@ -102,7 +103,6 @@ impl<M> Partition<M> {
         size
     }
 
-    /// Whether a batch may leave now.
     pub fn may_send(&self, now: Instant) -> bool {
         let Some(next) = self.full.front() else { return false };
         let identity = self.identity_of(next);
@@ -111,7 +111,7 @@ impl<M> Partition<M> {
         !is_held && self.backoff_until.is_none_or(|until| until <= now)
     }
 
-    /// Whether something waits that belongs before this one.
+    /// Whether a queued batch precedes this batch.
     pub fn has_earlier(&self, batch: &Batch<M>) -> bool {
         self.full.front().is_some_and(|first| first.order < batch.order)
     }
@@ -121,7 +121,7 @@ impl<M> Partition<M> {
         kept.map(|stamp| stamp.identity).or(self.identity)
     }
 
-    /// The next batch, with sequence numbers where the producer has an identity.
+    /// Dequeues the next batch, and assigns its sequence if the producer is idempotent.
     pub fn take(&mut self) -> Option<Batch<M>> {
         let mut batch = self.full.pop_front()?;
         (self.is_draining, self.backoff_until) = (false, None);
@@ -138,7 +138,7 @@ impl<M> Partition<M> {
         Some(batch)
     }
 
-    /// A batch is back and is to be sent again.
+    /// Requeues a batch for a retry.
     pub fn requeue(&mut self, batch: Batch<M>, backoff_until: Instant) {
         self.insert(batch);
         (self.is_draining, self.backoff_until) = (true, Some(backoff_until));
@@ -149,7 +149,8 @@ impl<M> Partition<M> {
         self.full.insert(position, batch);
     }
 
-    /// A batch is back that the broker finds too large: its parts take its place. Gives their size, or the batch where it has no parts.
+    /// Splits a batch after MESSAGE_TOO_LARGE and queues the parts. Returns their size, or the batch if it
+    /// cannot be split.
     pub fn split_and_requeue(
         &mut self,
         batch: Batch<M>,
@@ -163,23 +164,22 @@ impl<M> Partition<M> {
         let parts = batch.split(&records, size_max, compression);
         let size = parts.iter().map(|part| part.bytes.len()).sum();
         parts.into_iter().for_each(|part| self.insert(part));
-        // What was sent behind it comes back first, or it would overtake the parts.
+        // Later batches in flight must return first, or they would overtake the parts.
         self.is_draining = true;
         Ok(size)
     }
 
-    /// Numbers are given out under this identity from now on, beginning with 0.
+    /// Switches to a new producer id or epoch. Sequences restart at 0.
     pub fn identify(&mut self, identity: Identity) {
         (self.identity, self.next_sequence, self.is_known) = (Some(identity), 0, false);
     }
 
-    /// A batch is stored.
     pub fn on_acknowledged(&mut self, batch: &Batch<M>) {
         self.is_known |= batch.stamp.is_some_and(|stamp| Some(stamp.identity) == self.identity);
     }
 
-    /// The broker waits for numbers that will not come, those of this batch: what has later ones gets new ones, under the next
-    /// identity. False: that is so already.
+    /// Invalidates the assigned sequences after this batch has left a gap. Later batches get new sequences in
+    /// the next epoch. Returns false if they were already invalid.
     pub fn reset_sequences(&mut self, batch: &Batch<M>) -> bool {
         let is_new = batch.stamp.is_some_and(|stamp| stamp.generation == self.generation);
         self.generation += u32::from(is_new);
@@ -193,7 +193,8 @@ impl<M> Batch<M> {
         self.stamp = Some(stamp);
     }
 
-    /// Parts of it with records of `size_max` bytes at most, or of half its size where it is not larger anyway.
+    /// Splits into batches of at most `size_max` record bytes. A batch that is that small already, or was
+    /// split before, is halved.
     fn split(self, records: &[FetchedRecord], size_max: usize, compression: Compression) -> Vec<Self> {
         let whole: usize = records.iter().map(size_of).sum();
         let size_max = if self.is_part || whole <= size_max { whole / 2 } else { size_max };
@@ -217,7 +218,7 @@ impl<M> Batch<M> {
                 bytes: builder.finish(),
                 marks: marks.by_ref().take(at - from).collect(),
                 begun: self.begun,
-                // Nobody has refused it so far.
+                // A split batch gets the full number of retries.
                 tries: 0,
                 is_part: true,
                 stamp: None,
@@ -232,7 +233,7 @@ impl<M> Batch<M> {
     }
 }
 
-/// The sequence number so many records further on; behind the last one comes 0.
+/// Adds `count` to a sequence number, which wraps to 0 after `i32::MAX`.
 fn add_sequence(sequence: i32, count: usize) -> i32 {
     ((i64::from(sequence) + count as i64) % (1 << 31)) as i32
 }
@@ -240,11 +241,10 @@ fn add_sequence(sequence: i32, count: usize) -> i32 {
 fn size_of(record: &FetchedRecord) -> usize {
     let size = |bytes: &Option<Vec<u8>>| bytes.as_ref().map_or(0, Vec::len);
     let headers = record.headers.iter().map(|(key, value)| key.len() + size(value));
-    // An empty one takes room too.
+    // An empty record must not count as zero bytes.
     1 + size(&record.key) + size(&record.value) + headers.sum::<usize>()
 }
 
-/// An empty batch.
 pub fn builder(compression: Compression, is_transactional: bool) -> BatchBuilder {
     BatchBuilder::new(Offset::ZERO).compression(compression).transactional(is_transactional)
 }

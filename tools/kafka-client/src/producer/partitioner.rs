@@ -1,16 +1,15 @@
-//! Which partition a record goes to that does not say: with a key the one that the key has in Kafka, otherwise one of its choice.
+//! The partitioners, for records without an explicit partition. A key maps to the same partition as in Kafka.
 
 use super::partition::Partition;
 use protocol::Rng;
 use storage::remote::records::murmur2;
 
-/// The partition of a key among so many.
 pub fn of_key(key: &[u8], count: usize) -> usize {
     (murmur2(key) & 0x7fff_ffff) as usize % count
 }
 
-/// One for the next batch's worth of records without a key: of those that somebody leads, rather one where less waits; any where
-/// nobody leads one.
+/// Chooses the next sticky partition at random, favouring short queues. Leaderless partitions are chosen only
+/// if no partition has a leader.
 pub fn next_sticky<M>(partitions: &[Partition<M>], rng: &mut Rng) -> usize {
     let is_any_led = partitions.iter().any(|partition| partition.leader >= 0);
     let may_be = |partition: &&Partition<M>| partition.leader >= 0 || !is_any_led;
@@ -29,7 +28,8 @@ pub fn next_sticky<M>(partitions: &[Partition<M>], rng: &mut Rng) -> usize {
     chosen.unwrap_or_default()
 }
 
-/// The round-robin partition of the record with this number: among those with a leader, or among all if none has one.
+/// The round-robin partition of the record with this number: among those with a leader, or among all if none
+/// has one.
 pub fn round_robin<M>(partitions: &[Partition<M>], number: usize) -> usize {
     let led = || (0..partitions.len()).filter(|index| partitions[*index].leader >= 0);
     led().nth(number % led().count().max(1)).unwrap_or(number % partitions.len())

@@ -1,4 +1,4 @@
-//! The producer against brokers that fail it.
+//! Tests of the producer against failing brokers.
 
 use super::*;
 use crate::stub::{Reply, StubRequest, brokers};
@@ -90,7 +90,7 @@ fn flush_with_acks_0_writes_every_batch_to_the_socket() {
 
 #[test]
 fn unresponsive_broker_delays_only_its_own_partitions() {
-    // It takes connections and answers nothing, not even which versions it has.
+    // Broker 0 accepts connections but never responds, not even to ApiVersions.
     let servers =
         brokers(2, &[0, 1], |request| if request.node == 0 { Reply::NoResponse } else { Reply::Default });
     let mut producer = producer(&servers[1..], &[("linger.ms", "0")]);
@@ -138,7 +138,7 @@ fn message_too_large_splits_the_batch() {
 #[test]
 fn first_idempotent_batch_is_appended_before_later_batches() {
     let (sender, stored) = channel();
-    // As a broker does, it takes any sequence number until it knows the producer.
+    // Like a broker, the stub accepts any sequence until it has state for the producer.
     let next = AtomicI32::new(-1);
     let servers = brokers(1, &[0], move |request| match request.key {
         ApiKey::Produce => request.reply_to_produce(|_, batch| {

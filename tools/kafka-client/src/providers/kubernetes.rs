@@ -1,7 +1,9 @@
-//! Strimzi's config providers: `${secrets:NAMESPACE/NAME:KEY}` is a value of a Kubernetes Secret, and likewise of a ConfigMap.
+//! Strimzi's config providers: `${secrets:NAMESPACE/NAME:KEY}` is a value of a Kubernetes Secret, and
+//! likewise of a ConfigMap.
 //!
-//! The API server and the credentials come from a pod's environment and service account. No config can name the server, so a
-//! dynamic config cannot send the token elsewhere. There is no default address, and a kubeconfig is not read.
+//! The API server and the credentials come from a pod's environment and service account. No config can name
+//! the server, so a dynamic config cannot send the token elsewhere. There is no default address, and a
+//! kubeconfig is not read.
 //!
 //! Invariant: an error never has the token or a value.
 
@@ -37,7 +39,8 @@ impl Kind {
 }
 
 impl Objects {
-    /// `key` may be a pattern with `*` and `?`, as in `*.crt`. The values of all matching keys are joined, in the order of the keys.
+    /// `key` may be a pattern with `*` and `?`, as in `*.crt`. The values of all matching keys are joined, in
+    /// the order of the keys.
     pub fn get(
         &mut self,
         kind: Kind,
@@ -106,7 +109,8 @@ fn server() -> Result<String, String> {
     }
 }
 
-/// A Secret may also hold binary values, such as a key store; they do not keep its other keys from being read.
+/// A Secret may also hold binary values, such as a key store; they do not keep its other keys from being
+/// read.
 fn data(kind: Kind, body: &[u8]) -> Option<Props> {
     let object: Value = serde_json::from_slice(body).ok()?;
     let entries = object.as_object()?.get("data").and_then(Value::as_object).into_iter().flatten();

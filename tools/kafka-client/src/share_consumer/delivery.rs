@@ -55,7 +55,8 @@ impl Delivery {
         self.at.1
     }
 
-    /// Shows each record to `handle`, which decides about it. `None` leaves this record and the later ones unacknowledged.
+    /// Shows each record to `handle`, which decides about it. `None` leaves this record and the later ones
+    /// unacknowledged.
     pub fn for_each<E: From<Exception>>(
         &mut self,
         mut handle: impl FnMut(&ConsumerRecord<'_>) -> Result<Option<AcknowledgeType>, E>,

@@ -1,4 +1,5 @@
-//! Membership of a share group: heartbeats, and the assignment that they return. Nothing is revoked or confirmed.
+//! Membership of a share group: heartbeats, and the assignment that they return. Nothing is revoked or
+//! confirmed.
 
 use super::Partition;
 use crate::cluster::Cluster;
@@ -52,7 +53,8 @@ impl Member {
         (!self.is_closing).then(|| self.coordinator.interest())
     }
 
-    /// Sends a heartbeat if one is due, and handles the response if it has arrived. Returns whether there is a new assignment.
+    /// Sends a heartbeat if one is due, and handles the response if it has arrived. Returns whether there is
+    /// a new assignment.
     pub fn advance(&mut self, cluster: &mut Cluster, topic: &str) -> Result<bool, Exception> {
         if self.coordinator.is_ready(cluster)? {
             let topics = self.needs_assignment.then(|| vec![topic.to_owned().into()]);

@@ -1,12 +1,14 @@
 //! A member of a share group (KIP-932) that subscribes to one topic, for tools.
 //!
-//! Like the other consumer, it runs in the caller's thread and sends its heartbeats from `poll`. Acknowledgements travel with
-//! the next ShareFetch, or on their own in `commit` and `close`.
+//! Like the other consumer, it runs in the caller's thread and sends its heartbeats from `poll`.
+//! Acknowledgements travel with the next ShareFetch, or on their own in `commit` and `close`.
 //!
 //! Invariants:
 //! - a dead or silent broker holds up only its own partitions;
-//! - nothing is fetched ahead, so no lock runs while the caller is busy with an earlier response of the same broker;
-//! - a record is acknowledged only in the share session that acquired it, and every acknowledgement gets a `Completion`.
+//! - nothing is fetched ahead, so no lock runs while the caller is busy with an earlier response of the same
+//!   broker;
+//! - a record is acknowledged only in the share session that acquired it, and every acknowledgement gets a
+//!   `Completion`.
 
 mod delivery;
 mod member;
@@ -115,7 +117,8 @@ impl ShareConsumer {
         })
     }
 
-    /// The next acquired records of a partition. `None` when `until` has passed, or earlier when there are completions.
+    /// The next acquired records of a partition. `None` when `until` has passed, or earlier when there are
+    /// completions.
     pub fn poll(&mut self, until: Instant) -> Result<Option<Delivery>, Exception> {
         loop {
             if self.member.advance(&mut self.cluster, &self.topic)? {
@@ -133,7 +136,7 @@ impl ShareConsumer {
         }
     }
 
-    /// Queues what was decided about the delivery's records since the last call.
+    /// Queues the acknowledgements made on the delivery since the last call.
     pub fn acknowledge(&mut self, delivery: &mut Delivery) {
         let acknowledgements = std::mem::take(&mut delivery.acknowledgements);
         if acknowledgements.is_empty() {
@@ -163,7 +166,8 @@ impl ShareConsumer {
         std::mem::take(&mut self.completions)
     }
 
-    /// Sends the queued acknowledgements, closes the sessions, which releases all other records, and leaves the group.
+    /// Sends the queued acknowledgements, closes the sessions, which releases all other records, and leaves
+    /// the group.
     pub fn close(mut self, at_most: Duration) -> Vec<Completion> {
         let until = Instant::now() + at_most;
         (self.leaders_due, self.leaders_request) = (None, None);

@@ -28,9 +28,9 @@ pub struct Session {
     /// Differs from that of every earlier session with this broker.
     pub id: u64,
     pub node_connection: NodeConnection,
-    /// Of the next request.
+    /// The share session epoch of the next request.
     epoch: i32,
-    /// As the broker has cached them.
+    /// The partitions that the broker has cached in the session.
     partitions: BTreeSet<Partition>,
     pub pending: BTreeMap<Partition, Acknowledgements>,
     in_flight: Option<InFlight>,
@@ -125,7 +125,8 @@ impl Session {
 }
 
 impl ShareConsumer {
-    /// Sends a ShareFetch to each idle leader of an assigned partition, and closes the sessions with other brokers.
+    /// Sends a ShareFetch to each idle leader of an assigned partition, and closes the sessions with other
+    /// brokers.
     pub(super) fn send_fetches(&mut self) -> Result<(), Exception> {
         let mut wanted: BTreeMap<i32, BTreeSet<Partition>> =
             self.sessions.keys().map(|node| (*node, BTreeSet::new())).collect();
@@ -209,7 +210,8 @@ impl ShareConsumer {
         session.send(&request, request.share_session_epoch, config.fetch_time_max + config.request_timeout)
     }
 
-    /// Sends a ShareAcknowledge in each idle session that has pending acknowledgements, or in all to close them.
+    /// Sends a ShareAcknowledge in each idle session that has pending acknowledgements, or in all to close
+    /// them.
     pub(super) fn send_acknowledgements(&mut self, is_closing: bool) {
         let is_due = |session: &Session| {
             session.in_flight.is_none() && session.is_open() && (is_closing || !session.pending.is_empty())

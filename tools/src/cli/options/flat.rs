@@ -1,7 +1,8 @@
-//! Options without commands, as joptsimple reads them: `--name value`, `--name=value`, also with one dash, no abbreviations.
+//! Options without subcommands, as joptsimple reads them: `--name value` or `--name=value`, also with one
+//! dash, and without abbreviations.
 //!
-//! An option that is not known, one without its value and a value that is no number are exceptions there, which every tool prints
-//! in its own way; help and version end the tool at once.
+//! An unknown option, a missing value and an invalid number are exceptions, which each tool prints in its own
+//! way. `--help` and `--version` end the tool at once.
 
 use super::{Argument, COMMON, Opt, Options, dashed, pieces};
 use crate::cli::{EarlyExit, help};
@@ -30,7 +31,7 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ear
             let known: Vec<String> = tool.options.iter().chain(&COMMON).flat_map(Opt::flags).collect();
             let meant = kafka_client::warning::nearest(name, known.iter().map(String::as_str));
             let hint = meant.map(|name| format!("\nDid you mean {name}?")).unwrap_or_default();
-            // One dash is a row of short options there, and the first of them is what it complains about.
+            // joptsimple reads a single dash as a cluster of short options, and reports the first letter.
             let is_row = !arg.starts_with("--");
             let name = if is_row { &body[..body.chars().next().map_or(0, char::len_utf8)] } else { name };
             return Err(thrown("UnrecognizedOption", format!("{name} is not a recognized option{hint}")));
@@ -51,7 +52,7 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ear
         };
         options.take(opt, value);
     }
-    // Who asks for help need not know what else is wanted.
+    // `--help` and `--version` work without the required options.
     if !help && !version {
         check(tool, &options)?;
     }
@@ -75,7 +76,7 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ear
     Ok(options)
 }
 
-/// That all is there that has to be, and nothing that goes only with what is not there.
+/// Checks the required options and the `only_with` constraints.
 fn check(tool: &'static Tool, options: &Options) -> Result<(), EarlyExit> {
     let missing = tool.options.iter().filter(|opt| opt.is_required && !options.has(opt.names[0]));
     let missing: Vec<String> = missing.map(shown).collect();
@@ -152,7 +153,7 @@ pub(super) fn usage(tool: &Tool) -> String {
     out
 }
 
-/// Lines of at most `width`, all but the first two spaces in.
+/// Wraps text at `width`, and indents continuation lines by two spaces.
 fn fold(text: &str, width: usize) -> Vec<String> {
     let (mut lines, mut line) = (Vec::new(), String::new());
     for piece in pieces(text) {

@@ -1,7 +1,7 @@
-//! Options with commands, as argparse4j reads them: options of the tool, the command's name, options of the command.
+//! Options with subcommands, as argparse4j reads them: the tool's options, the subcommand, then its options.
 //!
-//! The beginning of a name is enough where only one option or command begins so. What is wrong is said on standard error below the
-//! usage of the parser it is wrong for, with the nearest known names.
+//! A unique prefix of an option or subcommand is accepted. An error is printed on standard error, below the
+//! usage of the parser that found it, with suggestions of similar names.
 
 use super::{Argument, Command, Opt, Options, pieces};
 use crate::cli::{EarlyExit, help};
@@ -9,7 +9,7 @@ use crate::{Grammar, KAFKA_VERSION, Tool};
 
 const WIDTH: usize = 75;
 
-/// Scripts that call themselves otherwise in their usage.
+/// Scripts whose usage has a different program name.
 const NAMES: [(&str, &str); 4] = [
     ("kafka-transactions.sh", "kafka-transactions.sh"),
     ("kafka-verifiable-producer.sh", "verifiable-producer"),
@@ -31,7 +31,7 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ear
     let mut parser = Parser { tool, command: None };
     let mut rest = args.iter().peekable();
     let mut missing = None;
-    // A tool without commands says what it can do when it is called without anything.
+    // A tool without subcommands prints its help when it is called without arguments.
     if args.is_empty() && parser.commands().is_empty() && !tool.runs_without_options {
         return Err(EarlyExit::Printed(parser.help()));
     }
@@ -150,7 +150,7 @@ impl Parser {
         own.map_or(self.tool.script.trim_end_matches(".sh"), |(_, name)| name)
     }
 
-    /// What stands for the commands in a usage.
+    /// The placeholder for the subcommands in the usage.
     fn choices(self) -> String {
         if self.tool.name == "transactions" {
             return "COMMAND".to_owned();
@@ -162,7 +162,7 @@ impl Parser {
         self.options().flat_map(Opt::flags).filter(|flag| flag.starts_with("--")).collect()
     }
 
-    /// The option that is called so, or that alone begins so.
+    /// Finds an option by its exact name or by a unique prefix.
     fn option(self, flag: &str) -> Result<Option<&'static Opt>, EarlyExit> {
         if let Some(opt) = self.options().find(|opt| opt.flags().iter().any(|known| known == flag)) {
             return Ok(Some(opt));
@@ -213,7 +213,7 @@ impl Parser {
         }
     }
 
-    /// What has to be given and was not: the last of it, as there.
+    /// Finds a missing required option. Like argparse4j, it reports the last one.
     fn missing(self, options: &Options) -> Option<(Self, String)> {
         let is_given = |opt: &&Opt| options.given.iter().any(|(other, _)| std::ptr::eq(*other, *opt));
         let lone = self.options().filter(|opt| opt.is_required && !is_given(opt)).last();
@@ -237,7 +237,7 @@ impl Parser {
     }
 
     fn wrong(self, why: &str, near: Option<String>) -> EarlyExit {
-        // The line's end takes room too, as there.
+        // argparse4j counts the newline towards the line width.
         let line = wrap(&format!("{}: error: {why}\n", self.program()), 0);
         let text = format!("{}{line}{}", self.usage(), near.unwrap_or_default());
         EarlyExit::ParseError { why: why.to_owned(), text }
@@ -249,7 +249,7 @@ impl Parser {
         format!("{}{argument}", opt.flags()[0])
     }
 
-    /// What its usage lists: single options, then those of which one is taken.
+    /// The items of the usage line: single options, then mutually exclusive groups.
     fn syntaxes(self, is_upper: bool) -> Vec<String> {
         let shown = |opt: &&Opt| !opt.is_hidden && opt.group.is_none() && (!is_upper || opt.is_required);
         let mut out: Vec<String> = self
@@ -305,7 +305,7 @@ impl Parser {
         out + "\n"
     }
 
-    /// Two scripts take a question for help as a failure.
+    /// Two of Kafka's scripts exit with code 1 after `--help`.
     fn helped(self) -> EarlyExit {
         if matches!(self.tool.name, "cluster" | "transactions") {
             EarlyExit::PrintedAsFailure(self.help())
@@ -327,12 +327,12 @@ pub(super) fn usage(tool: &'static Tool, command: Option<&'static Command>) -> S
     Parser { tool, command }.usage()
 }
 
-/// The letter of a group says it: a capital is one of which an option has to be given.
+/// A capital letter marks a group from which one option is required.
 fn is_group_required(group: char) -> bool {
     group.is_ascii_uppercase()
 }
 
-/// The word for an option's value: its own, or the option's name in capitals.
+/// The placeholder for an option's value. It defaults to the option's name in capitals.
 fn metavar(opt: &Opt) -> String {
     let long = opt.names.iter().find(|name| name.len() > 1).unwrap_or(&opt.names[0]);
     let or_name = |what: &str| match what {
@@ -347,7 +347,7 @@ fn metavar(opt: &Opt) -> String {
     }
 }
 
-/// Lines of at most `WIDTH`, all but the last spread to that width.
+/// Wraps text at `WIDTH`, and justifies all lines but the last.
 fn wrap(text: &str, indent: usize) -> String {
     let (mut out, mut line, mut width) = (String::new(), String::new(), indent);
     for piece in pieces(text) {
@@ -362,7 +362,7 @@ fn wrap(text: &str, indent: usize) -> String {
     out + &line
 }
 
-/// Puts spaces between words until the line is full: as many in each gap, and what is left over in the middle ones.
+/// Justifies a line. Spaces are spread evenly, and the remainder goes to the middle gaps.
 fn spread(line: &str, width: usize) -> String {
     let text = line.trim_matches(' ');
     let words: Vec<&str> = text.split(' ').collect();
@@ -382,7 +382,7 @@ fn spread(line: &str, width: usize) -> String {
     out
 }
 
-/// The known names that are as near as any, where one is near enough.
+/// Suggests the known names with the smallest edit distance, if that is small enough.
 fn nearest(word: &str, known: Vec<String>) -> Option<String> {
     const FAR: usize = 7;
     let cost = |name: &String| {
@@ -396,7 +396,7 @@ fn nearest(word: &str, known: Vec<String>) -> Option<String> {
     Some(format!("\nDid you mean:\n{}", rows.collect::<String>()))
 }
 
-/// How much it takes to make `to` of `from`: an added letter 1, a changed one 2, a dropped one 4, neighbours that changed places 0.
+/// The weighted edit distance: an insertion costs 1, a substitution 2, a deletion 4 and a transposition 0.
 fn distance(from: &str, to: &str) -> usize {
     let (from, to): (Vec<char>, Vec<char>) = (from.chars().collect(), to.chars().collect());
     let mut rows = vec![(0..=to.len()).collect::<Vec<usize>>()];

@@ -18,7 +18,7 @@ use protocol::client::describe_client_quotas::{ComponentData, DescribeClientQuot
 use protocol::client::describe_user_scram_credentials::{DescribeUserScramCredentialsRequest, UserName};
 use std::collections::BTreeMap;
 
-/// Types as they are called on the command line, on the wire, and in what is printed.
+/// The names of each entity type: on the command line, on the wire and in the output.
 const NAMES: [(&str, &str, &str); 3] =
     [("users", "user", "user-principal"), ("clients", "client-id", "client-id"), ("ips", "ip", "ip")];
 
@@ -26,7 +26,7 @@ fn on_the_wire(kind: &str) -> &'static str {
     NAMES.iter().find(|(known, ..)| *known == kind).map_or("ip", |(_, wire, _)| wire)
 }
 
-/// Java's hash of the map that an entity is there.
+/// The hash code of Java's `ClientQuotaEntity`.
 fn hash(quotas: &Quotas) -> i32 {
     let part = |(kind, name): &(String, Option<String>)| {
         hashed::text(kind) ^ name.as_deref().map_or(0, hashed::text)
@@ -82,7 +82,7 @@ pub(super) fn describe(
     }
     const RESOURCE_NOT_FOUND: i16 = 91;
     let users = entities.names.iter().map(|name| UserName { name: (*name).into() });
-    // Without names all are meant.
+    // A null list describes all users.
     let users = (!entities.names.is_empty()).then(|| users.collect());
     let request = DescribeUserScramCredentialsRequest { users };
     let lines: Vec<String> = cluster

@@ -8,7 +8,7 @@ use kafka_client::failure::Exception;
 use kafka_client::hashed;
 use std::collections::BTreeMap;
 
-/// The resource that a type means, and the source of what was set for it at run time.
+/// The resource type of an entity type, and the config source of its dynamic configs.
 fn resource(kind: &str, name: &str) -> (Resource, Option<&'static str>) {
     match kind {
         "topics" => (Resource::Topic, Some("DYNAMIC_TOPIC_CONFIG")),
@@ -24,7 +24,7 @@ fn source(number: i8) -> &'static str {
     usize::try_from(number).ok().and_then(|number| SOURCES.get(number)).unwrap_or(&SOURCES[0])
 }
 
-/// What is set, by name; with `all` also what was not set at run time.
+/// The dynamic configs, sorted by name. `all` adds static and default values.
 fn configs(cluster: &mut Cluster, kind: &str, name: &str, all: bool) -> Result<Vec<Entry>, Exception> {
     if kind == "topics" {
         check_topic(name)?;
@@ -36,7 +36,7 @@ fn configs(cluster: &mut Cluster, kind: &str, name: &str, all: bool) -> Result<V
     Ok(entries)
 }
 
-/// What no topic can be called.
+/// Rejects an invalid topic name.
 fn check_topic(name: &str) -> Result<(), Exception> {
     let is_fine = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let why = match name {
@@ -55,9 +55,9 @@ fn check_topic(name: &str) -> Result<(), Exception> {
     Err(Exception::kafka("InvalidTopic", format!("Topic name is invalid: {why}")))
 }
 
-/// All of a type that there are.
+/// Lists all entities of a type.
 fn all(cluster: &mut Cluster, kind: &str) -> Result<Vec<String>, Exception> {
-    // Groups that are not there and have configs come behind the others.
+    // Groups that have configs but do not exist are listed last.
     let mut more = Vec::new();
     let mut names: Vec<String> = match kind {
         "topics" => cluster.topics(None)?.into_iter().map(|topic| topic.name).collect(),

@@ -1,9 +1,9 @@
-//! What a client makes of a password before it leaves the machine (RFC 5802): the broker never sees it.
+//! Salts a SCRAM password on the client (RFC 5802), so that the broker never sees it.
 
 use security::sasl::scram::{Hash, ITERATIONS};
 use security::secret::Secret;
 
-/// The mechanisms: name, number on the wire, least iterations.
+/// The name and the wire code of each mechanism.
 pub(super) const MECHANISMS: [(&str, i8); 2] = [("SCRAM-SHA-256", 1), ("SCRAM-SHA-512", 2)];
 
 pub(super) const ITERATIONS_MIN: i32 = *ITERATIONS.start();
@@ -18,7 +18,6 @@ pub(super) fn salted(mechanism: i8, password: &[u8], salt: &[u8], iterations: i3
 mod tests {
     use super::*;
 
-    // Known values of PBKDF2, which it is.
     #[test]
     fn salted_password_matches_pbkdf2_test_vectors() {
         let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();

@@ -1,4 +1,4 @@
-//! What a record looks like on the console: Kafka's own formatters, by the names of their classes.
+//! Kafka's built-in message formatters, selected by class name.
 
 use crate::cli::EarlyExit;
 use crate::cli::numbers;
@@ -9,15 +9,13 @@ use protocol::records::TimestampType;
 use std::collections::BTreeMap;
 use std::io::Write;
 
-/// The one that is used unless another is named.
 pub const DEFAULT: &str = "org.apache.kafka.tools.consumer.DefaultMessageFormatter";
 
-/// How records are written.
 pub enum Formatter {
     Default(Columns),
-    /// Not at all.
+    /// `NoOpMessageFormatter`.
     Nothing,
-    /// As JSON: records of a coordinator, those of these types where some are listed.
+    /// Prints coordinator records as JSON. A non-empty `types` restricts the record types.
     Coordinator {
         records: CoordinatorRecords,
         types: &'static [i16],
@@ -45,7 +43,8 @@ pub struct Columns {
 }
 
 impl Formatter {
-    /// By the name of its class. `None`: there is none of that name here. Deserializers that are not known are told to `unknown`.
+    /// Looks up a built-in formatter by class name. Calls `unknown` for each deserializer that is not built
+    /// in.
     pub fn named(
         class: &str,
         properties: &BTreeMap<String, String>,
@@ -54,7 +53,7 @@ impl Formatter {
         let group = |types| Self::Coordinator { records: CoordinatorRecords::new(Family::Group), types };
         if let Some(own) = class.strip_prefix("org.apache.kafka.tools.consumer.") {
             return Some(match own {
-                // The second one says everything again in the tool's log, on a level that is not shown.
+                // `LoggingMessageFormatter` also logs each record, but at a level that is disabled.
                 "DefaultMessageFormatter" | "LoggingMessageFormatter" => {
                     Self::Default(Columns::new(properties, unknown))
                 }
@@ -190,7 +189,7 @@ impl Columns {
         out: &mut dyn Write,
     ) -> Result<(), EarlyExit> {
         let mut is_first = true;
-        // Behind the last column stands the end of the line, between others the separator.
+        // Writes the separator before every column but the first.
         let mut begin = |out: &mut dyn Write| {
             let separator = if std::mem::take(&mut is_first) { "" } else { &self.key_separator };
             out.write_all(separator.as_bytes())
@@ -219,7 +218,7 @@ impl Columns {
         }
         if self.has_epoch {
             begin(out)?;
-            // Kafka's tool takes the epoch away before it comes here.
+            // Kafka's tool drops the leader epoch before it calls the formatter.
             out.write_all(b"Epoch:NOT_PRESENT")?;
         }
         if self.has_headers {
@@ -250,7 +249,7 @@ impl Columns {
         Ok(())
     }
 
-    /// The word for null is deserialized like any other bytes, as there.
+    /// As in Kafka, `null.literal` passes through the deserializer like any other bytes.
     fn text(
         &self,
         deserializer: Option<Deserializer>,
@@ -277,9 +276,9 @@ pub enum Deserializer {
     Double,
     Boolean,
     Uuid,
-    /// Letters as they are, other bytes by their numbers.
+    /// Prints printable ASCII unchanged, and other bytes as hex escapes.
     Bytes,
-    /// Java's name of an array, which tells nothing; here it is the bytes in hexadecimal.
+    /// Prints hexadecimal. Kafka prints the array's identity hash, which is of no use.
     ByteArray,
     ByteBuffer,
     Void,

@@ -1,4 +1,4 @@
-//! `kafka-console-consumer.sh`: records on standard output, until there are enough of them or somebody has.
+//! `kafka-console-consumer.sh`: prints records until `--max-messages`, `--timeout-ms` or a signal.
 
 mod formatter;
 pub mod share;
@@ -139,7 +139,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     });
     consumer.close(CLOSE_TIMEOUT);
     let is_closed = matches!(done, Err(EarlyExit::OutputFailed(_)));
-    // Who reads no more does not want to hear of it either.
+    // The summary is skipped if standard output has closed.
     if !is_closed {
         streams.out.flush()?;
         let _ = writeln!(streams.err, "Processed a total of {} messages", limit.count);
@@ -215,7 +215,7 @@ fn consumer_props(options: &Options) -> Result<Props, EarlyExit> {
     given::merge(&mut props, "isolation.level", options, "isolation-level");
     props.entry("client.id".to_owned()).or_insert_with(|| "console-consumer".to_owned());
     let group = group.unwrap_or_else(|| {
-        // Nobody will come back for the offsets of a group that has no name.
+        // A random group id is never used again, so its offsets are not committed.
         props.entry("enable.auto.commit".to_owned()).or_insert_with(|| "false".to_owned());
         let seed = calendar::now() as u64 ^ u64::from(std::process::id()) << 40;
         format!("console-consumer-{}", Rng::new(seed).below(100_000))
@@ -227,7 +227,7 @@ fn consumer_props(options: &Options) -> Result<Props, EarlyExit> {
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
-/// Where to begin in a partition that was named: an offset, -1 for the end, -2 for the start.
+/// The start position with `--partition`: an offset, -1 for latest or -2 for earliest.
 fn offset(options: &Options) -> Result<i64, EarlyExit> {
     if !options.has("offset") {
         return Ok(if options.has("from-beginning") { EARLIEST } else { LATEST });
@@ -264,11 +264,11 @@ fn formatter(options: &Options, streams: &mut Streams<'_>) -> Result<Formatter, 
     if found.as_ref().is_some_and(|found| !matches!(found, Formatter::Default(_))) {
         given::warn_of_unused(&properties, "formatter", &[], &[]);
     }
-    // What Java says of a class that it cannot load is its name.
+    // The message of Java's `ClassNotFoundException` is the class name.
     found.ok_or_else(|| EarlyExit::Usage(class.to_owned()))
 }
 
-/// How far it has come, and how far it is to come.
+/// The number of records read, and the limits of `--max-messages` and `--timeout-ms`.
 struct ReadLimit {
     count: i32,
     max: Option<i32>,
@@ -281,13 +281,14 @@ impl ReadLimit {
     }
 }
 
-/// The consumer of what is asked for. `offset` is where to begin in a partition that was named.
+/// Creates the consumer. `offset` is the start position with `--partition`.
 fn consumer(options: &Options, mut props: Props, offset: i64) -> Result<Consumer, EarlyExit> {
     let topic = options.value("topic").unwrap_or_default().to_owned();
     let partition = options.number::<i32>("partition")?;
     let wanted = match (partition, options.value("include")) {
         (Some(partition), _) => {
-            // The place that was asked for comes first, and the policy only where that is gone.
+            // `earliest` and `latest` override `auto.offset.reset`. With a numeric offset the configured
+            // policy applies only if that offset is out of range.
             if offset < 0 {
                 let reset = if offset == EARLIEST { "earliest" } else { "latest" };
                 props.insert("auto.offset.reset".to_owned(), reset.to_owned());
@@ -311,14 +312,14 @@ fn read(
     is_skipping: bool,
     streams: &mut Streams<'_>,
 ) -> Outcome {
-    /// How soon a signal is noticed that came between two waits.
+    /// The longest delay in noticing a signal that arrives between two polls.
     const SLICE: Duration = Duration::from_millis(500);
     let mut silent_since = Instant::now();
     while limit.wants_more() {
         let end = limit.timeout.map(|timeout| silent_since + timeout);
         let slice = Instant::now() + SLICE;
         let until = end.map_or(slice, |end| end.min(slice));
-        // Whoever looks at the output sees all that came before there is a pause.
+        // Flushes the printed records before the poll can block.
         streams.out.flush()?;
         let mut fetched = match consumer.poll(until) {
             Ok(Some(fetched)) => fetched,
@@ -333,7 +334,8 @@ fn read(
         if limit.count > before {
             silent_since = Instant::now();
         }
-        // What nobody was there to read is not taken for read. What cannot be shown is: it is not shown the next time either.
+        // Records that could not be written are not committed. A record that cannot be formatted is
+        // committed, since it would fail again.
         if !matches!(shown, Err(EarlyExit::OutputFailed(_))) {
             streams.out.flush()?;
             consumer.consumed(&fetched.topic, fetched.partition, fetched.position());
@@ -345,7 +347,7 @@ fn read(
     Ok(0)
 }
 
-/// Prints records until there are no more of them, or enough. Gives what is wrong with the next one, if it cannot be read.
+/// Prints the fetched records up to the limit. Returns the exception of a record that cannot be decoded.
 fn show(
     fetched: &mut Fetched,
     formatter: &Formatter,
@@ -373,7 +375,7 @@ fn show(
     Ok(None)
 }
 
-/// What ends the reading ends the tool in order.
+/// Logs a consumer error. The tool then shuts down cleanly, with exit code 0.
 fn terminated(class: &str, trace: &str, streams: &mut Streams<'_>) -> Outcome {
     streams.log("ERROR", class, "Error processing message, terminating consumer process: ");
     let _ = streams.err.write_all(trace.as_bytes());

@@ -1,19 +1,18 @@
-//! A line of input as a record: where headers, key and value lie in it.
+//! Parses an input line into headers, key and value.
 //!
-//! The rules and the words for what does not follow them are those of Kafka's `LineMessageReader`.
+//! The rules and error messages are those of Kafka's `LineMessageReader`.
 
 use kafka_client::failure::Exception;
 use regex::Regex;
 use std::collections::BTreeMap;
 
-/// How a line is taken apart.
 #[derive(Debug)]
 pub struct LineFormat {
     has_key: bool,
     key_separator: String,
     has_headers: bool,
     headers_delimiter: String,
-    /// An expression, not only a text.
+    /// A regular expression, as in Kafka.
     headers_separator: Regex,
     headers_key_separator: String,
     is_lenient: bool,
@@ -33,7 +32,6 @@ fn failure(text: impl Into<String>) -> Exception {
 }
 
 impl LineFormat {
-    /// From the properties of the reader.
     pub fn new(properties: &BTreeMap<String, String>) -> Result<Self, Exception> {
         let texts = [
             "key.separator",
@@ -91,7 +89,7 @@ impl LineFormat {
         })
     }
 
-    /// Takes a line apart; `number` counts from one.
+    /// Parses a line. `number` is the line number, from 1.
     pub fn parse(&self, line: &str, number: u64) -> Result<LineRecord, Exception> {
         let mut rest = line;
         let mut part = |is_there: bool, separator: &str, name: &str| {
@@ -127,7 +125,7 @@ impl LineFormat {
 
     fn headers(&self, text: &str, number: u64) -> Result<Vec<(String, Option<String>)>, Exception> {
         let mut pairs: Vec<&str> = self.headers_separator.split(text).collect();
-        // Java's split leaves out what is empty at the end, but for a text that has no separator.
+        // Java's `split` drops trailing empty strings, unless the text has no separator.
         while pairs.len() > 1 && pairs.last().is_some_and(|pair| pair.is_empty()) {
             pairs.pop();
         }

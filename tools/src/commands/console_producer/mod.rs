@@ -34,7 +34,7 @@ pub static TOOL: Tool = Tool {
     run,
 };
 
-/// What a line can be long at most, so that input without an end of line doesn't fill the memory.
+/// Bounds a line, so that input without newlines cannot exhaust memory.
 const LINE_MAX: usize = 256 << 20;
 
 const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
@@ -180,7 +180,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         has_warned_of_encoding: false,
     };
     let done = session.read(streams);
-    // What was typed before somebody stopped it, or before a wrong line, is sent.
+    // Records that were read before a signal or an invalid line are still sent.
     session.producer.flush();
     session.report(streams);
     done?;
@@ -220,7 +220,7 @@ fn producer_props(options: &Options) -> Result<Props, EarlyExit> {
     Ok(props)
 }
 
-/// What is said of a record that could not be sent: the sizes of its key and value.
+/// The key and value sizes, for the error message of a failed record.
 type Sizes = (Option<usize>, Option<usize>);
 
 struct Session {
@@ -287,7 +287,7 @@ impl Session {
         Ok(())
     }
 
-    /// As long as nothing is typed, what was typed goes on its way.
+    /// Drives the producer until standard input is readable.
     fn wait_for_input(&mut self, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         const STANDARD_INPUT: i32 = 0;
         const SLICE: Duration = Duration::from_millis(5);
@@ -336,7 +336,8 @@ impl Session {
         Ok(())
     }
 
-    /// Input is read as UTF-8, as in Kafka. The first line that is sent otherwise than it was meant gets a warning.
+    /// Input is read as UTF-8, as in Kafka. The first line that seems to have another encoding gets a
+    /// warning.
     fn check_encoding(&mut self, line: &[u8]) {
         let why = match (self.line_number, Encoding::of(line)) {
             _ if self.has_warned_of_encoding => return,
@@ -353,7 +354,7 @@ impl Session {
         warn(&format!("standard input, line {}: {why}.", self.line_number));
     }
 
-    /// Tells of records that could not be sent.
+    /// Logs the records that have failed.
     fn report(&mut self, streams: &mut Streams<'_>) {
         while let Some(BatchResult { topic, marks, failure, .. }) = self.producer.delivered() {
             let Some(exception) = failure else { continue };

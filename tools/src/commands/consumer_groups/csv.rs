@@ -1,7 +1,7 @@
 //! The CSV file of `--from-file`, with rows of `topic,partition,offset` or `group,topic,partition,offset`.
 //!
-//! Reads what `--export` and spreadsheets write: quoted cells, which may span lines, any line ending, empty rows, and spaces
-//! around topics and numbers.
+//! Reads what `--export` and spreadsheets write: quoted cells, which may span lines, any line ending, empty
+//! rows, and spaces around topics and numbers.
 //!
 //! Invariant: a missing or unreadable number is an error with its line. It is never taken for 0.
 

@@ -8,13 +8,13 @@ use kafka_client::cluster::Node;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// What a partition of a group is at.
+/// A group's offsets in one partition.
 pub(super) struct Row {
     pub(super) partition: PartitionName,
     pub(super) offset: Option<i64>,
     pub(super) leader_epoch: Option<i32>,
     pub(super) end: Option<i64>,
-    /// Its member: id, host, client id.
+    /// The owner's member id, host and client id.
     pub(super) consumer: Option<(String, String, String)>,
 }
 
@@ -22,7 +22,7 @@ pub(crate) fn or_dash<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
-/// Says what is odd about the state. Whether there is a table to print.
+/// Prints a notice if the group is dead, empty or rebalancing. Returns whether there is a table to print.
 fn introduce(group: &Described, rows: usize, streams: &mut Streams<'_>) -> Result<bool, EarlyExit> {
     let id = &group.id;
     match group.state.as_str() {
@@ -36,7 +36,8 @@ fn introduce(group: &Described, rows: usize, streams: &mut Streams<'_>) -> Resul
     Ok(group.state != "Dead" && rows > 0)
 }
 
-/// Columns of at least these widths, each as wide as its widest cell; the last has none.
+/// Formats a table with minimum column widths. A column that `grows` fits its widest cell. A last column
+/// without a width is not padded.
 fn table(head: &[&str], least: &[usize], grows: &[bool], rows: &[Vec<String>]) -> String {
     let widths: Vec<usize> = least
         .iter()
@@ -96,7 +97,7 @@ pub(super) fn offsets(
     Ok(writeln!(streams.out, "{}", table(&head, &least, &grows, &rows))?)
 }
 
-/// `topic:0,1;other:2`.
+/// Formats an assignment as `topic:0,1;other:2`.
 pub(crate) fn assignment(partitions: &[PartitionName]) -> String {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for (topic, index) in partitions {
@@ -119,7 +120,7 @@ pub(super) fn members(
     is_verbose: bool,
     streams: &mut Streams<'_>,
 ) -> Result<(), EarlyExit> {
-    // The head is printed even where nobody is, as there.
+    // As in Kafka, the header is printed even for a group without members.
     introduce(group, group.members.len(), streams)?;
     let has_instances = group.members.iter().any(|member| member.instance_id.is_some());
     let is_mixed = [true, false].iter().all(|is| group.members.iter().any(|m| m.is_upgraded == Some(*is)));
@@ -141,7 +142,7 @@ pub(super) fn members(
             head.push("UPGRADED");
         }
     } else {
-        // A space behind the last column.
+        // Kafka prints a space after the last column.
         head.push("");
     }
     let cells = |member: &Member| {

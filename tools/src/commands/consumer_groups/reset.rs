@@ -1,4 +1,4 @@
-//! Where the offsets of a group are set to: what an option says of each partition, kept within what the log has.
+//! The options, input file and output of `--reset-offsets`, shared by the group tools.
 
 pub(crate) use kafka_client::admin::reset::{Plan, check, list_offsets};
 
@@ -14,7 +14,7 @@ use kafka_client::warning::warn;
 use kafka_client::{calendar, hashed};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Options that say where to.
+/// The options that select the target of a reset.
 pub(crate) const SCENARIOS: [&str; 8] = [
     "to-offset",
     "to-datetime",
@@ -68,7 +68,7 @@ pub(crate) const SHIFT_BY: Opt = Opt::number(
     "Add this number to each committed offset. A negative one rewinds.",
 );
 
-/// `topic:0,1`.
+/// Parses `topic:0,1`.
 pub fn partitions_of(text: &str) -> Result<Vec<PartitionName>, Exception> {
     let parts: Vec<&str> = text.split(':').collect();
     let [topic, indexes] = parts[..] else {
@@ -84,7 +84,7 @@ pub fn partitions_of(text: &str) -> Result<Vec<PartitionName>, Exception> {
     indexes.split(',').map(index).collect()
 }
 
-/// The partitions that `--topic` means, each with the index it has.
+/// Expands the values of `--topic` to partitions.
 pub fn partitions(cluster: &mut Cluster, topics: &[String]) -> Result<Vec<PartitionName>, Exception> {
     let mut out = Vec::new();
     for topic in topics.iter().filter(|topic| topic.contains(':')) {
@@ -96,7 +96,7 @@ pub fn partitions(cluster: &mut Cluster, topics: &[String]) -> Result<Vec<Partit
             out.extend(topic.partitions.iter().map(|partition| (topic.name.clone(), partition.index)));
         }
     }
-    // ListOffsets rejects a partition that it is asked for twice.
+    // ListOffsets rejects duplicate partitions.
     let mut seen = BTreeSet::new();
     out.retain(|name| seen.insert(name.clone()));
     Ok(out)
@@ -234,7 +234,7 @@ fn target(options: &Options) -> Result<Option<Target>, EarlyExit> {
     }))
 }
 
-/// The exception itself where a task's failure wraps one of Kafka's.
+/// Unwraps the cause of an `ExecutionException`.
 pub(crate) fn unwrapped(exception: Exception) -> Exception {
     match exception.cause {
         Some(cause) => *cause,
@@ -269,7 +269,7 @@ pub(crate) fn csv(plans: &[(String, Plan)], is_single: bool) -> String {
     out
 }
 
-/// Kafka's writer quotes what is long, unseen.
+/// Kafka's CSV writer quotes every long value, whatever its content.
 fn quoted(text: &str) -> String {
     const UNQUOTED_MAX: usize = 24;
     if text.len() > UNQUOTED_MAX || text.chars().any(|c| c < '-') {
@@ -279,7 +279,8 @@ fn quoted(text: &str) -> String {
     }
 }
 
-/// The plans of `--from-file` by group, checked before any group is reset. Of two rows for a partition the later holds.
+/// The plans of `--from-file` by group, checked before any group is reset. Of two rows for a partition the
+/// later holds.
 pub(crate) fn read(options: &Options, groups: &[String]) -> Result<BTreeMap<String, Plan>, Exception> {
     let Some(path) = options.value("from-file") else { return Ok(BTreeMap::new()) };
     for name in ["topic", "input-topic"].into_iter().filter(|name| options.has_if_known(name)) {

@@ -1,4 +1,4 @@
-//! Logs and snapshots of the metadata log: a line for each batch and, if asked for, one for each record.
+//! Dumps log segments and KRaft snapshots: a line per batch, and optionally a line per record.
 
 use crate::cli::EarlyExit;
 use crate::cli::progress::Progress;
@@ -14,22 +14,20 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 
-/// What is wanted of a log.
 pub struct DumpOptions {
-    /// Records too, not only batches.
+    /// Print records as well as batches.
     pub is_deep: bool,
-    /// Their keys and values.
+    /// Print keys and values.
     pub is_printing: bool,
     pub is_skipping_metadata: bool,
-    /// How many bytes are read; none said is all.
+    /// `--max-bytes`. `None` reads the whole file.
     pub size_max: Option<u64>,
     pub decoder: Decoder,
 }
 
-/// Offsets that do not follow one another: each with the one behind it.
+/// Non-consecutive offsets, each mapped to the offset that follows it.
 pub type Gaps = BTreeMap<i64, i64>;
 
-/// Prints a file.
 pub fn dump(
     path: &Path,
     dump_options: &DumpOptions,
@@ -43,7 +41,7 @@ pub fn dump(
     } else if name == "bootstrap.checkpoint" {
         writeln!(out, "KRaft bootstrap snapshot")?;
     } else {
-        // Twenty digits, a dash and ten.
+        // The name has a 20-digit offset, a dash and a 10-digit epoch.
         let part = |range: std::ops::Range<usize>| {
             let end = range.end;
             name.get(range).ok_or_else(|| {

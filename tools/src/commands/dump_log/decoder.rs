@@ -1,9 +1,8 @@
-//! What keys and values of records are shown as: the decoders that Kafka ships.
+//! Kafka's built-in decoders for record keys and values.
 
 use crate::commands::records::{CoordinatorRecords, Family, MetadataRecords, Unreadable, remote_log};
 use kafka_client::failure::Exception;
 
-/// How to show a record.
 pub enum Decoder {
     Classes { key: Class, value: Class },
     Coordinator(CoordinatorRecords),
@@ -11,7 +10,7 @@ pub enum Decoder {
     RemoteLog,
 }
 
-/// Key and value as they are printed; what there is not is not printed.
+/// The printed key and value. `None` is omitted.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct DecodedRecord {
     pub key: Option<String>,
@@ -24,12 +23,12 @@ pub enum Class {
     String,
     Integer,
     Long,
-    /// Leaves bytes as they are. Kafka prints where they lie in its memory, we what they are.
+    /// Prints hexadecimal. Kafka prints the array's identity hash.
     Default,
 }
 
 impl Class {
-    /// By its full name.
+    /// Looks up a decoder by its fully qualified class name.
     pub fn named(name: &str) -> Result<Self, Exception> {
         let own = name.strip_prefix("org.apache.kafka.tools.api.").unwrap_or_default();
         Ok(match own {

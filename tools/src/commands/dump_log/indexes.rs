@@ -1,4 +1,5 @@
-//! The files beside a log: offset and time indexes, compared with the log they are for; aborted transactions; producers.
+//! Dumps offset, time and transaction indexes and producer snapshots. The first two are verified against the
+//! log.
 
 use crate::cli::EarlyExit;
 use crate::commands::dump_log::FINDINGS_MAX;
@@ -14,28 +15,27 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use storage::index::{Entry, OffsetEntry, TimeEntry};
 
-/// How to look at an index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum IndexMode {
-    /// Compare it with its log and print it.
+    /// Verifies the index against the log, and prints its entries.
     Print,
-    /// Compare it with its log.
+    /// Only verifies the index against the log.
     Verify,
-    /// Only what a broker looks at when it starts.
+    /// Runs only the sanity check that a broker does at startup.
     Sanity,
 }
 
-/// What an offset index says, newest first, and the last offset of the batch that it points to.
+/// Maps an indexed offset to the last offset of the batch that it points to, highest first.
 pub type Mismatches = BTreeMap<std::cmp::Reverse<i64>, i64>;
 
-/// What is wrong with a time index.
+/// The errors found in a time index.
 #[derive(Debug, Default)]
 pub struct TimeFindings {
     /// Timestamps of the index and of the log.
     pub mismatches: Vec<(i64, i64)>,
-    /// Timestamps and those before them.
+    /// Each timestamp with that of the previous entry.
     pub out_of_order: Vec<(i64, i64)>,
-    /// Offsets of the index and what the log has in their place.
+    /// Each indexed offset with the offset found in the log.
     pub not_found: Vec<(i64, i64)>,
 }
 
@@ -113,7 +113,8 @@ pub fn absolute(path: &Path) -> String {
     std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf()).display().to_string()
 }
 
-/// The first offset by an index file's name, and the file of the same segment with another ending.
+/// The base offset in an index file's name, and a function that builds the paths of the segment's other
+/// files.
 fn segment_of(path: &Path) -> Result<(Offset, impl Fn(&str) -> PathBuf), Exception> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let stem = name.split('.').next().unwrap_or_default().to_string();
@@ -122,7 +123,7 @@ fn segment_of(path: &Path) -> Result<(Offset, impl Fn(&str) -> PathBuf), Excepti
     Ok((base, move |suffix: &str| path.with_file_name(format!("{stem}.{suffix}"))))
 }
 
-/// An offset index.
+/// Dumps an offset index.
 pub fn dump_offsets(
     path: &Path,
     mode: IndexMode,
@@ -151,7 +152,7 @@ pub fn dump_offsets(
     }
     for at in 0..index.count() {
         let entry = index.get(at)?;
-        // Space kept for later entries is zeros.
+        // The preallocated rest of the index is zeros.
         if entry.offset == base && at > 0 {
             return Ok(());
         }
@@ -170,7 +171,7 @@ pub fn dump_offsets(
     Ok(())
 }
 
-/// A time index.
+/// Dumps a time index.
 pub fn dump_times(
     path: &Path,
     mode: IndexMode,
@@ -253,7 +254,7 @@ fn check_times(path: &Path, base: Offset, times: &mut Entries<TimeEntry>) -> Res
     times.check_size("Time index file")
 }
 
-/// Of the records themselves, not as the header says.
+/// Computes the maximum from the records, not from the batch header.
 fn largest_timestamp(batch: &FileBatch<'_>, scratch: &mut Scratch) -> Result<Timestamp, Exception> {
     let bytes = batch.read_all()?;
     if batch.magic < 2 {
@@ -269,7 +270,7 @@ fn largest_timestamp(batch: &FileBatch<'_>, scratch: &mut Scratch) -> Result<Tim
     Ok(largest)
 }
 
-/// The aborted transactions of a segment.
+/// Dumps a transaction index.
 pub fn dump_aborted(path: &Path, out: &mut dyn Write) -> Result<(), EarlyExit> {
     const ENTRY_SIZE: usize = 34;
     let _ = segment_of(path)?;
@@ -301,9 +302,10 @@ pub fn dump_aborted(path: &Path, out: &mut dyn Write) -> Result<(), EarlyExit> {
     Ok(())
 }
 
-/// A snapshot of producers. One that is corrupt is an error to tell, and the next file follows.
+/// Dumps a producer snapshot. Corruption is the inner error, after which the tool continues with the next
+/// file.
 pub fn dump_producers(path: &Path, out: &mut dyn Write) -> Result<Result<(), String>, EarlyExit> {
-    /// More than a partition of ten million producers has.
+    /// Enough for ten million producers in one partition.
     const SIZE_MAX: u64 = 1 << 30;
     const CRC_AT: usize = 2;
     const COUNT_AT: usize = 6;

@@ -1,7 +1,7 @@
-//! `kafka-dump-log.sh`: what lies in the files of a partition, and whether indexes and log agree.
+//! `kafka-dump-log.sh`: prints the files of a partition, and verifies the indexes against the log.
 //!
-//! Reads files and asks no broker. `segment` finds batches and records, `batches` prints them, `decoder` says what keys and
-//! values are shown as, `indexes` has the files beside a log.
+//! It reads files and needs no broker. `segment` iterates over batches and records, `batches` prints them,
+//! `decoder` formats keys and values, and `indexes` handles the other files of a segment.
 
 mod batches;
 mod decoder;
@@ -77,7 +77,8 @@ static OPTIONS: &[Opt] = &[
     Opt::flag(&["skip-record-metadata"], "Print only keys and values, and no control records."),
 ];
 
-/// How many findings of a kind are kept for the end of a file's dump: a compacted log has a gap at every other record.
+/// How many findings of a kind are kept for the end of a file's dump: a compacted log has a gap at every
+/// other record.
 const FINDINGS_MAX: usize = 1 << 20;
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
@@ -123,7 +124,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
             }
         }
     }
-    // What nobody reads was said nevertheless.
+    // A failed write to standard error does not fail the dump.
     let _ = findings.print(streams.err);
     Ok(0)
 }
@@ -165,7 +166,7 @@ fn dump_options(options: &Options) -> Result<DumpOptions, EarlyExit> {
     })
 }
 
-/// What is told behind all files, by the file it is of.
+/// The errors by file, printed after the last file.
 #[derive(Default)]
 struct Findings {
     offsets: Vec<(String, Mismatches)>,
@@ -216,7 +217,7 @@ fn number(text: &str) -> Result<i64, Exception> {
     })
 }
 
-/// A file of records that cannot be read.
+/// Java's exception for a file that cannot be read.
 fn read_error(path: &Path, why: &io::Error) -> Exception {
     match why.kind() {
         io::ErrorKind::NotFound => {
@@ -229,7 +230,7 @@ fn read_error(path: &Path, why: &io::Error) -> Exception {
     }
 }
 
-/// An index that cannot be opened.
+/// Java's exception for an index that cannot be opened.
 fn not_found(path: &Path, why: &io::Error) -> Exception {
     let why = match why.kind() {
         io::ErrorKind::NotFound => "No such file or directory".to_owned(),
@@ -239,7 +240,6 @@ fn not_found(path: &Path, why: &io::Error) -> Exception {
     Exception::new("java.io.FileNotFoundException", format!("{} ({why})", path.display()))
 }
 
-/// An exception that says nothing.
 fn exception_without_message(class: &str) -> Exception {
     Exception { message: None, ..Exception::new(class, String::new()) }
 }

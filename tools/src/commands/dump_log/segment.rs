@@ -1,9 +1,8 @@
-//! Batches of a file one after the other, by their headers; bodies are read when somebody asks for records.
+//! Iterates over the batches of a file by their headers. Records are read on demand.
 //!
-//! Follows Kafka in where a file ends: a batch that does not fit is left out, and a size that no batch can have is an
-//! exception.
+//! As in Kafka, a truncated last batch is skipped, and an impossible batch size is an exception.
 //!
-//! Invariant: nothing is held but a header, a piece of a body, and for records one batch and one record of bounded size.
+//! Invariant: memory holds only a header and a chunk of a body, or one batch and one record of bounded size.
 
 use kafka_client::failure::Exception;
 use protocol::compress::{Codec, Scratch, Unpacker};
@@ -14,16 +13,16 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-/// The smallest length of a message of format 0, which Kafka wants of every format here.
+/// The minimum length of a v0 message, which Kafka requires of every format here.
 const LENGTH_MIN: i32 = 14;
 /// How much of a body is read at once to compute its checksum.
 const PIECE_SIZE: usize = 1 << 20;
-/// A batch or a record above this is not opened. Kafka's script, with the heap it starts with, opens less.
+/// A larger batch or record is not loaded. With its default heap, Kafka's script fails at a smaller size.
 const OPENED_SIZE_MAX: usize = 512 << 20;
 
 const LENGTH_AT: usize = 8;
 const MAGIC_AT: usize = 16;
-/// From here on the checksum of format 2 counts; those of the older ones count from the magic byte on.
+/// The v2 CRC covers the bytes from here on. Legacy CRCs start at the magic byte.
 const CHECKED_AT: usize = 21;
 
 /// A file of batches.
@@ -39,7 +38,7 @@ pub struct FileBatch<'s> {
     pub position: u64,
     pub size: u64,
     pub magic: i8,
-    /// The header of format 2, shortened to what is here so that it can be looked at without its body.
+    /// The header bytes. For v2 the length field is shortened, so that the header parses without the body.
     head: [u8; BATCH_OVERHEAD],
 }
 
@@ -68,7 +67,6 @@ impl Segment {
     }
 }
 
-/// See `Segment::batches`.
 pub struct FileBatches<'s> {
     segment: &'s Segment,
     position: u64,
@@ -76,7 +74,7 @@ pub struct FileBatches<'s> {
 }
 
 impl<'s> FileBatches<'s> {
-    /// The next batch that is whole.
+    /// The next complete batch.
     pub fn next_batch(&mut self) -> Result<Option<FileBatch<'s>>, Exception> {
         let (position, left) = (self.position, self.end - self.position);
         if left <= HEAD_SIZE as u64 {
@@ -117,7 +115,7 @@ impl FileBatch<'_> {
         BatchView::parse(&self.head).expect("the length was set to that of the header")
     }
 
-    /// Of the older formats the offset in front, which is the last one.
+    /// In legacy formats the offset field holds the last offset.
     #[must_use]
     pub fn last_offset(&self) -> Offset {
         if self.magic >= 2 {
@@ -127,7 +125,7 @@ impl FileBatch<'_> {
         }
     }
 
-    /// The message of one of the older formats, from its header alone.
+    /// Reads a big-endian field from the header of a legacy message.
     #[must_use]
     pub fn old_field(&self, at: usize, size: usize) -> i64 {
         self.head[at..at + size].iter().fold(0, |value, &byte| value << 8 | i64::from(byte))
@@ -152,7 +150,6 @@ impl FileBatch<'_> {
         Ok(crc == self.header().crc())
     }
 
-    /// All its bytes.
     pub fn read_all(&self) -> Result<Vec<u8>, Exception> {
         if self.size > OPENED_SIZE_MAX as u64 {
             return Err(too_large(self.size));
@@ -163,10 +160,10 @@ impl FileBatch<'_> {
     }
 }
 
-/// The records of one whole batch of format 2, unpacked piece by piece.
+/// The records of a v2 batch, decompressed in chunks.
 pub struct BatchRecords<'s, 'p> {
     unpacker: Unpacker<'s, 'p>,
-    /// What was unpacked and is not read yet begins at `at`.
+    /// Decompressed bytes. The unread part begins at `at`.
     buffer: Vec<u8>,
     at: usize,
     left: i32,
@@ -186,7 +183,7 @@ impl<'s, 'p> BatchRecords<'s, 'p> {
         })
     }
 
-    /// The next record; none behind the last one that the header promises.
+    /// The next record, or `None` after the header's record count.
     pub fn next_record(&mut self) -> Result<Option<Record<'_>>, Exception> {
         if self.left <= 0 {
             return Ok(None);
@@ -205,7 +202,7 @@ impl<'s, 'p> BatchRecords<'s, 'p> {
         record.map(Some).ok_or_else(invalid_record)
     }
 
-    /// Sees to it that `size` bytes are there, if the batch has them.
+    /// Buffers at least `size` bytes, unless the batch ends first.
     fn fill(&mut self, size: usize) -> Result<(), Exception> {
         if self.buffer.len() - self.at >= size {
             return Ok(());
@@ -246,7 +243,7 @@ pub struct OldFileRecord {
     pub is_valid: bool,
 }
 
-/// The records in one whole message of format 0 or 1: itself, or those it wraps.
+/// The records of a v0 or v1 message: the message itself, or the inner messages of a compressed wrapper.
 pub fn old_records(bytes: &[u8], scratch: &mut Scratch) -> Result<Vec<OldFileRecord>, Exception> {
     let broken = |_| invalid_record();
     let message = OldMessage::parse(bytes).map_err(broken)?;

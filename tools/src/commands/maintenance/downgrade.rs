@@ -1,5 +1,6 @@
-//! `corelog cluster check-downgrade`: whether the cluster's feature levels can go back to those of a release, and if not,
-//! which of them forbids it. The controller itself refuses in Kafka's words, which name nothing. Changes nothing.
+//! `corelog cluster check-downgrade`: checks whether the feature levels can be downgraded to those of a
+//! release, and names the features that prevent it. The controller's own error, like Kafka's, does not. The
+//! command changes nothing.
 
 use super::tool;
 use crate::cli::Outcome;

@@ -1,9 +1,11 @@
-//! `corelog cluster fill`: a plan that gives a new broker its share, for `reassign-partitions --execute`.
+//! `corelog cluster fill`: prints a plan for `reassign-partitions --execute` that gives a new broker its
+//! share.
 //!
-//! Kafka's `--generate` places everything anew. This moves replicas to the one broker and nowhere else: its share of each topic,
-//! so that large topics and small ones are spread alike, from whoever has most. Changes nothing itself.
+//! Kafka's `--generate` reassigns every replica. This plan moves replicas only to the one broker, from the
+//! brokers that have the most. It takes a share of each topic, so that large and small topics are spread
+//! alike. The command itself changes nothing.
 //!
-//! Invariant: no partition lies in fewer racks than before.
+//! Invariant: no partition ends up in fewer racks than before.
 
 use super::{BROKER, cluster_and_broker, partitions, tool};
 use crate::cli::Outcome;
@@ -22,7 +24,7 @@ pub static TOOL: Tool = tool(
     run,
 );
 
-/// The running brokers.
+/// The rack of each running broker.
 type Racks = BTreeMap<i32, Option<String>>;
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
@@ -38,7 +40,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-/// How many replicas each broker has, and how many of them are the first of their partitions.
+/// The number of replicas and of preferred leaders on each broker.
 #[derive(Default)]
 struct Load {
     replicas: BTreeMap<i32, usize>,
@@ -57,7 +59,7 @@ fn fill(current: &Assignment, racks: &Racks, broker: i32) -> Assignment {
         replicas.iter().for_each(|id| *count(&mut load.replicas, *id) += 1);
         *count(&mut load.leaders, replicas[0]) += 1;
     }
-    // Replicas of the topics so far, and the broker's among them: what one topic cannot give, the next one does.
+    // Running totals of all replicas and of the broker's, so that the next topic makes up for a shortfall.
     let (mut seen, mut own) = (0, 0);
     for topic in all.chunk_by(|(one, _), (next, _)| one.0 == next.0) {
         seen += topic.iter().map(|(_, replicas)| replicas.len()).sum::<usize>();
@@ -85,7 +87,7 @@ fn fill(current: &Assignment, racks: &Racks, broker: i32) -> Assignment {
     moves
 }
 
-/// Whether the broker can take that place. Nothing is planned for a partition with a replica that is down.
+/// Whether the broker can replace the replica at `at` without losing a rack. False if any replica is down.
 fn keeps_racks(replicas: &[i32], at: usize, racks: &Racks, broker: i32) -> bool {
     let is_covered =
         |id: i32| replicas.iter().any(|other| *other != replicas[at] && racks.get(other) == racks.get(&id));

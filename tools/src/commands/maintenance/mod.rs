@@ -1,5 +1,5 @@
-//! Commands of `corelog cluster` that Kafka has no script for. They ask only what any admin client may, so they work on a
-//! cluster of Kafka's nodes too.
+//! The commands of `corelog cluster` that Kafka has no script for. They use only Kafka's admin APIs, so they
+//! work on a Kafka cluster too.
 
 mod downgrade;
 mod drain;
@@ -12,7 +12,7 @@ use kafka_client::admin::replicas::partitions;
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 
-/// Each is named with both of its words.
+/// The names have two words, such as `cluster drain`.
 pub static TOOLS: &[&Tool] = &[&drain::DRAIN, &drain::RESTORE, &fill::TOOL, &downgrade::TOOL];
 
 const BROKER: Opt = Opt::number(&["broker"], "Integer", "id", "Required. Id of the broker.");
@@ -39,7 +39,7 @@ const fn tool(
     }
 }
 
-/// The cluster, and the broker that it is about, which must be running.
+/// The admin client and the id in `--broker`. Fails if that broker is not running.
 fn cluster_and_broker(options: &Options) -> Result<(Cluster, i32), EarlyExit> {
     options.require(&["bootstrap-server", "broker"])?;
     let (mut cluster, broker) = (options.cluster()?, options.number("broker")?.unwrap_or(-1));

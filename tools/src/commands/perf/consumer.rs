@@ -1,4 +1,4 @@
-//! `kafka-consumer-perf-test.sh`: reads as many records as asked for, and says how long it took.
+//! `kafka-consumer-perf-test.sh`: consumes a number of records and reports the throughput.
 
 use super::dates::DateFormat;
 use crate::cli::numbers::fixed;
@@ -54,7 +54,7 @@ static OPTIONS: &[Opt] = &[
     Opt::flag(&["hide-header"], "Omit the line of column names."),
 ];
 
-/// What has been read by some time.
+/// The totals consumed at a point in time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Reading {
     pub at: i64,
@@ -76,9 +76,9 @@ struct Test {
     dates: DateFormat,
     is_detailed: bool,
     now: Reading,
-    /// At the last report.
+    /// The totals at the last report.
     before: Reading,
-    /// When the group was last without partitions.
+    /// When the current rebalance began.
     joining_since: i64,
     has_partitions: bool,
     join_ms: i64,
@@ -139,7 +139,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-/// Checks the options that both consumer tests have. Returns the number of records to read, and the reporting interval.
+/// Checks the options that both consumer tests have. Returns the number of records to read, and the reporting
+/// interval.
 pub(super) fn wanted_count(options: &Options, streams: &mut Streams<'_>) -> Result<(u64, i64), EarlyExit> {
     options.one_of(&["messages", "num-records"])?;
     options.exclude("consumer.config", &["command-config"])?;
@@ -213,7 +214,7 @@ impl Test {
             }
             let Some(mut fetched) = fetched else { continue };
             silent_since = Instant::now();
-            // All that came counts, as it does there.
+            // As in Kafka's tool, every fetched record counts, even beyond `--num-records`.
             while let Some(record) = fetched.next_record()? {
                 self.now.count(&record);
             }

@@ -19,7 +19,7 @@ const MONTHS: [&str; 12] = [
 ];
 const DAYS: [&str; 7] = ["Thursday", "Friday", "Saturday", "Sunday", "Monday", "Tuesday", "Wednesday"];
 
-/// A pattern that was found to be one.
+/// A validated pattern.
 #[derive(Debug)]
 pub struct DateFormat {
     pieces: Vec<Piece>,
@@ -28,7 +28,7 @@ pub struct DateFormat {
 #[derive(Debug)]
 enum Piece {
     Text(String),
-    /// A letter and how often it stands there.
+    /// A pattern letter and its repeat count.
     Field(char, usize),
 }
 
@@ -39,7 +39,7 @@ impl DateFormat {
         let mut is_quoted = false;
         while let Some(c) = chars.next() {
             if c == '\'' {
-                // Two of them are one, quoted or not.
+                // Two quotes are a literal quote, inside or outside quoted text.
                 if chars.next_if_eq(&'\'').is_some() {
                     push(&mut pieces, '\'');
                 } else {

@@ -1,4 +1,4 @@
-//! `kafka-e2e-latency.sh`: sends one record at a time, and waits each time until it comes back.
+//! `kafka-e2e-latency.sh`: produces one record at a time, and waits until it is consumed.
 
 use crate::cli::numbers::{double, fixed};
 use crate::cli::options::{BOOTSTRAP_SERVER, Opt, Options};
@@ -57,7 +57,7 @@ static OPTIONS: &[Opt] = &[
     .optional(),
 ];
 
-/// How long a record may take to come back.
+/// How long to wait for a record to be consumed.
 const POLL_TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Plan {
@@ -68,7 +68,7 @@ struct Plan {
     size: usize,
     key_size: usize,
     header_key_size: usize,
-    /// `None`: null.
+    /// `None` sends null header values.
     header_size: Option<usize>,
     headers_count: usize,
     props: Props,
@@ -191,7 +191,7 @@ fn ensure_topic(plan: &Plan, streams: &mut Streams<'_>) -> Result<(), EarlyExit>
     Ok(())
 }
 
-/// Bytes of one letter, another one each time.
+/// Repeats one random letter `size` times.
 fn letters(size: usize, rng: &mut Rng) -> Vec<u8> {
     vec![b'A' + rng.below(26) as u8; size]
 }
@@ -257,7 +257,7 @@ fn measure(
     Ok(latencies)
 }
 
-/// Whether what came back is what was sent.
+/// Checks that the consumed record equals the produced record.
 fn check(sent: &ProducerRecord<'_>, found: &ConsumerRecord<'_>) -> Result<(), Exception> {
     let text = |bytes: Option<&[u8]>| {
         bytes.map_or("null".to_owned(), |bytes| String::from_utf8_lossy(bytes).into_owned())

@@ -1,4 +1,4 @@
-//! The tools that measure: how fast records go in, how fast they come out, and how long one takes from end to end.
+//! The performance tools: producer throughput, consumer throughput and end-to-end latency.
 
 pub mod consumer;
 mod dates;
@@ -9,7 +9,7 @@ mod stats;
 
 use std::io::{self, Write};
 
-/// Prints what a client has counted, under Kafka's names for it, in the order of the names.
+/// Prints client metrics under Kafka's names, sorted by name.
 fn print_metrics(rows: &[(&str, f64)], group: &str, client_id: &str, out: &mut dyn Write) -> io::Result<()> {
     let mut rows: Vec<(String, f64)> = rows
         .iter()

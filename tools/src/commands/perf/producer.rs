@@ -1,4 +1,4 @@
-//! `kafka-producer-perf-test.sh`: sends records as fast as they go, or as fast as asked for, and says how it went.
+//! `kafka-producer-perf-test.sh`: produces at a target or unlimited rate, and reports throughput and latency.
 
 use super::stats::Stats;
 use crate::cli::options::{Opt, Options};
@@ -101,11 +101,11 @@ static OPTIONS: &[Opt] = &[
     Opt::flag(&["payload-monotonic"], "Send the sequence number of each record as its value.").one_of('P'),
 ];
 
-/// What the values of records are.
+/// The source of record values.
 enum Payload {
-    /// Capital letters, others in each record.
+    /// Random capital letters, different in each record.
     Letters(Vec<u8>),
-    /// One of these.
+    /// A random entry of `--payload-file`.
     Lines(Vec<Vec<u8>>),
     /// The record's number.
     Number,
@@ -125,7 +125,7 @@ struct Plan {
     payload: Payload,
     keys: Keys,
     rng: Rng,
-    /// Records a second; `None` as many as go.
+    /// Records per second. `None` is unlimited.
     throughput: Option<f64>,
     interval_ms: i64,
     props: Props,
@@ -254,7 +254,7 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, EarlyExit>
     })
 }
 
-/// The settings, and how long a transaction is, where there are some.
+/// The producer configs, and the transaction duration if transactions are enabled.
 fn producer_props(options: &Options, transaction_ms: Option<i64>) -> Result<(Props, Option<i64>), EarlyExit> {
     const DURATION_MS: i64 = 3000;
     const TRANSACTIONAL_ID: &str = "transactional.id";
@@ -310,7 +310,7 @@ fn lines(name: &str, options: &Options, streams: &mut Streams<'_>) -> Result<Vec
     Ok(found)
 }
 
-/// What comes back of each record: when it was sent, and the size of its value.
+/// A record's send time and value size, returned with its result.
 #[derive(Clone, Copy)]
 struct Mark {
     sent: i64,
@@ -321,7 +321,7 @@ struct Mark {
 
 struct Test {
     stats: Stats,
-    /// Of the records behind the warm-up.
+    /// The statistics of the records after the warm-up.
     steady: Option<Stats>,
     is_transactional: bool,
 }
@@ -416,7 +416,7 @@ impl Test {
         }
     }
 
-    /// Waits until the record behind this one may go.
+    /// Waits until the next record is due.
     fn throttle(
         &mut self,
         producer: &mut Producer<Mark>,
@@ -425,7 +425,7 @@ impl Test {
         rate: f64,
         streams: &mut Streams<'_>,
     ) -> Result<(), EarlyExit> {
-        // Nothing a second is nothing until somebody ends it.
+        // A throughput of 0 blocks until a signal arrives.
         const FOREVER: Duration = Duration::from_secs(365 * 86_400);
         let wait =
             if rate > 0.0 { Duration::try_from_secs_f64((number + 1) as f64 / rate).ok() } else { None };
@@ -440,7 +440,7 @@ impl Test {
     fn take(&mut self, producer: &mut Producer<Mark>, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         while let Some(delivered) = producer.delivered() {
             if let Some(exception) = delivered.failure {
-                // Each record has its own there, too.
+                // Kafka's tool prints one trace per record too.
                 for _ in &delivered.marks {
                     let _ = streams.err.write_all(exception.trace().as_bytes());
                 }
@@ -459,7 +459,7 @@ impl Test {
     }
 }
 
-/// Capital letters, by chance.
+/// Fills the buffer with random capital letters.
 fn fill(letters: &mut [u8], rng: &mut Rng) {
     for eight in letters.chunks_mut(8) {
         let random = rng.next_u64().to_ne_bytes();

@@ -1,4 +1,5 @@
-//! `kafka-share-consumer-perf-test.sh`: share consumers, one per thread, accept records until they have enough between them.
+//! `kafka-share-consumer-perf-test.sh`: share consumers, one per thread, accept records until their total
+//! reaches `--num-records`.
 
 use super::consumer::{Reading, mebibytes, wanted_count};
 use super::dates::DateFormat;
@@ -54,7 +55,7 @@ pub static TOOL: Tool = Tool {
     run,
 };
 
-/// The most that a broker lets `group.share.max.size` be.
+/// The upper bound of `group.share.max.size`.
 const THREADS_MAX: usize = 1000;
 
 struct Test {
@@ -127,7 +128,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-/// Each with its client id.
+/// Creates the consumers, each with its client id.
 fn consumers(options: &Options) -> Result<Vec<(String, ShareConsumer)>, EarlyExit> {
     let count = options.number::<i32>("threads")?.and_then(|count| usize::try_from(count).ok());
     let Some(count) = count.filter(|count| (1..=THREADS_MAX).contains(count)) else {

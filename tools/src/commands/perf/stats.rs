@@ -1,6 +1,6 @@
-//! What became of the records of a producer test: counts and latencies, of all of it and of the last few seconds.
+//! The counts and latencies of a producer test, in total and for the current reporting interval.
 //!
-//! Invariant: half a million latencies are kept at most, evenly spread over the records.
+//! Invariant: at most half a million latencies are sampled, evenly spread over the records.
 
 use crate::cli::numbers::fixed;
 use std::io::{self, Write};
@@ -11,15 +11,15 @@ const SAMPLES_COUNT_MAX: u64 = 500_000;
 pub struct Stats {
     started: i64,
     interval_ms: i64,
-    /// Every how many records one is kept.
+    /// The sampling interval, in records.
     every: u64,
     samples: Vec<u32>,
     all: Sum,
     window: Sum,
     window_started: i64,
-    /// Only the records behind the warm-up.
+    /// These statistics cover only the records after the warm-up.
     is_steady: bool,
-    /// Another one prints from now on.
+    /// Set once the steady-state statistics print the intervals instead.
     pub is_silent: bool,
 }
 
@@ -61,7 +61,7 @@ impl Stats {
         }
     }
 
-    /// One record was stored; prints when it is time to.
+    /// Counts an acknowledged record, and prints a line when the reporting interval ends.
     pub fn record(&mut self, latency_ms: u32, size: u64, now: i64, out: &mut dyn Write) -> io::Result<()> {
         if self.all.count.is_multiple_of(self.every.max(1)) {
             self.samples.push(latency_ms);

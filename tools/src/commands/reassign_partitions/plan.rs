@@ -1,4 +1,4 @@
-//! Files that say which brokers and log directories have the replicas of partitions: read, checked, written and proposed.
+//! Reads, validates and generates reassignment plans.
 
 pub(crate) use kafka_client::admin::reassignment_plan::{Assignment, Dirs, Raw, Replica, write};
 
@@ -13,7 +13,7 @@ use metadata::controller::placement::{Usable, place};
 use protocol::{BrokerId, Rng};
 use std::collections::BTreeSet;
 
-/// As Kafka writes a replica: `orders-3-1`.
+/// Formats a replica as Kafka does: `orders-3-1`.
 pub(super) fn replica((id, topic, index): &Replica) -> String {
     format!("{topic}-{index}-{id}")
 }
@@ -26,14 +26,14 @@ pub(crate) fn read(path: &str) -> Result<Raw, Exception> {
     json::load(path, &FIELDS, decode)
 }
 
-/// What is there more than once.
+/// Returns the duplicates.
 fn twice<T: Ord + Clone>(items: &[T]) -> Vec<T> {
     let mut seen = BTreeSet::new();
     let twice: BTreeSet<T> = items.iter().filter(|item| !seen.insert(*item)).cloned().collect();
     twice.into_iter().collect()
 }
 
-/// The same as a plan that can be carried out.
+/// Validates a plan for `--execute`.
 pub(super) fn checked((partitions, dirs): Raw) -> Result<(Assignment, Dirs), Exception> {
     if partitions.is_empty() {
         return Err(failed("Partition reassignment list cannot be empty".to_owned()));
@@ -57,7 +57,7 @@ pub(super) fn checked((partitions, dirs): Raw) -> Result<(Assignment, Dirs), Exc
     Ok((partitions.into_iter().collect(), dirs))
 }
 
-/// Where all partitions of some topics lie now.
+/// The current assignment of all partitions of these topics.
 fn assignments(cluster: &mut Cluster, topics: BTreeSet<&String>) -> Result<Assignment, Exception> {
     let mut out = Assignment::new();
     for name in topics {
@@ -77,7 +77,7 @@ fn assignments(cluster: &mut Cluster, topics: BTreeSet<&String>) -> Result<Assig
     Ok(out)
 }
 
-/// Where the partitions of a plan lie now. All have to be there.
+/// The current assignment of a plan's partitions. Fails if a partition does not exist.
 pub(super) fn current(cluster: &mut Cluster, proposed: &Assignment) -> Result<Assignment, Exception> {
     let mut current = assignments(cluster, proposed.keys().map(|(topic, _)| topic).collect())?;
     current.retain(|name, _| proposed.contains_key(name));
@@ -89,7 +89,7 @@ pub(super) fn current(cluster: &mut Cluster, proposed: &Assignment) -> Result<As
     Err(Exception::kafka("UnknownTopicOrPartition", why).executed())
 }
 
-/// Prints where topics lie, and where they could lie on these brokers.
+/// Prints the current assignment of the topics, and a proposed assignment on these brokers.
 pub(super) fn generate(
     cluster: &mut Cluster,
     path: &str,

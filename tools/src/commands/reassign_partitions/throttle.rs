@@ -1,4 +1,4 @@
-//! Limits on what moves may cost, as configs of brokers and topics: set before moves begin, taken away when they are done.
+//! Replication throttles: broker and topic configs that are set before a reassignment and removed after it.
 
 use super::joined;
 use super::plan::{Assignment, Dirs};
@@ -17,7 +17,7 @@ const DIRS_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 const LEADERS: &str = "leader.replication.throttled.replicas";
 const FOLLOWERS: &str = "follower.replication.throttled.replicas";
 
-/// Takes all of them away: from all brokers, and from the topics of a plan.
+/// Removes the throttles from all brokers and from the plan's topics.
 pub(super) fn clear(
     cluster: &mut Cluster,
     partitions: &[(PartitionName, Vec<i32>)],
@@ -67,10 +67,10 @@ fn set(key: &str, value: impl ToString) -> (String, Op, Option<String>) {
     (key.to_owned(), Op::Set, Some(value.to_string()))
 }
 
-/// From which brokers a partition moves, and to which.
+/// The source and destination brokers of a partition.
 type Move = (BTreeSet<i32>, BTreeSet<i32>);
 
-/// Limits what the brokers of moves send one another, of those under way too.
+/// Throttles inter-broker replication for the plan and for the reassignments in progress.
 pub(super) fn limit_moves(
     cluster: &mut Cluster,
     in_progress: &BTreeMap<PartitionName, Reassignment>,
@@ -112,7 +112,7 @@ pub(super) fn limit_moves(
     Ok(writeln!(streams.out, "The inter-broker throttle limit was set to {rate} B/s")?)
 }
 
-/// Limits what brokers move between their directories.
+/// Throttles moves between log directories.
 pub(super) fn limit_dirs(
     cluster: &mut Cluster,
     dirs: &Dirs,

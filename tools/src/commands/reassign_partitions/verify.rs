@@ -1,4 +1,4 @@
-//! How far the moves of a plan are.
+//! `--verify`: reports the progress of a reassignment plan.
 
 use super::plan::{Dirs, Raw, Replica};
 use super::{joined, throttle};
@@ -10,12 +10,12 @@ use kafka_client::failure::Exception;
 use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use std::collections::BTreeMap;
 
-/// Where a replica is on its way to a log directory.
+/// The state of a replica's move between log directories.
 pub(super) enum DirState {
-    /// The broker does not have it.
+    /// The replica is in none of the broker's live log directories.
     Absent,
     Done,
-    /// It lies elsewhere, and nobody moves it.
+    /// The replica is in another directory, and no move is in progress.
     NotMoving {
         current: String,
     },
@@ -58,7 +58,7 @@ pub(super) fn run(
     let lines: Vec<String> =
         states.iter().map(|(replica, state)| line(replica, state, &dirs[replica])).collect();
     writeln!(streams.out, "{}", lines.join("\n"))?;
-    // A replica that nobody sees may still be on its way.
+    // An absent replica may still be moving.
     let is_moving = states.values().any(|state| matches!(state, DirState::Active { .. } | DirState::Absent));
     if in_progress.is_empty() && !is_moving && !keeps_throttles {
         throttle::clear(cluster, partitions, streams)?;
@@ -105,7 +105,7 @@ pub(super) fn dir_states(
     Ok(targets.iter().map(state).collect())
 }
 
-/// The directory that a replica is in, and the one that it is being moved to.
+/// A replica's current and future log directory.
 type ReplicaDirs = (Option<String>, Option<String>);
 
 /// The log directories of replicas. Those on a broker that is down are left out.

@@ -1,9 +1,9 @@
-//! Bodies of messages as JSON, field by field as their tables say: what Kafka's own converters write.
+//! Converts messages to JSON by their schema tables, with the output of Kafka's JSON converters.
 //!
-//! Knows no message by name. Fields stand in the order of the table, whatever their order on the wire; a tagged field that
-//! has its default is left out.
+//! The code is generic over messages. Fields are in schema order, whatever their order on the wire. A tagged
+//! field with its default value is omitted.
 //!
-//! Invariant: a text grows to `TEXT_SIZE_MAX` and no further, whatever the bytes claim.
+//! Invariant: the text is bounded by `TEXT_SIZE_MAX`, whatever lengths the input claims.
 
 use crate::cli::numbers::double;
 use protocol::{DecodeError, Reader, Uuid, base64};
@@ -12,21 +12,21 @@ use protocol_codegen::schema::{Field, Message, Struct, Type};
 /// The longest text that one message becomes. A record at a broker's default limit stays far below it.
 const TEXT_SIZE_MAX: usize = 256 << 20;
 
-/// A field that is shown as more than its bytes or its number; by its name in the table.
+/// A field that is decoded further, identified by its name in the schema.
 pub struct Special {
     pub field: &'static str,
     pub meaning: Meaning,
 }
 
-/// What such a field holds.
+/// The content of a special field.
 pub enum Meaning {
     /// A message with its version in front.
     Message(Message),
-    /// One of these, by number.
+    /// An enum, with its names by ordinal.
     Name(&'static [&'static str]),
 }
 
-/// Reads a body in `version` and gives it as a JSON object. Special fields are shown as what they mean, if that can be told.
+/// Decodes a message body into a JSON object. Special fields are decoded further where possible.
 pub fn body(
     table: &Message,
     version: i16,
@@ -90,7 +90,7 @@ impl Walk<'_> {
             Type::Bytes => r.slice_opt(self.flexible)?.map(|bytes| self.bytes(field, bytes)),
             Type::Array(inner) => self.array(inner, r)?,
             Type::Struct(name) => {
-                // A null struct is told by a byte before it, which tagged fields spell in another way.
+                // A nullable struct has a presence marker, which is a varint in a tagged field.
                 let is_there = !may_be_null || if is_tagged { r.uvarint()? != 0 } else { r.i8()? >= 0 };
                 if is_there { Some(self.named(name, r)?) } else { None }
             }
@@ -167,14 +167,14 @@ fn primitive(name: &str, r: &mut Reader<'_>) -> Result<String, DecodeError> {
     })
 }
 
-/// What a tagged field that is not on the wire holds.
+/// The JSON of a tagged field's default value.
 fn default_of(field: &Field) -> String {
     match (&field.default, &field.ty) {
         (Some(text), Type::String) if text != "null" => quoted(text),
         (Some(text), _) => text.clone(),
         (None, Type::String | Type::Bytes) => "\"\"".to_string(),
         (None, Type::Array(_)) => "[]".to_string(),
-        // Nobody writes a struct that says nothing, and a null is something.
+        // A default struct is never written and null is not the default, so no value may match.
         (None, Type::Struct(_)) => String::new(),
         (None, Type::Primitive(name)) => match name.as_str() {
             "bool" => "false".to_string(),

@@ -1,7 +1,7 @@
-//! Kafka's own records as text: those of coordinators, of the cluster's metadata, and control records.
+//! Formats Kafka's internal records: coordinator, cluster metadata and control records.
 //!
-//! `json` turns a body into text by its table, `tables` has the tables. Here is what stands around a body: types, versions and
-//! frames.
+//! `json` converts a body by its schema, and `tables` embeds the schemas. This file decodes the framing:
+//! record types and versions.
 
 pub mod json;
 pub mod remote_log;
@@ -32,7 +32,8 @@ pub struct CoordinatorRecords {
     specials: Vec<Special>,
 }
 
-/// One record of a coordinator: its type, and key and value as JSON, the value with its version. A tombstone has no value.
+/// One record of a coordinator: its type, and key and value as JSON, the value with its version. A tombstone
+/// has no value.
 #[derive(Debug, PartialEq, Eq)]
 pub struct CoordinatorRecord {
     pub type_id: i16,
@@ -43,14 +44,12 @@ pub struct CoordinatorRecord {
 /// Why a record cannot be shown.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Unreadable {
-    /// A type that does not exist.
     UnknownType(i16),
-    /// In Kafka's words, as far as they are known.
+    /// The reason, with Kafka's message where it is known.
     Broken(String),
 }
 
 impl CoordinatorRecords {
-    /// Those of this family.
     #[must_use]
     pub fn new(family: Family) -> Self {
         let states = Special { field: "TransactionStatus", meaning: Meaning::Name(&TRANSACTION_STATES) };
@@ -58,7 +57,7 @@ impl CoordinatorRecords {
         Self { messages: family.messages(), specials }
     }
 
-    /// Shows what members of classic groups tell one another, where it is the protocol of consumers.
+    /// Also decodes the subscriptions and assignments of classic groups with the protocol type `consumer`.
     #[must_use]
     pub fn with_consumer_protocol(mut self) -> Self {
         let table = |name| Meaning::Message(tables::message(Family::Client, name));
@@ -69,7 +68,6 @@ impl CoordinatorRecords {
         self
     }
 
-    /// Reads a record.
     pub fn read(&self, key: &[u8], value: Option<&[u8]>) -> Result<CoordinatorRecord, Unreadable> {
         let of_kind = |kind: &str, type_id| {
             let found = self.messages.iter().find(|m| m.kind == kind && m.key == Some(type_id));
@@ -98,7 +96,7 @@ impl CoordinatorRecords {
             let mut reader = reader;
             reader.str(table.flexible.contains(version)).is_ok_and(|text| text.0 == b"consumer")
         };
-        // Only this protocol's members are understood.
+        // Member metadata of other protocol types stays opaque.
         let is_plain = table.name == "GroupMetadataValue" && !is_of_consumers;
         let specials = if is_plain { &[] } else { &self.specials[..] };
         let value =
@@ -136,7 +134,7 @@ impl MetadataRecords {
     }
 }
 
-/// Type and version in front of a body.
+/// Reads the record type and version that precede the body.
 fn frame(reader: &mut Reader<'_>) -> Result<(i16, i16), String> {
     let short = |reader: &mut Reader<'_>, what: &str| {
         let number = reader.uvarint().map_err(|_| format!("Error while reading {what}"))?;
@@ -172,11 +170,11 @@ impl ControlRecords {
     }
 }
 
-/// Why a body cannot be read, in the words of Kafka's generated readers where these are the same for all of them.
+/// The message for a decode error. It matches Kafka's generated readers where they all use the same text.
 fn reason(why: DecodeError, version: i16) -> String {
     match why {
         DecodeError::UnsupportedVersion(_) => format!("Can't read version {version} of this record"),
-        // What Java's buffers say of it.
+        // Java's `BufferUnderflowException` has no message.
         DecodeError::UnexpectedEnd => "null".to_string(),
         other => other.to_string(),
     }

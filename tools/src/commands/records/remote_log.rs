@@ -1,11 +1,11 @@
-//! Records of `__remote_log_metadata` as text: what Kafka's classes for them say of themselves.
+//! Formats records of `__remote_log_metadata` as `toString` of Kafka's classes does.
 
 use protocol::storage::Record;
 use protocol::storage::remote_log_segment_metadata_snapshot_record as snapshot;
 use protocol::{DecodeError, Reader, Uuid};
 use std::collections::BTreeMap;
 
-/// The value of one record.
+/// Formats a record's value.
 pub fn read(value: &[u8]) -> Result<String, String> {
     let mut reader = Reader::new(value);
     let (type_id, version) = super::frame(&mut reader)?;
@@ -89,7 +89,7 @@ fn segment_id(at: (Uuid, &str, i32), id: Uuid) -> String {
     format!("RemoteLogSegmentId{{topicIdPartition={}, id={id}}}", partition(at))
 }
 
-/// A sorted map, of which a later entry takes the place of an earlier one.
+/// Formats leader epochs as a sorted map. The last entry for an epoch wins.
 fn epochs(rows: impl Iterator<Item = (i32, i64)>) -> String {
     let sorted: BTreeMap<i32, i64> = rows.collect();
     let rows: Vec<String> = sorted.iter().map(|(epoch, offset)| format!("{epoch}={offset}")).collect();

@@ -1,5 +1,4 @@
-//! The tables of `protocol/schema` that tell how Kafka's own records look, carried in the binary and read when a tool
-//! needs them.
+//! The `protocol/schema` tables of Kafka's internal records, embedded in the binary and parsed on demand.
 
 use protocol_codegen::schema::{self, Message};
 
@@ -83,7 +82,7 @@ family!(
     "voters_record",
 );
 
-/// Whose records they are.
+/// A set of record schemas.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Family {
     /// `__consumer_offsets`.
@@ -94,12 +93,12 @@ pub enum Family {
     Share,
     /// `__cluster_metadata`.
     Metadata,
-    /// Control records, and what consumers tell one another.
+    /// Control records and the consumer protocol.
     Client,
 }
 
 impl Family {
-    /// All its messages.
+    /// Parses the family's schemas.
     #[must_use]
     pub fn messages(self) -> Vec<Message> {
         let texts = match self {
@@ -113,10 +112,7 @@ impl Family {
     }
 }
 
-/// The message of this name.
-///
-/// # Panics
-/// When no table above has it.
+/// The schema with this name. Panics if the family does not have it.
 #[must_use]
 pub fn message(family: Family, name: &str) -> Message {
     let found = family.messages().into_iter().find(|message| message.name == name);

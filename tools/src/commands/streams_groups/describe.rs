@@ -165,7 +165,8 @@ fn offsets(cluster: &mut Cluster, group: &Group, is_verbose: bool) -> Result<Str
     ))
 }
 
-/// The processor graph (KIP-1331), as `Topology.describe()` prints it. Only a Kafka broker with a plugin stores one.
+/// The processor graph (KIP-1331), as `Topology.describe()` prints it. Only a Kafka broker with a plugin
+/// stores one.
 fn graph(description: &TopologyDescription<'_>) -> String {
     let mut text = "Topologies:\n".to_owned();
     let mut add = |title: String, nodes: &[&TopologyDescriptionNode<'_>]| {

@@ -1,8 +1,9 @@
-//! `kafka-streams-groups.sh`: lists, describes and deletes streams groups (KIP-1071), and resets or deletes their offsets.
+//! `kafka-streams-groups.sh`: lists, describes and deletes streams groups (KIP-1071), and resets or deletes
+//! their offsets.
 //!
-//! Invariant: a topic is deleted as internal only if `--delete-internal-topic` names it, or if the topology lists it as a
-//! changelog or repartition topic and Kafka Streams would have named it so. A group whose reset is rejected
-//! keeps its topics.
+//! Invariant: a topic is deleted as internal only if `--delete-internal-topic` names it, or if the topology
+//! lists it as a changelog or repartition topic and Kafka Streams would have named it so. A group whose reset
+//! is rejected keeps its topics.
 
 mod describe;
 

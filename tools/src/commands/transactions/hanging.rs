@@ -1,4 +1,5 @@
-//! Transactions that hang: open in a partition for longer than any may be, and unknown to their coordinator there.
+//! `find-hanging`: finds transactions that are open in a partition beyond the maximum timeout, and that their
+//! coordinator does not track.
 
 use super::{failure, producers, stop};
 use crate::Streams;
@@ -11,7 +12,7 @@ use kafka_client::calendar;
 use kafka_client::cluster::Cluster;
 use protocol::client::describe_producers::ProducerState;
 
-/// How many partitions are asked about at once.
+/// The partitions per DescribeProducers request.
 const BATCH_MAX: usize = 500;
 const MINUTE_MS: i64 = 60_000;
 
@@ -77,7 +78,7 @@ pub(super) fn find(
     table::print(&head, &rows, streams)
 }
 
-/// The partitions of a topic or of all, those with a replica on a broker where one is given.
+/// The partitions of one topic or of all, optionally only those with a replica on `broker`.
 fn all(
     cluster: &mut Cluster,
     topic: Option<&str>,

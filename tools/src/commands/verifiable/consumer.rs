@@ -1,4 +1,4 @@
-//! `kafka-verifiable-consumer.sh`: says what it was given to read, what it has read and what it has committed.
+//! `kafka-verifiable-consumer.sh`: reports each assignment, poll and commit.
 
 use super::{event, record_data};
 use crate::cli::options::{Opt, Options};
@@ -96,7 +96,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let is_verbose = options.has("verbose");
     let is_committing = !options.has("enable-autocommit");
     let done = read(&mut consumer, max, is_verbose, is_committing, streams);
-    // Who is asked to stop says so first, and whoever ends by itself says so last.
+    // `shutdown_requested` is printed first after a signal, and last after a normal exit.
     let is_stopped = signals::is_stopped();
     if is_stopped {
         event("shutdown_requested", "", streams.out)?;
@@ -146,7 +146,7 @@ fn consumer_props(options: &Options) -> Result<Props, EarlyExit> {
     Ok(props)
 }
 
-/// How many records Kafka's consumer hands out at once, which shows in the counts.
+/// The default `max.poll.records` of Kafka's consumer, which shows in the reported counts.
 const POLLED_COUNT_MAX: u64 = 500;
 
 fn read(
@@ -180,8 +180,8 @@ fn read(
     Ok(())
 }
 
-/// Reads as many records as are handed out at once, of which no more than `left` are looked at. Gives how many these were; `None`
-/// where there is none.
+/// Reads one poll's worth of records, and processes at most `left` of them. Returns the number processed, or
+/// `None` if there were none.
 fn read_some(
     consumer: &mut Consumer,
     fetched: &mut Fetched,

@@ -1,4 +1,4 @@
-//! Clients for tests of systems: whatever happens to them is a line of JSON on standard output.
+//! Clients for system tests, which print each event as a line of JSON on standard output.
 
 pub mod consumer;
 pub mod producer;
@@ -9,7 +9,7 @@ use kafka_client::calendar;
 use kafka_client::consumer::ConsumerRecord;
 use std::io::{self, Write};
 
-/// Prints an event with the time of now; `rest` are its own fields, each with a comma before it.
+/// Prints an event with the current time. `rest` has its other fields, each after a comma.
 fn event(name: &str, rest: &str, out: &mut dyn Write) -> io::Result<()> {
     writeln!(out, "{{\"timestamp\":{},\"name\":\"{name}\"{rest}}}", calendar::now())?;
     out.flush()

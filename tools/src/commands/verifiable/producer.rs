@@ -1,4 +1,4 @@
-//! `kafka-verifiable-producer.sh`: sends rising numbers, and says of each whether it was stored.
+//! `kafka-verifiable-producer.sh`: produces increasing numbers, and reports the result of each send.
 
 use super::{event, text};
 use crate::cli::numbers::double;
@@ -67,7 +67,7 @@ static OPTIONS: &[Opt] = &[
     Opt::text(&["bootstrap-server"], "HOST1:PORT1[,HOST2:PORT2[...]]", "Brokers to connect to.").one_of('C'),
 ];
 
-/// What is said of a record again when it is stored.
+/// The key and value, kept for the record's result event.
 struct Mark {
     key: Option<String>,
     value: String,
@@ -108,7 +108,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         let key = keys.map(|keys| (number % keys.max(1)).to_string());
         let value = prefix.map_or(number.to_string(), |prefix| format!("{prefix}.{number}"));
         session.send(key, value, create_time, streams)?;
-        // Each record is as much older than the one before as the tool is, as there.
+        // As in Kafka's tool, each timestamp advances by the time since the start.
         create_time = create_time.map(|time| time + calendar::now() - started_ms);
         if throughput >= 0 {
             session.throttle(started, throughput, streams)?;
@@ -136,7 +136,7 @@ fn producer_props(options: &Options) -> Result<Props, EarlyExit> {
     for (key, value) in [
         ("bootstrap.servers", options.value("bootstrap-server")),
         ("acks", options.value("acks")),
-        // What failed is told, not tried again.
+        // A failed send is reported, not retried.
         ("retries", Some("0")),
     ] {
         props.insert(key.to_owned(), value.unwrap_or_default().to_owned());
@@ -181,14 +181,14 @@ impl Session {
         Ok(event("producer_send_error", &rest, streams.out)?)
     }
 
-    /// Waits until the next record may go.
+    /// Waits until the next record is due.
     fn throttle(
         &mut self,
         started: Instant,
         throughput: i64,
         streams: &mut Streams<'_>,
     ) -> Result<(), EarlyExit> {
-        // None a second are none until somebody ends it.
+        // A throughput of 0 blocks until a signal arrives.
         const FOREVER: Duration = Duration::from_secs(365 * 86_400);
         let wait = if throughput == 0 {
             FOREVER

@@ -84,7 +84,7 @@ struct Test {
 /// A record that this member holds.
 struct Held {
     offset: i64,
-    /// Into the pattern.
+    /// The index into `--ack-pattern`.
     index: usize,
     /// The fields of its `record_data` event.
     data: Option<String>,

@@ -3,7 +3,7 @@
 //! The original replica order is saved as by those commands: in the cluster, and in a file, which is in this
 //! node's log directory.
 //!
-//! Invariant: the node runs one drain or restore at a time, whoever started it.
+//! Invariant: the node runs one drain or restore at a time, across all users.
 
 use super::{confirm, integer, required};
 use crate::access::lock;
@@ -136,7 +136,8 @@ fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value
 }
 
 impl Task {
-    /// A drain that this process did not run. It may be unfinished, so the user is told what the broker leads.
+    /// A drain that this process did not run. It may be unfinished, so the task reports how many partitions
+    /// the broker still leads.
     fn from_elsewhere(broker: i32, topics: &Topics) -> Self {
         let count = topics.partitions().filter(|(_, partition)| partition.leader == broker).count();
         let message = (count > 0).then(|| format!("It still leads {}.", counted(count, "partition")));
@@ -148,7 +149,7 @@ impl Task {
         match (self.action, self.stage) {
             (_, Stage::Running) => false,
             (Action::Restore, Stage::Done) => is_drained && !self.is_unrecorded,
-            // It may have failed before it saved anything.
+            // The drain may have failed before it saved anything.
             (Action::Drain, Stage::Failed) if self.total == 0 => false,
             _ => !is_drained,
         }

@@ -40,7 +40,7 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         return Err(Failure::invalid(format!("{name} is an internal topic, which only the brokers write.")));
     }
     let partition = choose(&topic, index, key.as_deref())?;
-    // It retries until the leader serves the partition, which that of a new topic may not do yet.
+    // ListOffsets is retried until the leader serves the partition, which takes a moment for a new topic.
     list_offsets(context.cluster(), vec![((name.to_owned(), partition.index), LATEST)])?;
     let mut connection = context.cluster().fork(&[]).connect(Route::Broker(partition.leader))?;
     let produced = connection.produce(name, partition.index, &batch, &options).map_err(|error| {

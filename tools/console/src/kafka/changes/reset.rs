@@ -1,7 +1,7 @@
 //! Resets the offsets of a group, in two steps.
 //!
-//! The preview resolves a target such as a time to offsets. The second step commits exactly those, and only if the group's
-//! offsets are still the ones that the preview showed.
+//! The preview resolves a target such as a time to offsets. The second step commits exactly those, and only
+//! if the group's offsets are still the ones that the preview showed.
 
 use super::{confirm, integer, name, optional, required};
 use crate::call::{Call, Failure};

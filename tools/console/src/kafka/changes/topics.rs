@@ -128,7 +128,8 @@ fn configs(body: &Value) -> Result<Vec<(&str, Option<&str>)>, Failure> {
     Ok(configs)
 }
 
-/// Waits briefly until this node's metadata has the change, so that the next page shows it. The change holds either way.
+/// Waits briefly until this node's metadata has the change, so that the next page shows it. The change holds
+/// either way.
 fn wait_until(mut is_visible: impl FnMut() -> Result<bool, Failure>) {
     let deadline = Instant::now() + Duration::from_secs(2);
     while !is_visible().unwrap_or_else(|failure| failure.kind != Kind::NotFound) && Instant::now() < deadline

@@ -14,7 +14,8 @@ use protocol::client::streams_group_describe::{self, StreamsGroupDescribeRequest
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
-/// Assigned partitions that are copied from one classic group, whose leader may name a partition any number of times.
+/// Assigned partitions that are copied from one classic group, whose leader may name a partition any number
+/// of times.
 const ASSIGNED_COUNT_MAX: usize = 100_000;
 
 pub fn one(brokers: &Brokers, topics: &Topics, group: &Group) -> Result<Described, Failure> {

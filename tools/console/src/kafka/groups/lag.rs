@@ -1,4 +1,4 @@
-//! The offsets of groups, and how far they are behind.
+//! The offsets and lag of groups.
 
 use super::listing::{ByGroup, Group, GroupType, in_batches, only};
 use crate::call::Failure;
@@ -15,24 +15,25 @@ use protocol::client::describe_share_group_offsets::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Of a group in one partition.
+/// A group's position in one partition.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Position {
     /// The committed offset, or the start offset of a share group.
     pub offset: Option<i64>,
     pub end: Option<i64>,
-    /// A share group's comes from the broker, because records after its start offset may be acknowledged already.
+    /// A share group's lag comes from the broker, because records after its start offset may be acknowledged
+    /// already.
     pub lag: Option<i64>,
 }
 
-/// In the order of their names.
+/// Sorted by topic and partition.
 pub type Positions = Vec<(PartitionName, Position)>;
 
 pub fn committed_by(brokers: &Brokers, group: &Group) -> Result<Positions, Failure> {
     only(committed(brokers, std::slice::from_ref(group)))
 }
 
-/// Without end offsets.
+/// Fetches the offsets of groups, without the log end offsets.
 pub fn committed(brokers: &Brokers, groups: &[Group]) -> ByGroup<Positions> {
     in_batches(brokers, groups, |connection, kind, ids| {
         if kind == GroupType::Share {

@@ -49,7 +49,7 @@ impl Group {
 /// A result for each group, by id.
 pub type ByGroup<T> = BTreeMap<String, Result<T, Failure>>;
 
-/// Those that the user may describe, by id.
+/// Lists the groups that the user may describe, sorted by id.
 pub fn list(brokers: &Brokers, topics: &Topics, warnings: &mut Warnings) -> Vec<Group> {
     const MISSING: &str = "Some groups may be missing";
     if topics.get("__consumer_offsets").is_some_and(|topic| topic.partitions.iter().any(is_offline)) {
@@ -73,7 +73,8 @@ pub fn list(brokers: &Brokers, topics: &Topics, warnings: &mut Warnings) -> Vec<
     all
 }
 
-/// FindCoordinator would not tell the group's type, and would create `__consumer_offsets`.
+/// Uses ListGroups, because FindCoordinator would not return the group's type, and would create
+/// `__consumer_offsets`.
 pub fn find(brokers: &Brokers, topics: &Topics, id: &str) -> Result<Group, Failure> {
     let mut warnings = Warnings::default();
     let found = list(brokers, topics, &mut warnings).into_iter().find(|group| group.id == id);

@@ -7,7 +7,7 @@ use crate::call::Failure;
 use std::collections::VecDeque;
 use std::sync::Mutex;
 
-/// In the order of the partitions that are read. `None` for one whose leader has not responded yet.
+/// One position for each partition that is read. `None` until its leader has responded.
 pub type Positions = Vec<Option<i64>>;
 
 const INLINE_SIZE_MAX: usize = 4_096;
@@ -15,7 +15,7 @@ const STORED_COUNT_MAX: usize = 32;
 const INLINE: char = 'o';
 const STORED: char = 's';
 
-/// By their numbers, the newest first.
+/// The stored cursors with their numbers, newest first.
 #[derive(Debug, Default)]
 pub struct Cursors(Mutex<VecDeque<(u64, Positions)>>);
 

@@ -101,7 +101,7 @@ impl<'a> Decoder<'a> {
         Self { query, scanned: Scanned::default(), scratch: Scratch::new(), buffer: Vec::new() }
     }
 
-    /// In the order of their offsets.
+    /// Returns the matching entries in offset order.
     pub fn decode(&mut self, batch: &Batch<'_>, wanted: &Selection) -> VecDeque<Entry> {
         let next = batch.start.max(wanted.offsets.start);
         let mut matches =

@@ -25,12 +25,12 @@ pub struct Record {
     pub origin: Origin,
 }
 
-/// What a record takes from its batch.
+/// The attributes that a record inherits from its batch.
 #[derive(Clone, Copy, Debug)]
 pub struct Origin {
     pub is_append_time: bool,
     pub codec: Codec,
-    /// -1: none.
+    /// -1 if the batch has no producer id.
     pub producer_id: i64,
     pub transaction: Option<&'static str>,
 }
@@ -47,7 +47,7 @@ impl Entry {
         self.content.as_ref().ok().map(|record| record.timestamp)
     }
 
-    /// The memory that it takes, in bytes.
+    /// The entry's memory use, in bytes.
     pub fn size(&self) -> usize {
         let Ok(record) = &self.content else { return size_of::<Self>() };
         let headers = record.headers.iter().flat_map(|(name, value)| std::iter::once(name).chain(value));
@@ -104,7 +104,7 @@ impl Payload {
     fn to_json(&self) -> Value {
         let (encoding, data) = match std::str::from_utf8(&self.bytes) {
             Ok(text) => ("utf8", text.to_owned()),
-            // The cut has split a character.
+            // The truncation has split a character.
             Err(error) if self.is_truncated() && error.error_len().is_none() => {
                 ("utf8", String::from_utf8_lossy(&self.bytes[..error.valid_up_to()]).into_owned())
             }

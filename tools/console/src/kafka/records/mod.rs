@@ -1,6 +1,8 @@
-//! Reads records of a topic: a page at a time, forwards or backwards, merged over its partitions by timestamp.
+//! Reads records of a topic: a page at a time, forwards or backwards, merged over its partitions by
+//! timestamp.
 //!
-//! `scan.rs` fetches and merges, `lane.rs` follows one partition, and `decode.rs` turns a batch into entries.
+//! `scan.rs` fetches and merges, `partition_scan.rs` tracks one partition, and `decode.rs` turns a batch into
+//! entries.
 
 mod cursor;
 mod decode;
@@ -114,7 +116,8 @@ impl Query {
     }
 }
 
-/// A lane for each partition whose offsets are known, and how many offsets lie beyond the last stable ones.
+/// A scan for each partition whose offsets are known, and the number of offsets beyond the last stable
+/// offsets.
 fn scans(
     brokers: &Brokers,
     topic: &Topic,
@@ -133,7 +136,8 @@ fn scans(
             warnings,
         )
     };
-    // The last stable offset is read last, so that records written meanwhile do not look like an open transaction.
+    // The last stable offset is read last, so that records written meanwhile do not look like an open
+    // transaction.
     let (starts, ends, stables) =
         (list(EARLIEST, ReadUncommitted), list(LATEST, ReadUncommitted), list(LATEST, ReadCommitted));
     let times = match query.start {

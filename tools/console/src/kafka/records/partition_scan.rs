@@ -1,7 +1,8 @@
 //! One partition of a scan: what to fetch next, and the matches that wait to be merged. It does no I/O.
 //!
-//! Kafka reads only forwards. Going backwards, a lane fetches a window of offsets that ends at its position. If the response
-//! stops short of the position, it is dropped and the window at least halves; a window of one offset always fits.
+//! Kafka reads only forwards. Going backwards, the scan fetches a window of offsets that ends at its
+//! position. If the response stops short of the position, it is dropped and the window at least halves; a
+//! window of one offset always fits.
 //!
 //! Invariant: every offset that `position` has passed is in `entries`, was returned, or does not match.
 
@@ -17,7 +18,7 @@ const FETCH_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
 pub struct PartitionScan {
-    /// Its place in the cursor.
+    /// The partition's index in the cursor.
     pub slot: usize,
     pub partition: i32,
     pub leader: i32,
@@ -26,7 +27,7 @@ pub struct PartitionScan {
     pub fetch_bytes: usize,
     /// Responses in a row without a whole batch.
     pub miss_count: usize,
-    /// It is left out of the rest of this scan.
+    /// The partition is left out of the rest of this scan.
     pub has_failed: bool,
     is_backward: bool,
     log: Range<i64>,
@@ -98,8 +99,9 @@ impl PartitionScan {
         }
     }
 
-    /// The offsets that the next fetch is for. They lie on one side of the last stable offset, because only a fetch with
-    /// `read_committed` names the aborted transactions, and only one without it goes beyond that offset.
+    /// The offsets that the next fetch is for. They are on one side of the last stable offset, because only a
+    /// fetch with `read_committed` names the aborted transactions, and only one without it goes beyond that
+    /// offset.
     pub fn fetch_range(&self) -> Range<i64> {
         let Range { mut start, end } = self.unscanned();
         if self.is_backward {
@@ -116,7 +118,8 @@ impl PartitionScan {
         self.fetch_range().start < self.last_stable_offset
     }
 
-    /// Takes the batches of a fetch for `wanted`, as long as `has_budget`. Returns whether the position has moved.
+    /// Takes the batches of a fetch for `fetch_range`, as long as `has_budget`. Returns whether the position
+    /// has moved.
     pub fn accept(
         &mut self,
         batches: &[Batch<'_>],
@@ -153,7 +156,7 @@ impl PartitionScan {
         self.position != before
     }
 
-    /// Passes offsets that the broker cannot read, from the start of `wanted` to `end`.
+    /// Passes offsets that the broker cannot read, from the start of `fetch_range` to `end`.
     pub fn accept_hole(&mut self, end: i64, message: &str) {
         let offsets = self.fetch_range().start..end;
         if self.is_backward && end < self.position {
@@ -169,9 +172,10 @@ impl PartitionScan {
         });
     }
 
-    /// Returns whether there is room for more entries.
+    /// Returns whether more entries fit.
     fn scan(&mut self, batch: &Batch<'_>, wanted: &Range<i64>, decoder: &mut Decoder<'_>) -> bool {
-        // Going backwards, the part of a batch before the window is scanned too, so that the batch is fetched only once.
+        // Going backwards, the part of a batch before the window is scanned too, so that the batch is fetched
+        // only once.
         let offsets = if self.is_backward { self.unscanned() } else { self.position..wanted.end };
         let passed = if self.is_backward { batch.start } else { batch.end }.clamp(offsets.start, offsets.end);
         let count_max = decoder.query.limit - self.entries.len();
@@ -209,7 +213,8 @@ mod tests {
         (builder.finish(), offsets[offsets.len() - 1] + 1)
     }
 
-    /// Reads a log in pages, from a broker that returns few batches at a time. An error is its offsets, negated.
+    /// Reads a log in pages, from a broker that returns few batches at a time. An error is its offsets,
+    /// negated.
     fn read(log: &[Stored], start: Start, rng: &mut Rng) -> Vec<i64> {
         let end = log[log.len() - 1].1;
         let limit = 1 + rng.below(9) as usize;

@@ -1,9 +1,10 @@
-//! One page of a scan: rounds of fetches from the leaders, and the merge of the lanes by timestamp.
+//! One page of a scan: rounds of fetches from the leaders, and the merge of the partitions by timestamp.
 //!
-//! An entry is returned only when every lane has shown its next one. When the budget is used up, the entries at hand are
-//! returned in order, so a later page may have some that belong before them.
+//! An entry is returned only when the next entry of every partition is known. When the budget is used up, the
+//! entries at hand are returned in order, so a later page may have some that belong before them.
 //!
-//! Invariant: the budget ends a scan only after some lane has moved, so following the cursor always comes to an end.
+//! Invariant: the budget ends a scan only after some partition has advanced, so following the cursor always
+//! comes to an end.
 
 use super::Query;
 use super::decode::{Decoder, Scanned, split};
@@ -23,12 +24,13 @@ use std::time::{Duration, Instant};
 
 const SCAN_BYTES_MAX: usize = 32 << 20;
 const SCAN_TIME_MAX: Duration = Duration::from_millis(500);
-/// It ends a scan that has not moved, too.
+/// This limit ends even a scan that has made no progress.
 const STALL_TIME_MAX: Duration = Duration::from_secs(5);
 const PAGE_BYTES_MAX: usize = 4 << 20;
-/// Of one round, over all brokers.
+/// The fetch size of one round, over all brokers.
 const ROUND_BYTES_MAX: usize = 8 << 20;
-/// A broker does not wait for remote storage while another partition has records, so such a lane is then fetched alone.
+/// A broker does not wait for remote storage while another partition has records, so such a partition is then
+/// fetched alone.
 const ALONE_MISS_COUNT: usize = 2;
 const MISS_COUNT_MAX: usize = 4;
 const MISSING: &str = "Some records could not be read";
@@ -112,7 +114,7 @@ impl<'a> Scan<'a> {
         Ok(Page { entries, stop, scanned: self.decoder.scanned })
     }
 
-    /// An error has no timestamp, and comes at once.
+    /// Takes the next entry by timestamp. An error has no timestamp, and comes first.
     fn next(&self, scans: &mut [&mut PartitionScan]) -> Option<Entry> {
         let sign = if self.query.is_backward() { -1 } else { 1 };
         let key = |scan: &&mut &mut PartitionScan| {
@@ -126,7 +128,7 @@ impl<'a> Scan<'a> {
             || self.started.elapsed() > STALL_TIME_MAX
     }
 
-    /// One fetch from each leader, for lanes that have no entry.
+    /// One fetch from each leader, for partitions that have no entry.
     fn round(&mut self, scans: &mut [&mut PartitionScan]) -> Result<(), Failure> {
         let mut waiting: Vec<&mut PartitionScan> =
             scans.iter_mut().map(|scan| &mut **scan).filter(|scan| scan.needs_fetch()).collect();
