@@ -1,31 +1,33 @@
-//! What the operator decides about the quorum, and the bounds this crate sets itself.
+//! The quorum's configuration and fixed limits.
 //!
-//! Knows the meaning and the defaults of the keys, not their text; `metadata` reads `server.properties`.
+//! The `metadata` crate parses `server.properties`. This module holds the typed values and their defaults.
 
 use protocol::{BrokerId, Uuid};
 
 use crate::types::{Endpoint, Endpoints, ReplicaKey, Voter, VoterSet};
 
-/// The largest batch of the log, which is the largest change of the metadata that is made as a whole.
+/// The maximum batch size, which also limits an atomic metadata change.
 pub const BATCH_BYTES_MAX: usize = 8 << 20;
-/// How long a Fetch waits at most. Followers ask for no more, and whoever asks for more may be gone long before.
+/// Caps the wait time of a Fetch. Followers never request more, and a client that does may disconnect long
+/// before the wait ends.
 pub const FETCH_WAIT_MS_MAX: i32 = 500;
-/// The largest record of the voters. DescribeQuorum repeats it to whoever asks, and it stands at the head of every snapshot.
+/// The maximum size of a VotersRecord. Every DescribeQuorum response and every snapshot repeats its content.
 pub const VOTERS_BYTES_MAX: usize = 64 << 10;
-/// The leader resigns when no majority has fetched for this many times the fetch timeout, in percent.
+/// The check-quorum timeout as a percentage of the fetch timeout. The leader resigns if no majority fetches
+/// within it.
 pub const CHECK_QUORUM_PERCENT: i64 = 150;
-/// An observer that has not fetched for this long is no longer described.
+/// DescribeQuorum omits an observer that has not fetched for this long.
 pub const OBSERVER_SESSION_MS: i64 = 300_000;
-/// Fetches that may wait at one time; the next one is answered at once.
+/// The maximum number of delayed fetches. Further fetches complete immediately.
 pub const PARKED_FETCHES_MAX: usize = 4096;
-/// Observers whose position the leader remembers; with one more it forgets who has fetched longest ago.
+/// The maximum number of tracked observers. The leader evicts the one with the oldest fetch.
 pub const OBSERVERS_MAX: usize = 4096;
-/// A follower that should change its entry in the voter set asks the leader this often.
+/// The interval at which a follower retries a change to its own entry in the voter set.
 pub const UPDATE_VOTER_PERIOD_MS: i64 = 3000;
-/// How far one request may raise the epoch, so that nobody can use all epochs up with it. A voter that is further behind learns
-/// the epoch from the answers to its own requests.
+/// The largest epoch increase that one request may cause, so that it cannot exhaust the epochs. A voter that
+/// lags further learns the epoch from the responses to its own requests.
 pub const EPOCH_STEP_MAX: i32 = 1000;
-/// Followers that know their leader to be gone stand for election this far apart, so that they do not split the votes.
+/// Followers that have lost the leader stagger their elections by this interval to avoid a split vote.
 pub const SUCCESSION_STEP_MS: i64 = 75;
 
 /// The settings of one node's quorum log. Times are in milliseconds.
@@ -35,14 +37,14 @@ pub struct RaftConfig {
     pub node_id: BrokerId,
     /// `directory.id` of the metadata log directory.
     pub directory_id: Uuid,
-    /// `cluster.id`; requests that name another are refused.
+    /// `cluster.id`. Requests with a different cluster id are rejected.
     pub cluster_id: String,
-    /// Whether the node has the role `controller`. Its log is then always synced before it fetches on, because it
-    /// may be made a voter at any time.
+    /// Whether the node has the `controller` role. A controller syncs its log before each Fetch, because it
+    /// may become a voter at any time.
     pub controller: bool,
-    /// The first name of `controller.listener.names`: where the quorum talks to this and other controllers.
+    /// The first of `controller.listener.names`, which carries the quorum's traffic.
     pub listener: String,
-    /// Where this controller listens, advertised form.
+    /// This controller's advertised endpoints.
     pub endpoints: Endpoints,
     /// `controller.quorum.voters`; empty with a dynamic quorum.
     pub static_voters: VoterSet,
@@ -73,7 +75,7 @@ pub struct RaftConfig {
 }
 
 impl RaftConfig {
-    /// Kafka's defaults for a controller with that identity.
+    /// Returns Kafka's defaults for a controller.
     #[must_use]
     pub fn controller(node_id: BrokerId, directory_id: Uuid, cluster_id: &str) -> Self {
         Self {
@@ -99,7 +101,7 @@ impl RaftConfig {
         }
     }
 
-    /// Sets where this node listens on its controller listener.
+    /// Sets this node's endpoint on the controller listener.
     #[must_use]
     pub fn listening_on(mut self, host: &str, port: u16) -> Self {
         self.endpoints =
@@ -124,7 +126,7 @@ impl RaftConfig {
         self
     }
 
-    /// Whether `controller.quorum.bootstrap.servers` names anybody but this node.
+    /// Whether `controller.quorum.bootstrap.servers` lists any other node.
     #[must_use]
     pub fn names_others(&self) -> bool {
         let is_own = |(host, port): &(String, u16)| {
@@ -134,13 +136,12 @@ impl RaftConfig {
         !self.bootstrap_servers.iter().all(is_own)
     }
 
-    /// This replica.
     #[must_use]
     pub fn key(&self) -> ReplicaKey {
         ReplicaKey { id: self.node_id, directory: self.directory_id }
     }
 
-    /// This node as it would stand in a voter set.
+    /// Returns this node's entry for a voter set.
     #[must_use]
     pub fn as_voter(&self) -> Voter {
         Voter {

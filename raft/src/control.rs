@@ -1,7 +1,6 @@
-//! Control records of the metadata log and of snapshots, and the batches of both.
+//! Encodes and decodes the control records and batches of the metadata log and its snapshots.
 //!
-//! Written in the versions Kafka 4.4 writes (all 0); read tolerantly: a type or version not known is passed over.
-//! Knows nothing of what they cause.
+//! Records are written at version 0, as in Kafka 4.4. The reader skips unknown types and versions.
 
 use bytes::Bytes;
 use protocol::client::k_raft_version_record::KRaftVersionRecord;
@@ -14,10 +13,9 @@ use protocol::{BrokerId, LeaderEpoch, Offset, Reader, Timestamp};
 
 use crate::types::{Endpoint, Endpoints, ReplicaKey, Voter, VoterSet};
 
-/// Bytes that a record costs beside its value, at most: five varints of at most five bytes, attributes, no header.
+/// The maximum overhead of a record without headers: five varints of up to five bytes, plus the attributes.
 const RECORD_OVERHEAD_MAX: usize = 32;
 
-/// A control record.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Control {
     /// A leader begins its epoch.
@@ -76,7 +74,7 @@ impl Control {
         out
     }
 
-    /// `None` if the record is of a type or version not known, or broken.
+    /// Returns `None` if the record is corrupt or has an unknown type or version.
     fn parse(key: Option<&[u8]>, value: Option<&[u8]>) -> Option<Self> {
         let value = value?;
         // The first field of every body repeats the version.
@@ -172,24 +170,24 @@ pub fn data_batch(base: Offset, epoch: LeaderEpoch, timestamp: Timestamp, values
     batch.finish()
 }
 
-/// How large the batch of a record with these voters is.
+/// Returns the size of a batch that holds the VotersRecord for `set`.
 pub(crate) fn voters_batch_size(set: &VoterSet) -> usize {
     control_batch(Offset::ZERO, LeaderEpoch(0), Timestamp(0), &[Control::Voters(set.clone())]).len()
 }
 
-/// What `data_batch` will not exceed.
+/// Returns an upper bound on the size of the result of `data_batch`.
 pub(crate) fn data_batch_size_max(values: &[Bytes]) -> usize {
     values.iter().map(|value| record_size_max(value)).fold(BATCH_OVERHEAD, usize::saturating_add)
 }
 
-/// What a record with that value adds to a batch at most.
+/// Returns an upper bound on the encoded size of a record with this value.
 #[must_use]
 pub fn record_size_max(value: &[u8]) -> usize {
     value.len().saturating_add(RECORD_OVERHEAD_MAX)
 }
 
-/// Adds the control records of `batch`, with their offsets, to `into`. False if the batch is broken. A batch of data
-/// and a transaction marker have none.
+/// Adds the control records of `batch`, with their offsets, to `into`. Returns false if the batch is corrupt.
+/// Data batches and transaction markers have none.
 pub(crate) fn collect(batch: &BatchView<'_>, into: &mut Vec<(Offset, Control)>) -> bool {
     if !batch.is_control() {
         return true;
@@ -205,7 +203,7 @@ pub(crate) fn collect(batch: &BatchView<'_>, into: &mut Vec<(Offset, Control)>) 
     true
 }
 
-/// The control records of a batch; none if it is broken or of data.
+/// Returns the control records of a batch, or none for a corrupt batch or a data batch.
 #[must_use]
 pub fn of_batch(batch: &BatchView<'_>) -> Vec<Control> {
     let mut found = Vec::new();
@@ -215,8 +213,8 @@ pub fn of_batch(batch: &BatchView<'_>) -> Vec<Control> {
     found.into_iter().map(|(_, control)| control).collect()
 }
 
-/// The control records at the front of a snapshot of which `head` is the beginning; `None` if it does not begin with a
-/// snapshot header.
+/// Returns the leading control records in `head`, a prefix of a snapshot, or `None` if the snapshot header is
+/// missing.
 pub(crate) fn snapshot_controls(head: &[u8]) -> Option<Vec<Control>> {
     let mut found = Vec::new();
     for batch in Batches::new(head) {

@@ -1,10 +1,8 @@
-//! Elections: votes asked for and given, and the transitions between roles.
+//! Leader election and role transitions: KIP-595 with pre-vote (KIP-996) and directory ids (KIP-853).
 //!
-//! KIP-595 with pre-votes (KIP-996) and directory ids (KIP-853). Does not know what a leader does once it is one.
-//!
-//! - A vote, and every new epoch, is in `quorum-state` before anything about it is sent (effect order).
-//! - A transition within an epoch keeps the vote given in it.
-//! - Nobody's word but a voter's ends an epoch.
+//! - Effect order ensures that a vote or a new epoch is in `quorum-state` before any message reveals it.
+//! - A transition within an epoch keeps the vote cast in that epoch.
+//! - Only a voter can end an epoch.
 
 use protocol::{BrokerId, LeaderEpoch, Mono, Now};
 
@@ -20,7 +18,7 @@ impl Raft {
     pub(crate) fn on_vote(&mut self, now: Now, vote: &Vote, fx: &mut RaftEffects) -> Response {
         let answer =
             |raft: &Self, error: Code, granted: bool| Response::Vote { at: raft.standing(error), granted };
-        // A pre-vote comes without a new epoch, so there may be a record of that epoch.
+        // A pre-vote does not bump the epoch, so the sender's log may have records of that epoch.
         let last_epoch_is_bad =
             if vote.pre_vote { vote.last.epoch > vote.epoch } else { vote.last.epoch >= vote.epoch };
         if vote.last.end.0 < 0 || vote.last.epoch.0 < 0 || last_epoch_is_bad {
@@ -42,7 +40,7 @@ impl Raft {
             let (deadline, me) = (self.election_deadline(now), self.me());
             match &mut self.role {
                 Role::Unattached { deadline: current } => *current = deadline,
-                // Having voted, it asks anew: what was answered before was about another election.
+                // Restart the pre-vote, because the earlier responses were for a different election.
                 Role::Prospective { .. } => {
                     let ballot = Ballot::new(self.voters(), me);
                     self.enter(Role::Prospective { ballot, deadline }, fx);
@@ -53,7 +51,7 @@ impl Raft {
         answer(self, code::NONE, granted)
     }
 
-    /// Whether the asker gets (or would get) this node's vote. The epochs are equal here.
+    /// Whether to grant the vote or pre-vote. The request's epoch equals the local epoch here.
     fn grants(&self, vote: &Vote) -> bool {
         if vote.replica.id == self.config.node_id {
             return false;
@@ -65,7 +63,7 @@ impl Raft {
                 Some(voted) => voted.names(vote.replica),
                 None => self.election.leader.is_none() && up_to_date,
             },
-            // A follower that hears from its leader does not help to depose it.
+            // A follower that has fetched from its leader rejects pre-votes.
             Role::Follower(follower) if vote.pre_vote => up_to_date && !follower.has_fetched,
             Role::Follower(_) => self.election.voted.is_some_and(|voted| voted.names(vote.replica)),
             Role::Candidate { .. } | Role::Resigned { .. } => vote.pre_vote && up_to_date,
@@ -98,7 +96,8 @@ impl Raft {
                 }
             }
             Role::Candidate { ballot, .. } => {
-                // A lost election is waited out, so that not all losers ask again at once.
+                // A losing candidate waits for its election timeout, so that the losers do not all retry at
+                // once.
                 ballot.record(peer, granted);
                 if ballot.is_won() {
                     self.become_leader(now, fx);
@@ -135,7 +134,7 @@ impl Raft {
         let backoff_ms = self.succession_backoff_ms(&end.successors);
         if let Role::Follower(follower) = &mut self.role {
             follower.deadline = now.mono.after_ms(backoff_ms);
-            // Or it would refuse the successor its pre-vote.
+            // Otherwise this node would reject the successor's pre-vote.
             follower.has_fetched = false;
         }
         Response::EndQuorumEpoch(self.standing(code::NONE))
@@ -154,7 +153,7 @@ impl Raft {
         }
     }
 
-    /// Vote, BeginQuorumEpoch and EndQuorumEpoch have this in common.
+    /// Returns the error, if any, from the checks shared by Vote, BeginQuorumEpoch and EndQuorumEpoch.
     fn refuse_voter_only(&self, sender: BrokerId, epoch: LeaderEpoch) -> Option<Code> {
         if epoch < self.election.epoch {
             Some(code::FENCED_LEADER_EPOCH)
@@ -169,15 +168,17 @@ impl Raft {
         }
     }
 
-    /// Whether that node can have begun an epoch this one knows nothing of. None but this node can while it votes alone:
-    /// every change of the voters needs it. Static voters are those of the settings; others may have changed meanwhile.
+    /// Whether `sender` could have started an epoch unknown to this node. That is impossible if this node is
+    /// the only voter, because every voter change needs it. In a static quorum the sender must be a
+    /// configured voter. A dynamic voter set may have changed in the meantime.
     fn may_begin_epochs(&self, sender: BrokerId) -> bool {
         let voters = self.voters();
         let is_fixed = self.kraft_version() == 0 && !voters.list().is_empty();
         !voters.is_only(self.me()) && (!is_fixed || voters.get(sender).is_some())
     }
 
-    /// The epoch behind this one. The last one there is has none behind it; whoever votes alone begins it again.
+    /// Returns the next epoch. At `i32::MAX` a sole voter reuses the current epoch, and other nodes get
+    /// `None`.
     fn next_epoch(&self) -> Option<LeaderEpoch> {
         let last = self.voters().is_only(self.me()).then_some(self.election.epoch);
         self.election.epoch.0.checked_add(1).map(LeaderEpoch).or(last)
@@ -188,8 +189,9 @@ impl Raft {
         voter.id.0 < 0 || voter.names(self.me())
     }
 
-    /// What all answers can say. `Some(good)`: all is said, and whether the peer may be asked again at once; `None`: the
-    /// answer is for this epoch and worth reading on.
+    /// Handles the error, leader and epoch that every response carries. Returns `Some(true)` if the response
+    /// is fully handled, and `Some(false)` if the peer also needs a backoff. Returns `None` if the response
+    /// is for the current epoch and the caller should process the rest.
     pub(crate) fn common(&mut self, now: Now, at: &Standing, fx: &mut RaftEffects) -> Option<bool> {
         let leader = (at.leader.0 >= 0).then_some(at.leader);
         if at.epoch < self.election.epoch || at.error == code::UNKNOWN_LEADER_EPOCH {
@@ -204,9 +206,10 @@ impl Raft {
         if leader.is_some() && leader == self.election.leader {
             self.maybe_replace_leader_endpoints(at.endpoints.clone());
         }
-        // After a start the leader may be known, but not where it listens.
+        // After a restart the leader may be known while its endpoints are not.
         if leader.is_some() && self.leader_endpoints.is_empty() {
-            // The answer may be used at once, so that an observer finds the leader and reads from it in one go.
+            // The response stays usable, so that an observer discovers the leader and gets records in one
+            // Fetch.
             if !self.maybe_transition(now, leader, at.epoch, at.endpoints.clone(), fx) {
                 return Some(false);
             }
@@ -223,7 +226,8 @@ impl Raft {
         }
     }
 
-    /// Takes in who leads which epoch, said by anyone. False, and nothing done, if that can't be.
+    /// Applies the leader and epoch that a peer reported. Returns false and changes nothing if they
+    /// contradict the local state.
     pub(crate) fn maybe_transition(
         &mut self,
         now: Now,
@@ -283,8 +287,8 @@ impl Raft {
         leader: Option<BrokerId>,
         fx: &mut RaftEffects,
     ) {
-        // Whoever was waiting for an election goes on waiting for as long: a peer that counts epochs up must not
-        // keep this node from ever standing for election.
+        // Keep a running election timer. Otherwise a peer that keeps bumping the epoch could prevent this
+        // node from ever starting an election.
         let deadline = match &self.role {
             _ if !self.may_stand() => Mono::NEVER,
             Role::Unattached { deadline }
@@ -308,7 +312,7 @@ impl Raft {
         fx: &mut RaftEffects,
     ) {
         if endpoints.get(&self.config.listener).is_none() {
-            // It can't be asked for records; it will make itself known with BeginQuorumEpoch, or someone else will.
+            // The leader has no endpoint to fetch from. Its BeginQuorumEpoch or another peer will supply one.
             if epoch > self.election.epoch || self.election.leader != Some(leader) {
                 self.become_unattached(now, epoch, Some(leader), fx);
             }
@@ -347,7 +351,7 @@ impl Raft {
         self.enter_candidate(now, fx);
     }
 
-    /// Stands for election in the epoch in which this node has voted for itself.
+    /// Becomes a candidate in the epoch in which this node has already voted for itself.
     pub(crate) fn enter_candidate(&mut self, now: Now, fx: &mut RaftEffects) {
         self.leader_endpoints = Endpoints::EMPTY;
         let ballot = Ballot::new(self.voters(), self.me());
@@ -359,7 +363,7 @@ impl Raft {
         }
     }
 
-    /// Back to the leader, if there is one that can be asked; else to waiting.
+    /// After a lost pre-vote, becomes a follower if the leader's endpoint is known, or else unattached.
     fn lose_prospective(&mut self, now: Now, fx: &mut RaftEffects) {
         let (epoch, leader) = (self.election.epoch, self.election.leader);
         match leader {
@@ -406,7 +410,6 @@ impl Raft {
         wake
     }
 
-    /// Gives the epoch up.
     pub(crate) fn resign(&mut self, now: Now, fx: &mut RaftEffects) {
         let successors = self.successors();
         let unacknowledged = self.other_voters();
@@ -418,7 +421,7 @@ impl Raft {
         let Role::Resigned { deadline, unacknowledged, successors } = &self.role else { return Mono::NEVER };
         let (deadline, unacknowledged, successors) = (*deadline, unacknowledged.clone(), successors.clone());
         if now.mono >= deadline && !self.is_stopping() {
-            // A new epoch, so that nobody is told any more that this node leads.
+            // Bump the epoch, so that responses stop naming this node as the leader.
             let Some(epoch) = self.next_epoch() else { return Mono::NEVER };
             self.become_unattached(now, epoch, None, fx);
             return now.mono;

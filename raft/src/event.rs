@@ -1,15 +1,15 @@
-//! What goes into the quorum's state machine and what comes out.
+//! The input events and output effects of the Raft state machine.
 //!
-//! Order is the contract. The effects of one call (or one turn) are performed strictly in their order, and:
+//! The caller must perform the effects of a call (or turn) strictly in order:
 //!
-//! - `WriteQuorumState`, `Append`, `Truncate`, `ResetLog`, `SnapshotBegin`, `SnapshotWrite` and `SnapshotFinish` are
-//!   done before anything after them is. `WriteQuorumState`, `Truncate`, `ResetLog` and `SnapshotFinish` are also
-//!   *durable* before anything after them is: a vote must not leave before it is on disk.
-//! - `Sync` only starts: the end of it is reported with `RaftEvent::LogSynced`. It covers every `Append` performed
-//!   before it. The state machine holds back what depends on it (high watermark, a follower's next Fetch).
-//! - If an `Append` fails and was taken back, the rest of the turn's effects is dropped (requests whose `Reply` is among
-//!   them are never answered) and `RaftEvent::LogFailed` handled. If anything else fails, or a sync does, the node must
-//!   stop: what is on disk is not known any more.
+//! - `WriteQuorumState`, `Append`, `Truncate`, `ResetLog`, `SnapshotBegin`, `SnapshotWrite` and
+//!   `SnapshotFinish` complete before any later effect. `WriteQuorumState`, `Truncate`, `ResetLog` and
+//!   `SnapshotFinish` must also be *durable* by then: a vote must not be sent before it is on disk.
+//! - `Sync` is asynchronous, covers every earlier `Append` and completes with `RaftEvent::LogSynced`. The
+//!   high watermark and a follower's next Fetch wait for it.
+//! - If an `Append` fails and is rolled back, the caller drops the turn's remaining effects, including any
+//!   `Reply`, and reports `RaftEvent::LogFailed`. After any other failure, including a failed sync, the node
+//!   must stop, because the state on disk is unknown.
 
 use bytes::Bytes;
 use protocol::{BrokerId, LeaderEpoch, Offset};
@@ -17,79 +17,81 @@ use protocol::{BrokerId, LeaderEpoch, Offset};
 use crate::message::{Request, Response};
 use crate::types::{LeaderAndEpoch, SnapshotId};
 
-/// Names a received request until it is answered; chosen by the integrator.
+/// Identifies an inbound request until its response is sent. The caller assigns it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct RequestToken(pub u64);
 
-/// Names a sent request until its answer comes; chosen by the state machine.
+/// Identifies an outbound request in flight. The state machine assigns it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct CallToken(pub u64);
 
-/// Names a sync of the log.
+/// Identifies a log sync.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct SyncToken(pub u64);
 
-/// Something happened.
+/// An input to the state machine.
 #[derive(Debug)]
 pub enum RaftEvent {
-    /// The time of `Raft::deadline` has come. Harmless at any time.
+    /// `Raft::deadline` has passed. A spurious tick is harmless.
     Tick,
-    /// A request came in. Exactly one `RaftEffect::Reply` answers it, perhaps later.
+    /// An inbound request. It gets exactly one `RaftEffect::Reply`, possibly later.
     Request { token: RequestToken, request: Request },
-    /// The answer to a `RaftEffect::Send`.
+    /// The response to a `RaftEffect::Send`.
     Response { call: CallToken, response: Response },
-    /// A `RaftEffect::Send` has failed: a broken connection, or an answer that can't be read.
+    /// A `RaftEffect::Send` failed, because the connection broke or the response was malformed.
     CallFailed { call: CallToken },
-    /// The same where no connection could be made. If that was the leader, nobody waits for the fetch timeout.
+    /// A `RaftEffect::Send` failed to connect. If the peer is the leader, the follower does not wait for the
+    /// fetch timeout.
     Unreachable { call: CallToken },
     /// All appends before that `RaftEffect::Sync` are durable.
     LogSynced { token: SyncToken },
-    /// An append failed and was taken back: the log really ends at `end`.
+    /// An append failed and was rolled back, so the log ends at `end`.
     LogFailed { end: Offset },
-    /// The snapshot that the state machine above made of `0..id.end` is durable under its name.
+    /// The application's snapshot of `0..id.end` is durable under its final name.
     SnapshotFrozen { id: SnapshotId, size: u64 },
-    /// Everything before the snapshot `id` may go (retention, decided with `snapshot::retain_from`).
+    /// Retention (`snapshot::retain_from`) allows deleting everything before snapshot `id`.
     DeleteBefore { id: SnapshotId },
-    /// The controller gives up leading `epoch`; nothing happens if it is over already.
+    /// The controller resigns as leader of `epoch`. Ignored if that epoch has ended.
     Resign { epoch: LeaderEpoch },
-    /// The node is going down: a leader resigns, nobody starts an election any more. Ends with
-    /// `RaftEffect::ShutdownComplete`, unless there is no one who could take over; then a timeout outside must end it.
+    /// Starts a graceful shutdown: a leader resigns, and the node starts no more elections.
+    /// `RaftEffect::ShutdownComplete` follows unless no voter can take over, so the caller needs a timeout.
     Shutdown,
 }
 
-/// Something to do. See the module for what must be done before what.
+/// An action that the caller must perform, in the order emitted.
 #[derive(PartialEq, Eq, Debug)]
 pub enum RaftEffect {
     /// Replace the content of `quorum-state`, durably.
     WriteQuorumState { text: String },
-    /// Write these batches at the end of the log, which is `offset`. Base offsets and epochs are stamped; `epoch` is that
-    /// of the first batch (a follower may receive several).
+    /// Write these batches at the end of the log, which is `offset`. Base offsets and epochs are stamped;
+    /// `epoch` is that of the first batch (a follower may receive several).
     Append { offset: Offset, epoch: LeaderEpoch, batches: Bytes },
-    /// Cut the log so that it ends at `end`, durably.
+    /// Durably truncate the log to `end`.
     Truncate { end: Offset },
-    /// Drop the whole log and all other snapshots; the log begins and ends at the end of this snapshot now. The state
-    /// machine above starts anew from the snapshot.
+    /// Delete the log and all other snapshots. The empty log starts at this snapshot's end offset, and the
+    /// application reloads its state from the snapshot.
     ResetLog { snapshot: SnapshotId },
-    /// Segments and snapshots before this snapshot may be deleted, when there is time.
+    /// Segments and snapshots before this snapshot may be deleted in the background.
     DeletePrefix { snapshot: SnapshotId },
-    /// Start to receive a snapshot: an empty temporary file.
+    /// Create an empty temporary file for a snapshot download.
     SnapshotBegin { id: SnapshotId },
-    /// Put these bytes at `position` of it.
+    /// Write these bytes at `position` of the temporary file.
     SnapshotWrite { id: SnapshotId, position: u64, bytes: Bytes },
-    /// It is whole: make it durable and give it its name.
+    /// Sync the downloaded snapshot and rename it to its final name.
     SnapshotFinish { id: SnapshotId },
-    /// It is not wanted any more: remove the temporary file.
+    /// Abort the download and delete the temporary file.
     SnapshotAbandon { id: SnapshotId },
-    /// Send this request; report the answer or the failure under `call`.
+    /// Send this request; report the response or the failure under `call`.
     Send { to: Peer, call: CallToken, request: Request },
-    /// Answer the request with that token.
+    /// Send the response to the request with this token.
     Reply { token: RequestToken, response: Response },
-    /// All records before `end` are committed: hand them to the state machine above. Never goes back.
+    /// All records before `end` are committed and can be applied. `end` never decreases.
     Committed { end: Offset },
-    /// Who leads. When this node does, it is said only after everything before its epoch, and the first record of
-    /// it, is committed, so that the controller starts from a complete state; proposals are taken from then on.
+    /// The leader or epoch changed. This node is reported as leader only once the first record of its epoch,
+    /// and so all earlier records, are committed. The controller therefore starts from a complete state, and
+    /// may propose from then on.
     LeaderChanged(LeaderAndEpoch),
-    /// Something that can't be with correct peers; worth one line in the log.
+    /// Log a protocol violation by a peer.
     Fault(Fault),
     /// After `RaftEvent::Shutdown`: the node may stop.
     ShutdownComplete,
@@ -97,7 +99,7 @@ pub enum RaftEffect {
     Sync { token: SyncToken },
 }
 
-/// Where to send to.
+/// The destination of a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Peer {
     /// The node's id, or -2 and below for a bootstrap server whose id is not known.
@@ -106,20 +108,21 @@ pub struct Peer {
     pub port: u16,
 }
 
-/// What a peer did that it must not do. The message was ignored.
+/// A protocol violation by a peer. The offending message was ignored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fault {
-    /// Named another leader for an epoch whose leader is known.
+    /// The peer reported a different leader for an epoch whose leader is known.
     InconsistentLeader { epoch: LeaderEpoch, known: BrokerId, named: BrokerId },
-    /// Asked to truncate committed records.
+    /// The leader requested truncation of committed records.
     TruncationBelowHighWatermark { end: Offset, high_watermark: Offset },
-    /// Sent records that do not continue the log, or are damaged.
+    /// The leader sent corrupt or non-contiguous records.
     BadRecords { end: Offset },
-    /// Sent a piece of a snapshot that was not asked for.
+    /// The leader sent a snapshot chunk that was not requested.
     BadSnapshot { id: SnapshotId },
-    /// Answered a correct request with an error that has no place there.
+    /// The peer returned an unexpected error for a valid request.
     UnexpectedError { code: i16 },
-    /// Wrote the last epoch there is into `quorum-state`, which no election can leave. The log's epochs are gone by instead.
+    /// `quorum-state` holds the maximum epoch, which no election can bump. The log's last epoch is used
+    /// instead.
     LastEpoch,
 }
 
@@ -156,13 +159,11 @@ pub struct RaftEffects {
 }
 
 impl RaftEffects {
-    /// No effects yet.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Whether there is nothing to do.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty() && self.sync.is_none()
@@ -173,15 +174,15 @@ impl RaftEffects {
         self.list.drain(..).chain(self.sync.take().map(|token| RaftEffect::Sync { token }))
     }
 
-    /// Drops what is left, after a failed append.
+    /// Drops the remaining effects after a failed append.
     pub fn clear(&mut self) {
         self.list.clear();
         self.sync = None;
     }
 
     pub(crate) fn push(&mut self, effect: RaftEffect) {
-        // Two states of the same file in a row, with nothing in between that anyone could see: the first need not
-        // reach the disk. A single voter becomes leader with one durable write this way.
+        // Coalesce consecutive `quorum-state` writes, since no peer can observe the first. A single voter
+        // thus becomes leader with one durable write.
         if let RaftEffect::WriteQuorumState { .. } = effect
             && let Some(last @ RaftEffect::WriteQuorumState { .. }) = self.list.last_mut()
         {
@@ -195,7 +196,7 @@ impl RaftEffects {
         self.sync = Some(token);
     }
 
-    /// The sync that no one has started yet, if there is one; it covers what is appended now, too.
+    /// Returns the queued sync that has not started yet. It also covers further appends in this turn.
     pub(crate) fn open_sync(&self) -> Option<SyncToken> {
         self.sync
     }

@@ -1,10 +1,10 @@
-//! What a follower, a voter or an observer, does: fetches records and snapshots from the leader, looks for a leader
-//! where none is known, and stands for election when the leader is gone.
+//! The follower role, for voters and observers: fetches records and snapshots, discovers the leader, and
+//! starts an election when the leader is lost.
 //!
-//! - A replica that must sync asks for more only when all it has is synced, since the offset it asks from counts as
-//!   acknowledged.
-//! - Records are taken only if they continue the log: next offset, epochs that do not fall, good checksums.
-//! - What is committed is never truncated.
+//! - A replica that must sync fetches only when its whole log is synced, because the fetch offset acts as an
+//!   acknowledgement.
+//! - Fetched batches need contiguous offsets, non-decreasing epochs and valid CRCs.
+//! - Committed records are never truncated.
 
 use bytes::Bytes;
 use protocol::records::Batches;
@@ -20,7 +20,7 @@ use crate::raft::Raft;
 use crate::role::{Download, Follower, Role};
 use crate::types::LogPosition;
 
-/// The control records that begin a snapshot are looked for in so many bytes.
+/// The size of the snapshot prefix that is searched for the leading control records.
 const SNAPSHOT_HEAD_BYTES_MAX: usize = 1 << 20;
 
 impl Raft {
@@ -34,7 +34,7 @@ impl Raft {
         if now.mono >= deadline {
             let turn = self.turn_to_stand(now);
             match &mut self.role {
-                // The others have last heard the leader at the same moment.
+                // Stagger the election, because the other followers time out at the same moment.
                 Role::Follower(follower) if follower.has_fetched => {
                     (follower.has_fetched, follower.deadline) = (false, turn)
                 }
@@ -58,8 +58,9 @@ impl Raft {
         self.fetch_from_best(now, fx).min(deadline)
     }
 
-    /// That peer does not listen, or says that it does not lead. If it has led until now, the voters stand for election one
-    /// after the other. A follower that is wrong about it does no harm: the others refuse it their pre-votes.
+    /// Handles a peer that is unreachable or returned NOT_LEADER_OR_FOLLOWER. If it was the leader, the
+    /// voters start staggered elections. A false alarm is harmless, because the other voters reject the
+    /// pre-vote.
     pub(crate) fn maybe_give_leader_up(&mut self, now: Now, peer: BrokerId) {
         let turn = self.turn_to_stand(now);
         if let Role::Follower(follower) = &mut self.role
@@ -70,14 +71,14 @@ impl Raft {
         }
     }
 
-    /// When this voter stands for election if all give the leader up now.
+    /// Returns when this voter starts its election if all voters lose the leader now.
     fn turn_to_stand(&self, now: Now) -> Mono {
         let is_before = |id: &BrokerId| Some(*id) != self.election.leader && *id < self.config.node_id;
         let before = self.other_voters().into_iter().filter(is_before).count() as i64;
         now.mono.after_ms((before + 1) * SUCCESSION_STEP_MS)
     }
 
-    /// From the leader; while that one does not answer, from anyone, who may know of another leader.
+    /// Fetches from the leader or, while the leader is unresponsive, from any peer that may know a newer one.
     fn fetch_from_best(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
         let Some(leader) = self.leader_peer() else { return self.fetch_from_anyone(now, fx) };
         match self.peers.readiness(now.mono, leader.id) {
@@ -95,7 +96,7 @@ impl Raft {
         }
     }
 
-    /// From some bootstrap server that is free, one at a time.
+    /// Fetches from a random ready bootstrap server, with at most one request in flight.
     pub(crate) fn fetch_from_anyone(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
         if let Some(until) = self.peers.in_flight(now.mono) {
             return until;
@@ -111,7 +112,7 @@ impl Raft {
         if ready.is_empty() {
             return wake;
         }
-        // A leader that is known has just failed to answer.
+        // Skip the known leader, because a request to it has just failed.
         if let Some(leader) = self.leader_peer()
             && ready.len() > 1
             && let Some(at) =
@@ -188,7 +189,8 @@ impl Raft {
             if fetched.at.error == code::NOT_LEADER_OR_FOLLOWER {
                 self.maybe_give_leader_up(now, peer);
             }
-            // Whoever has no news is not asked again at once: without a leader that would never pause.
+            // Back off after an error. Otherwise the node would fetch in a tight loop while there is no
+            // leader.
             return good && fetched.at.error == code::NONE;
         }
         if !matches!(self.role, Role::Follower(_)) {
@@ -248,7 +250,7 @@ impl Raft {
         true
     }
 
-    /// Appends as many whole, good, continuing batches as there are. False if there is none.
+    /// Appends the leading batches that are complete, valid and contiguous. Returns false if there are none.
     fn append_fetched(&mut self, bytes: &Bytes, fx: &mut RaftEffects) -> bool {
         let first = self.log.end;
         let (mut next, mut epoch, mut taken) = (first, self.log.last_epoch(), 0);
@@ -273,7 +275,7 @@ impl Raft {
             fx.push(RaftEffect::Fault(Fault::BadRecords { end: first }));
             return false;
         }
-        // One append for the whole answer; its first epoch names it, the batches carry their own.
+        // One `Append` covers the whole response and has the first batch's epoch. Each batch keeps its own.
         let first_epoch = epochs[0].0;
         for (epoch, next) in epochs {
             self.log.append(epoch, next);
@@ -318,7 +320,7 @@ impl Raft {
         let Some(mut download) = follower.download.take() else { return true };
         let id = download.id;
         if piece.at.error != code::NONE || piece.snapshot.end.0 < 0 || piece.snapshot.epoch.0 < 0 {
-            // The leader has another one by now; the next Fetch says which.
+            // The leader has replaced the snapshot. The next Fetch returns the new snapshot id.
             fx.push(RaftEffect::SnapshotAbandon { id });
             let gone = piece.at.error == code::SNAPSHOT_NOT_FOUND || piece.at.error == code::NONE;
             if gone {
@@ -354,7 +356,7 @@ impl Raft {
         true
     }
 
-    /// The snapshot is whole: it takes the place of the log, and what it says of the voters counts.
+    /// Replaces the log with the downloaded snapshot and applies the snapshot's voter set.
     fn finish_download(&mut self, download: &Download, size: u64, fx: &mut RaftEffects) -> bool {
         let id = download.id;
         let Some(controls) = control::snapshot_controls(&download.head) else {

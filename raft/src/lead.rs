@@ -1,11 +1,10 @@
-//! What a leader does: begins its epoch, answers Fetch and FetchSnapshot, moves the high watermark, keeps its voters
-//! informed, and gives up when no majority follows.
+//! The leader role: starts the epoch, serves Fetch and FetchSnapshot, advances the high watermark, sends
+//! BeginQuorumEpoch, and resigns when no majority fetches. Voter changes are in `reconfigure`.
 //!
-//! Does not know how it was elected, nor how voter sets change (`reconfigure`).
-//!
-//! - The leader counts itself with what it has *synced*, a follower with what it fetches from (it synced before).
-//! - The high watermark covers a record of the leader's own epoch before it covers anything.
-//! - A Fetch that waits is answered when records come, when the high watermark moves, or when its time is up.
+//! - The high watermark uses the leader's *synced* offset and each follower's fetch offset. Followers sync
+//!   before they fetch.
+//! - The high watermark advances only once it covers a record of the leader's own epoch.
+//! - A delayed Fetch completes when records arrive, when the high watermark advances, or when it times out.
 
 use protocol::{BrokerId, Mono, Now, Offset, Timestamp};
 
@@ -40,7 +39,7 @@ impl Leader {
         }
     }
 
-    /// The state kept of a replica; made anew for an observer not seen before.
+    /// Returns the state of a replica, creating it for an unknown observer.
     fn replica(&mut self, key: ReplicaKey) -> &mut Replica {
         if let Some(at) = self.voters.iter().position(|replica| replica.key.names(key)) {
             return &mut self.voters[at];
@@ -63,7 +62,7 @@ impl Leader {
         &mut self.observers[at]
     }
 
-    /// Takes on a new voter set; what is known of each replica stays with it.
+    /// Switches to a new voter set and keeps each replica's fetch state.
     pub(crate) fn take_voters(&mut self, set: &VoterSet) {
         let mut known = std::mem::take(&mut self.voters);
         for voter in set.list() {
@@ -83,7 +82,7 @@ impl Leader {
         self.fetched.retain(|id| set.get(*id).is_some());
     }
 
-    /// The largest end that a majority has reached.
+    /// The highest end offset that a majority has reached.
     fn majority_end(&self) -> Option<Offset> {
         let mut ends: Vec<_> = self.voters.iter().map(|replica| replica.end).collect();
         // `None` is below every offset.
@@ -91,7 +90,7 @@ impl Leader {
         ends.get(ends.len() / 2).copied().flatten()
     }
 
-    /// A voter has fetched; when a majority has, the leader may stay for another while.
+    /// Records a Fetch, and resets the check-quorum timer once a majority of the voters has fetched.
     fn note_fetch(&mut self, key: ReplicaKey, me: BrokerId, now: Mono, check_quorum_ms: i64) {
         let votes = self.voters.iter().any(|replica| replica.key.names(key));
         if votes && !self.fetched.contains(&key.id) {
@@ -116,8 +115,9 @@ impl Raft {
         self.config.fetch_timeout_ms.saturating_mul(CHECK_QUORUM_PERCENT) / 100
     }
 
-    /// Begins the epoch with its control records, in one batch as Kafka writes them: the leader change and, with
-    /// `kraft.version` 1, the version and the voters if the log has none yet or this node listens elsewhere now.
+    /// Begins the epoch with its control records, in one batch as Kafka writes them: the leader change and,
+    /// with `kraft.version` 1, the version and the voters if the log has none yet or this node's endpoints
+    /// have changed.
     pub(crate) fn become_leader(&mut self, now: Now, fx: &mut RaftEffects) {
         let Role::Candidate { ballot, .. } = &self.role else { return };
         let granting = ballot.granting();
@@ -146,7 +146,7 @@ impl Raft {
         self.take_latest_voters();
     }
 
-    /// Makes the leader count with the newest voters in the log.
+    /// Switches the leader to the latest voter set in the log.
     pub(crate) fn take_latest_voters(&mut self) {
         let set = self.voters().clone();
         if let Some(leader) = self.leader() {
@@ -154,7 +154,7 @@ impl Raft {
         }
     }
 
-    /// Answers what waits on this leadership, which is over.
+    /// Fails the delayed fetches and the pending voter change after leadership is lost.
     pub(crate) fn dismiss(&mut self, leader: Leader, fx: &mut RaftEffects) {
         for parked in leader.parked {
             let response = self.fetch_error(code::NOT_LEADER_OR_FOLLOWER);
@@ -165,7 +165,7 @@ impl Raft {
         }
     }
 
-    /// The voters to follow this leader, the one with the longest log first.
+    /// Returns the preferred successors, longest log first.
     pub(crate) fn successors(&self) -> Vec<ReplicaKey> {
         let Role::Leader(leader) = &self.role else { return Vec::new() };
         let others = leader.voters.iter().filter(|replica| replica.key.id != self.config.node_id);
@@ -174,8 +174,8 @@ impl Raft {
         others.into_iter().map(|(_, key)| key).collect()
     }
 
-    /// Moves the high watermark to where a majority is, tells everybody, and ends a change of the voters that is
-    /// committed with it.
+    /// Advances the high watermark to the majority's end offset. Completes the delayed fetches and any voter
+    /// change that is now committed.
     pub(crate) fn update_high_watermark(&mut self, now: Now, fx: &mut RaftEffects) {
         let (me, synced) = (self.me(), self.log.synced);
         let Role::Leader(leader) = &mut self.role else { return };
@@ -186,7 +186,7 @@ impl Raft {
         if end <= leader.epoch_start || self.high_watermark.is_some_and(|known| end <= known) {
             return;
         }
-        // A follower can not have fetched what is not in this log.
+        // A follower cannot be ahead of the leader's log end offset.
         let end = end.min(self.log.end);
         self.high_watermark = Some(end);
         self.commit(end, fx);
@@ -194,7 +194,7 @@ impl Raft {
         self.maybe_end_change(now, end, fx);
     }
 
-    /// The error that requests for the leader only get here.
+    /// Returns the error, if any, for a request that only the leader can serve.
     pub(crate) fn refuse_leader_only(&self, epoch: protocol::LeaderEpoch) -> Option<Code> {
         if epoch < self.election.epoch {
             Some(code::FENCED_LEADER_EPOCH)
@@ -209,7 +209,7 @@ impl Raft {
         }
     }
 
-    /// Answers now, or `None` if the Fetch waits.
+    /// Returns the response, or `None` if the Fetch is delayed.
     pub(crate) fn on_fetch(
         &mut self,
         now: Now,
@@ -257,12 +257,12 @@ impl Raft {
         }
     }
 
-    /// Everything before `end` is safe with that replica.
+    /// Records that the replica has acknowledged all offsets before `end`.
     fn note_position(&mut self, now: Now, key: ReplicaKey, end: Offset, fx: &mut RaftEffects) {
         let (me, leader_end, check_quorum_ms) = (self.config.node_id, self.log.end, self.check_quorum_ms());
         let Some(leader) = self.leader() else { return };
         let replica = leader.replica(key);
-        // A replica that reached what was the end when it last asked was caught up then.
+        // A replica that reaches the leader's end offset as of its previous Fetch was caught up at that time.
         if end >= leader_end {
             replica.last_caught_up = replica.last_caught_up.max(now.wall);
         } else if replica.last_fetch_leader_end > Offset::ZERO && end >= replica.last_fetch_leader_end {
@@ -308,7 +308,7 @@ impl Raft {
         }
     }
 
-    /// Answers every Fetch that waits: there are records for it, or a new high watermark.
+    /// Completes all delayed fetches after an append or a high watermark change.
     pub(crate) fn wake_parked(&mut self, fx: &mut RaftEffects) {
         let Some(leader) = self.leader() else { return };
         for parked in std::mem::take(&mut leader.parked) {
@@ -388,7 +388,7 @@ impl Raft {
         let only = self.voters().is_only(self.me());
         let begin_every_ms = self.config.fetch_timeout_ms / 2;
         let Role::Leader(leader) = &mut self.role else { return Mono::NEVER };
-        // One that has removed itself needs the last voter too.
+        // A leader that has removed itself needs fetches even if only one voter remains.
         let deserted = !only && now.mono >= leader.check_quorum_at;
         if deserted || (self.is_stopping() && !only) {
             self.resign(now, fx);

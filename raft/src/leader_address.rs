@@ -1,11 +1,11 @@
 //! Chooses the address at which this node contacts the quorum leader.
 //!
-//! There are two sources: the voter set, and the endpoints that came with the news of the leader. A static quorum starts with
-//! `controller.quorum.voters`, because a controller may advertise an address that only it can reach. A dynamic quorum starts with
-//! the announced endpoints, because this node's copy of the voter set may be old.
+//! There are two sources: the voter set, and the endpoints announced for the leader. A static quorum starts
+//! with `controller.quorum.voters`, because a controller may advertise an address that only it can reach. A
+//! dynamic quorum starts with the announced endpoints, because this node's copy of the voter set may be old.
 //!
-//! Invariant: an address that fails is not kept. The other source is tried next, and any newly announced endpoints are accepted,
-//! also within the same epoch.
+//! Invariant: an address that fails is not kept. The other source is tried next, and any newly announced
+//! endpoints are accepted, also within the same epoch.
 
 use protocol::{BrokerId, LeaderEpoch};
 
@@ -13,7 +13,7 @@ use crate::event::Peer;
 use crate::raft::Raft;
 use crate::types::Endpoints;
 
-/// What the requests to the leader of one epoch have shown.
+/// The outcome of the requests to the leader of one epoch.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LeaderAddress {
     epoch: Option<LeaderEpoch>,
@@ -23,7 +23,7 @@ pub(crate) struct LeaderAddress {
 }
 
 impl Raft {
-    /// Where the leader listens, if one is known.
+    /// Returns the leader's address, if known.
     #[must_use]
     pub fn leader_peer(&self) -> Option<Peer> {
         let id = self.election.leader?;
@@ -42,7 +42,7 @@ impl Raft {
         }
     }
 
-    /// Another node has named the endpoints of the leader that is already known.
+    /// Accepts newly reported endpoints for the known leader if its current address is failing.
     pub(crate) fn maybe_replace_leader_endpoints(&mut self, endpoints: Endpoints) {
         let listener = &self.config.listener;
         let (old, new) = (self.leader_endpoints.get(listener), endpoints.get(listener));

@@ -1,17 +1,19 @@
 //! KRaft consensus: events in, messages and log operations out.
 //!
-//! `Raft` is the state machine; it owns no file, no socket and no clock. `Recovery` makes its first state from what lies
-//! on disk. Around it: `quorum_state` (the file), `snapshot` (the `.checkpoint` files), `control` (the control records),
-//! `wire` (the protocol's messages).
+//! `Raft` is the state machine; it owns no file, no socket and no clock. `Recovery` builds its initial state
+//! from the files on disk. The supporting modules are `quorum_state` (the file), `snapshot` (the
+//! `.checkpoint` files), `control` (the control records), `wire` (the protocol's messages).
 //!
 //! The order of calls:
 //!
-//! 1. `Recovery`: `quorum_state`, snapshots from old to new, `log_start`, `batches`. Then `Raft::start`, and its effects.
-//!    The state machine above loads the newest snapshot itself.
-//! 2. Every turn: `handle` each event, `propose` what the controller decided, then perform the drained effects in order
-//!    (`event` says what must be durable before what), and call again when a sync has ended or `deadline` has come.
-//! 3. `Committed { end }`: the records before `end` go to the state machine above.
-//! 4. `snapshot::Policy` says when; `snapshot_id`, `voters_at` and `snapshot::Writer` make one; `SnapshotFrozen` ends it.
+//! 1. `Recovery`: `quorum_state`, snapshots from old to new, `log_start`, `batches`. Then `Raft::start`, and
+//!    its effects. The application loads the newest snapshot itself.
+//! 2. Every turn: `handle` each event, `propose` the controller's records, then perform the drained effects
+//!    in order (`event` has the durability rules), and call again when a sync has ended or `deadline` has
+//!    come.
+//! 3. `Committed { end }`: the records before `end` go to the application.
+//! 4. `snapshot::Policy` decides when a snapshot is due; `snapshot_id`, `voters_at` and `snapshot::Writer`
+//!    build it; `SnapshotFrozen` reports it as durable.
 
 pub mod bugs;
 mod config;

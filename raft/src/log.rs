@@ -1,11 +1,11 @@
-//! What the quorum must know of its log without reading it: where it starts and ends, how far it is synced, at which
-//! offset each epoch began, which snapshots exist, and which voters each offset decides.
+//! The in-memory state of the metadata log: start, end and synced offsets, the leader epoch cache, snapshots
+//! and the voter set history.
 //!
-//! Holds no records and performs nothing; `Raft` turns changes here into effects.
+//! It holds no records and does no I/O. `Raft` turns its changes into effects.
 //!
-//! - `start <= synced <= end`; everything in `start..end` is written (the integrator writes in effect order).
-//! - Epochs rise strictly and start offsets rise; an epoch without a record keeps no entry.
-//! - The newest voters record decides at once, committed or not; a truncation takes it back.
+//! - `start <= synced <= end`. All of `start..end` is written, because the caller performs effects in order.
+//! - Epochs increase strictly, and so do their start offsets. An epoch without records has no entry.
+//! - The latest VotersRecord takes effect immediately, committed or not. Truncation rolls it back.
 
 use std::collections::BTreeMap;
 
@@ -13,18 +13,18 @@ use protocol::{LeaderEpoch, Offset};
 
 use crate::types::{LogPosition, SnapshotId, VoterSet};
 
-/// What a leader finds when it holds a follower's position against its own log.
+/// The result of validating a follower's fetch offset and epoch against the leader's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Position {
     /// The follower's log is a prefix of ours.
     Valid,
-    /// It is not; the last position that can be common.
+    /// The logs diverge. Holds the last position that they may share.
     Diverging(LogPosition),
-    /// The records it needs are gone; this snapshot has them.
+    /// The records that the follower needs are deleted, so it must fetch this snapshot.
     Snapshot(SnapshotId),
 }
 
-/// The voter sets and `kraft.version`s that the log decides, each with the offset of its record.
+/// The voter sets and `kraft.version`s in the log, each with the offset of its record.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct VoterHistory {
     fixed: VoterSet,
@@ -37,12 +37,12 @@ impl VoterHistory {
         Self { fixed, ..Self::default() }
     }
 
-    /// The voters now.
+    /// The current voter set.
     pub(crate) fn last(&self) -> &VoterSet {
         self.sets.last().map_or(&self.fixed, |(_, set)| set)
     }
 
-    /// Where the voters of now were written: -1 for the bootstrap snapshot, `None` for static ones.
+    /// The offset of the current VotersRecord: -1 for the bootstrap snapshot, `None` for static voters.
     pub(crate) fn last_offset(&self) -> Option<Offset> {
         self.sets.last().map(|&(offset, _)| offset)
     }
@@ -55,17 +55,17 @@ impl VoterHistory {
         }
     }
 
-    /// `kraft.version` now.
+    /// The current `kraft.version`.
     pub(crate) fn version(&self) -> i16 {
         self.versions.last().map_or(0, |&(_, version)| version)
     }
 
-    /// The voters as of `last`, the last offset that counts; `None` when only static ones are known.
+    /// Returns the voter set as of offset `last`, inclusive, or `None` if only static voters are known.
     pub(crate) fn set_at(&self, last: Offset) -> Option<&VoterSet> {
         self.sets.iter().rev().find(|(offset, _)| *offset <= last).map(|(_, set)| set)
     }
 
-    /// `kraft.version` as of `last`, the last offset that counts.
+    /// Returns `kraft.version` as of offset `last`, inclusive.
     pub(crate) fn version_at(&self, last: Offset) -> i16 {
         self.versions.iter().rev().find(|(offset, _)| *offset <= last).map_or(0, |&(_, version)| version)
     }
@@ -83,7 +83,7 @@ impl VoterHistory {
         self.versions.retain(|(offset, _)| *offset < end);
     }
 
-    /// Forgets all that a snapshot up to `end` makes superfluous: the newest entry below `end` stays.
+    /// Drops the entries that a snapshot at `end` supersedes, keeping the newest entry below `end`.
     fn trim(&mut self, end: Offset) {
         let below = self.sets.iter().filter(|(offset, _)| *offset < end).count();
         self.sets.drain(..below.saturating_sub(1));
@@ -97,13 +97,12 @@ impl VoterHistory {
     }
 }
 
-/// See the module.
 #[derive(Clone, Debug)]
 pub(crate) struct LogState {
     pub(crate) start: Offset,
     pub(crate) end: Offset,
     pub(crate) synced: Offset,
-    /// First offset of each epoch that has records, rising.
+    /// First offset of each epoch that has records, in ascending order.
     epochs: Vec<(LeaderEpoch, Offset)>,
     /// Snapshots and their sizes in bytes.
     snapshots: BTreeMap<SnapshotKey, u64>,
@@ -127,7 +126,7 @@ impl LogState {
         }
     }
 
-    /// Where the log ends and the epoch of its last record; of an empty log, the position of its snapshot.
+    /// Returns the log end offset and last epoch. For an empty log these come from the snapshot.
     pub(crate) fn position(&self) -> LogPosition {
         LogPosition { epoch: self.last_epoch(), end: self.end }
     }
@@ -160,7 +159,7 @@ impl LogState {
         self.voters.trim(id.end);
     }
 
-    /// Notes records `self.end..next` of `epoch`.
+    /// Records an append of the offsets `self.end..next` in `epoch`.
     pub(crate) fn append(&mut self, epoch: LeaderEpoch, next: Offset) {
         assert!(next > self.end);
         assert!(epoch >= self.batches_epoch());
@@ -170,7 +169,7 @@ impl LogState {
         self.end = next;
     }
 
-    /// Cuts the log to `end`, which is not below its start.
+    /// Truncates the log to `end`, which must not be below the log start offset.
     pub(crate) fn truncate(&mut self, end: Offset) {
         assert!(end >= self.start);
         assert!(end <= self.end);
@@ -180,7 +179,8 @@ impl LogState {
         self.synced = self.synced.min(end);
     }
 
-    /// Drops all records and other snapshots: the log now begins behind the snapshot `id`, whose voters the caller adds.
+    /// Drops all records and other snapshots: the log now starts at the end of snapshot `id`, whose voters
+    /// the caller adds.
     pub(crate) fn reset_to(&mut self, id: SnapshotId, size: u64) {
         self.epochs.clear();
         self.snapshots.clear();
@@ -207,7 +207,7 @@ impl LogState {
         true
     }
 
-    /// The epoch of the record just before `end`, which lies behind the log's start.
+    /// Returns the epoch of the record before `end`, which must be above the log start offset.
     pub(crate) fn epoch_before(&self, end: Offset) -> Option<LeaderEpoch> {
         self.epochs.iter().rev().find(|&&(_, first)| first < end).map(|&(epoch, _)| epoch)
     }
@@ -232,7 +232,7 @@ impl LogState {
         }
     }
 
-    /// Holds a follower's fetch position against this log.
+    /// Validates a follower's fetch position against this log.
     pub(crate) fn check(&self, follower: LogPosition) -> Position {
         let LogPosition { epoch, end } = follower;
         if self.start == Offset::ZERO && end == Offset::ZERO && epoch == LeaderEpoch(0) {
@@ -247,7 +247,7 @@ impl LogState {
         if ours.epoch != epoch || ours.end < end { Position::Diverging(ours) } else { Position::Valid }
     }
 
-    /// Where a follower cuts its log when the leader names `diverging` as the last position that can be common.
+    /// Returns the offset to which a follower truncates, given the leader's diverging epoch and end offset.
     pub(crate) fn truncation_for(&self, diverging: LogPosition) -> Offset {
         if diverging.epoch == LeaderEpoch(0) {
             return diverging.end.min(self.end);

@@ -1,16 +1,17 @@
-//! The quorum's requests and answers in the form the state machine thinks in: one partition, no versions, owned.
+//! The quorum's requests and responses as the state machine sees them: owned, unversioned and for one
+//! partition.
 //!
-//! `wire` turns them into the protocol's messages and back. Records travel as plans (`ReadLog`, `ReadSnapshot`):
-//! whoever performs the effect reads the bytes and puts them in.
+//! `wire` converts them to and from protocol messages. An outbound response holds only a range to read
+//! (`ReadLog`, `SnapshotBytes::Read`). The caller reads the bytes when it performs the effect.
 
 use bytes::Bytes;
 use protocol::{BrokerId, LeaderEpoch, Offset, Timestamp, Uuid};
 
 use crate::types::{Endpoints, LogPosition, ReplicaKey, SnapshotId};
 
-/// Kafka's error codes, as far as the quorum knows them.
+/// The Kafka error codes that the quorum uses.
 pub mod code {
-    /// A number as the wire carries it.
+    /// An error code as encoded on the wire.
     pub type Code = i16;
     pub const UNKNOWN_SERVER_ERROR: Code = -1;
     pub const NONE: Code = 0;
@@ -45,36 +46,36 @@ pub enum Request {
     AddVoter(AddVoter),
     RemoveVoter(RemoveVoter),
     UpdateVoter(UpdateVoter),
-    /// Only ever sent: which `kraft.version`s does a replica run that is to become a voter?
+    /// Outbound only. Queries the `kraft.version` range of a replica that is being added as a voter.
     ApiVersions,
 }
 
-/// Asks for a vote (KIP-595), or whether one would be given (KIP-996).
+/// Requests a vote (KIP-595) or a pre-vote (KIP-996).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Vote {
     pub cluster_id: Option<String>,
-    /// Whom the request is meant for; id -1 when not said.
+    /// The intended recipient. The id is -1 if unspecified.
     pub voter: ReplicaKey,
-    /// Who asks.
+    /// The candidate.
     pub replica: ReplicaKey,
     pub epoch: LeaderEpoch,
-    /// End of the asker's log.
+    /// The candidate's log end offset and last epoch.
     pub last: LogPosition,
     pub pre_vote: bool,
 }
 
-/// The leader of an epoch makes itself known.
+/// Announces the leader of an epoch.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BeginQuorumEpoch {
     pub cluster_id: Option<String>,
-    /// Whom the request is meant for; id -1 when not said.
+    /// The intended recipient. The id is -1 if unspecified.
     pub voter: ReplicaKey,
     pub leader: BrokerId,
     pub epoch: LeaderEpoch,
     pub endpoints: Endpoints,
 }
 
-/// The leader of an epoch gives it up and names who should follow, best first.
+/// Announces the leader's resignation and lists its preferred successors, best first.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EndQuorumEpoch {
     pub cluster_id: Option<String>,
@@ -84,23 +85,23 @@ pub struct EndQuorumEpoch {
     pub endpoints: Endpoints,
 }
 
-/// Asks for records, and thereby says that all before `position.end` is safe with the asker.
+/// Requests records and acknowledges all offsets before `position.end`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Fetch {
     pub cluster_id: Option<String>,
-    /// Who asks; id -1 is no replica.
+    /// The fetching replica. The id is -1 if the sender is not a replica.
     pub replica: ReplicaKey,
-    /// The leader epoch the asker believes in.
+    /// The sender's current leader epoch.
     pub epoch: LeaderEpoch,
-    /// End of the asker's log.
+    /// The fetch offset and last fetched epoch.
     pub position: LogPosition,
     pub wait_ms_max: i32,
     pub bytes_max: i32,
-    /// The high watermark the asker knows (KIP-1166); `Offset(i64::MAX)` when it does not say.
+    /// The sender's high watermark (KIP-1166), or `Offset(i64::MAX)` if unspecified.
     pub high_watermark: Offset,
 }
 
-/// Asks for a piece of a snapshot.
+/// Requests a chunk of a snapshot.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FetchSnapshot {
     pub cluster_id: Option<String>,
@@ -118,18 +119,18 @@ pub struct AddVoter {
     pub timeout_ms: i32,
     pub voter: ReplicaKey,
     pub endpoints: Endpoints,
-    /// Whether the answer waits until the change is committed.
+    /// Whether the response waits until the change is committed.
     pub ack_when_committed: bool,
 }
 
-/// Takes a voter's vote away (KIP-853).
+/// Removes a replica from the voter set (KIP-853).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RemoveVoter {
     pub cluster_id: Option<String>,
     pub voter: ReplicaKey,
 }
 
-/// A voter tells the leader where it listens and what it supports (KIP-853).
+/// Reports a voter's endpoints and supported `kraft.version` range to the leader (KIP-853).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UpdateVoter {
     pub cluster_id: Option<String>,
@@ -140,10 +141,10 @@ pub struct UpdateVoter {
     pub kraft_version_max: i16,
 }
 
-/// An answer of the quorum, sent or received.
+/// An inbound or outbound quorum response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Response {
-    /// Error for the request as a whole; no partition in it.
+    /// A top-level error, without partition data.
     Refused(Code),
     Vote {
         at: Standing,
@@ -157,35 +158,35 @@ pub enum Response {
     AddVoter(VoterChange),
     RemoveVoter(VoterChange),
     UpdateVoter(Standing),
-    /// Only ever received; lowest and highest `kraft.version`, if the feature is listed.
+    /// Inbound only. Holds the lowest and highest `kraft.version`, if the feature is listed.
     ApiVersions {
         error: Code,
         kraft_versions: Option<(i16, i16)>,
     },
 }
 
-/// What every answer says of the partition: an error, and who leads as far as the answering node knows.
+/// The fields that all responses share: the partition error and the responder's current leader and epoch.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Standing {
     pub error: Code,
     /// -1 when not known.
     pub leader: BrokerId,
     pub epoch: LeaderEpoch,
-    /// Where that leader listens; the encoder picks the listener the request came in on.
+    /// The leader's endpoints. The encoder picks the listener on which the request arrived.
     pub endpoints: Endpoints,
 }
 
-/// Records to be read from the log when the answer is sent.
+/// Records to be read from the log when the response is sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReadLog {
     pub from: Offset,
-    /// Exclusive; the log's end when the answer was decided.
+    /// The log end offset (exclusive) when the response was built.
     pub end: Offset,
     /// The first batch is sent whole even if larger.
     pub bytes_max: i32,
 }
 
-/// Answer to a Fetch.
+/// A Fetch response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Fetched {
     pub at: Standing,
@@ -197,17 +198,17 @@ pub struct Fetched {
     pub records: Records,
 }
 
-/// Where the records of a Fetch answer are.
+/// The records of a Fetch response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Records {
     None,
-    /// In an answer to be sent: still in the log.
+    /// Outbound: the range to read from the log.
     Read(ReadLog),
-    /// In a received answer.
+    /// The record batches themselves, as in an inbound response.
     Bytes(Bytes),
 }
 
-/// Answer to a FetchSnapshot.
+/// A FetchSnapshot response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FetchedSnapshot {
     pub at: Standing,
@@ -217,19 +218,19 @@ pub struct FetchedSnapshot {
     pub bytes: SnapshotBytes,
 }
 
-/// Where the bytes of a FetchSnapshot answer are.
+/// The payload of a FetchSnapshot response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SnapshotBytes {
     None,
-    /// In an answer to be sent: at `position` of the snapshot's file, at most so many.
+    /// Outbound: read up to `bytes_max` bytes at `position` of the snapshot file.
     Read {
         bytes_max: i32,
     },
-    /// In a received answer.
+    /// The chunk itself, as in an inbound response.
     Bytes(Bytes),
 }
 
-/// Answer to DescribeQuorum by the leader; others answer with an error for the partition.
+/// A DescribeQuorum response. Nodes other than the leader return a partition error.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Quorum {
     pub error: Code,
@@ -251,16 +252,16 @@ pub struct ReplicaStatus {
     pub last_caught_up: Timestamp,
 }
 
-/// Answer to AddVoter and RemoveVoter.
+/// An AddRaftVoter or RemoveRaftVoter response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct VoterChange {
     pub error: Code,
-    /// What is wrong, where the code alone does not say it.
+    /// The error message, if the code alone is not specific enough.
     pub message: Option<&'static str>,
 }
 
 impl Request {
-    /// The cluster the request is meant for, when it says so.
+    /// Returns the request's cluster id, if it has one.
     pub(crate) fn cluster_id(&self) -> Option<&str> {
         match self {
             Self::Vote(r) => r.cluster_id.as_deref(),
@@ -277,6 +278,6 @@ impl Request {
 }
 
 impl ReplicaKey {
-    /// "Not said": what a request before KIP-853 means.
+    /// The unspecified key, which request versions before KIP-853 imply.
     pub const UNSAID: Self = Self { id: BrokerId::NONE, directory: Uuid::ZERO };
 }

@@ -1,8 +1,8 @@
-//! Which peer may be asked now: at most one request in flight for each, a pause after a failure.
+//! Tracks outbound requests: at most one in flight per peer, with a backoff after a failure.
 //!
-//! Knows nothing of what is asked. A peer is known by its id; bootstrap servers have made-up ids from -2 down.
+//! Peers are keyed by node id. Bootstrap servers have synthetic ids from -2 downwards.
 //!
-//! - An answer counts only while its call is the one its peer waits for; after `reset` it counts no more.
+//! - A response is accepted only if it matches the peer's request in flight, which `reset` discards.
 
 use protocol::{BrokerId, Mono};
 
@@ -15,7 +15,7 @@ enum Connection {
     BackingOff { until: Mono },
 }
 
-/// See the module. Peers not in the list are ready.
+/// Peers that are not in `busy` are ready.
 #[derive(Clone, Debug)]
 pub(crate) struct Peers {
     busy: Vec<(BrokerId, Connection)>,
@@ -24,15 +24,15 @@ pub(crate) struct Peers {
     retry_backoff_ms: i64,
 }
 
-/// Whether a peer may be asked.
+/// Whether a request can be sent to a peer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Readiness {
     Ready,
-    /// A request is in flight until then at the latest.
+    /// A request is in flight and times out at this time.
     Waiting(Mono),
-    /// The request in flight has run out of time.
+    /// The request in flight has timed out.
     TimedOut,
-    /// Not before then.
+    /// The retry backoff lasts until this time.
     BackingOff(Mono),
 }
 
@@ -53,7 +53,7 @@ impl Peers {
         }
     }
 
-    /// The next time at which a request in flight anywhere runs out of time; `None` when none is in flight.
+    /// Returns the earliest deadline of the requests in flight, if there are any.
     pub(crate) fn in_flight(&self, now: Mono) -> Option<Mono> {
         let waiting = |(_, connection): &(BrokerId, Connection)| match connection {
             Connection::Waiting { deadline, .. } if now < *deadline => Some(*deadline),
@@ -62,7 +62,7 @@ impl Peers {
         self.busy.iter().filter_map(waiting).min()
     }
 
-    /// Notes a request sent now, and names it.
+    /// Records a request as in flight and returns its token.
     pub(crate) fn sent(&mut self, now: Mono, peer: BrokerId) -> CallToken {
         let call = CallToken(self.next_call);
         self.next_call += 1;
@@ -70,14 +70,14 @@ impl Peers {
         call
     }
 
-    /// The peer that still waits for that call.
+    /// Returns the peer to which `call` is still in flight.
     pub(crate) fn waiting_for(&self, call: CallToken) -> Option<BrokerId> {
         let waits =
             |connection: &Connection| matches!(connection, Connection::Waiting { call: c, .. } if *c == call);
         self.busy.iter().find(|(_, connection)| waits(connection)).map(|(id, _)| *id)
     }
 
-    /// The answer came; after a bad one the peer is left alone for a while. Nothing if the call counts no more.
+    /// Completes a request and starts the retry backoff if it failed. Ignores a stale call.
     pub(crate) fn answered(&mut self, now: Mono, call: CallToken, good: bool) {
         let Some(peer) = self.waiting_for(call) else { return };
         if good {

@@ -1,10 +1,10 @@
 //! The text of the file `quorum-state`: the epoch, its leader and this node's vote.
 //!
-//! Two forms, told apart by `data_version`: 0 with `kraft.version` 0 (names the voters, no directory of the vote), 1
-//! with `kraft.version` 1. Field order and spacing are Kafka's. Does not know when the file must be durable; see
+//! There are two formats, selected by `data_version`: 0 with `kraft.version` 0 (lists the voters, omits the
+//! voted directory id), 1 with `kraft.version` 1. Field order and spacing are Kafka's. For durability, see
 //! `RaftEffect::WriteQuorumState`.
 //!
-//! - Reading is bounded and never panics; whatever does not hold is an error value.
+//! - Reading is bounded and never panics; invalid input returns an error.
 
 use std::fmt::Write;
 
@@ -13,17 +13,17 @@ use serde_json::Value;
 
 use crate::types::{ReplicaKey, VoterSet};
 
-/// A larger file is refused unread; Kafka's own are about a hundred bytes and thirty for each voter.
+/// A larger file is rejected without parsing. Kafka's files take about 100 bytes plus 30 per voter.
 pub const QUORUM_STATE_BYTES_MAX: usize = 1 << 20;
 
-/// What a node must never forget about elections.
+/// The election state that must survive a restart.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Election {
     /// The highest epoch seen.
     pub epoch: LeaderEpoch,
-    /// Who leads it, when known.
+    /// The leader of `epoch`, if known.
     pub leader: Option<BrokerId>,
-    /// Whom this node voted for in it. A leader does not remember its own vote.
+    /// The candidate that this node voted for in `epoch`. A leader does not store its own vote.
     pub voted: Option<ReplicaKey>,
 }
 
@@ -41,7 +41,7 @@ pub enum QuorumStateError {
     NotJson,
     /// A `data_version` other than 0 and 1, or none.
     UnknownVersion,
-    /// A field that must be there is not, or is no number in range, or no directory id.
+    /// A required field is missing, a number is out of range, or a directory id is invalid.
     BadField(&'static str),
 }
 
@@ -100,7 +100,7 @@ pub fn static_voters(text: &[u8]) -> Vec<BrokerId> {
     value["currentVoters"].as_array().into_iter().flatten().filter_map(id).collect()
 }
 
-/// The file's content for `election`, in the form that `kraft_version` asks for.
+/// Serializes `election` in the format for `kraft_version`.
 #[must_use]
 pub fn write(election: &Election, kraft_version: i16, voters: &VoterSet) -> String {
     let leader = election.leader.unwrap_or(BrokerId::NONE);
@@ -112,7 +112,7 @@ pub fn write(election: &Election, kraft_version: i16, voters: &VoterSet) -> Stri
         let mut list = String::new();
         for voter in voters.list() {
             let comma = if list.is_empty() { "" } else { "," };
-            write!(list, "{comma}{{\"voterId\":{}}}", voter.key.id).expect("a string takes every write");
+            write!(list, "{comma}{{\"voterId\":{}}}", voter.key.id).expect("writing to a String cannot fail");
         }
         write!(
             text,
@@ -126,7 +126,7 @@ pub fn write(election: &Election, kraft_version: i16, voters: &VoterSet) -> Stri
              \"votedDirectoryId\":\"{directory}\",\"data_version\":1}}"
         )
     };
-    written.expect("a string takes every write");
+    written.expect("writing to a String cannot fail");
     text
 }
 
@@ -140,7 +140,7 @@ mod tests {
         RaftConfig::controller(BrokerId(1), Uuid::ZERO, "c").with_static_voters(&list).static_voters
     }
 
-    /// Texts as Kafka 4.4, 4.0 and 3.9 left them on disk.
+    /// Files written by Kafka 4.4, 4.0 and 3.9.
     const KAFKA: [(&str, i16, &[i32]); 4] = [
         (
             r#"{"clusterId":"","leaderId":1,"leaderEpoch":3,"votedId":-1,"appliedOffset":0,"currentVoters":[{"voterId":1}],"data_version":0}"#,

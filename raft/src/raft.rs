@@ -1,12 +1,12 @@
-//! The state machine of the quorum: construction, the one entry `handle`, time, and what all roles share.
+//! The Raft state machine: startup, the `handle` entry point, timers and the code that all roles share.
 //!
-//! What each role does is in `elect`, `lead`, `follow` and `reconfigure`. Knows no file, socket or clock; performs nothing.
+//! Role logic is in `elect`, `lead`, `follow` and `reconfigure`. None of it does I/O or reads a clock.
 //!
-//! - The epoch never falls; in one epoch a node votes once and follows one leader.
-//! - What is committed is never truncated, and `Committed` never goes back.
-//! - A high watermark counts only what a majority, the leader included, has synced, and only once a record of the
-//!   leader's own epoch is among it.
-//! - Total: no event, whatever a peer puts in it, makes it panic.
+//! - The epoch never decreases. In each epoch a node votes once and follows one leader.
+//! - Committed records are never truncated, and `Committed` never decreases.
+//! - The high watermark covers only records that a majority, counting the leader, has synced, and only once
+//!   they include a record of the leader's epoch.
+//! - No event causes a panic, whatever a peer sends.
 
 use bytes::Bytes;
 use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset, Rng};
@@ -23,10 +23,10 @@ use crate::recovery::Recovery;
 use crate::role::{Leader, Role};
 use crate::types::{Endpoints, LeaderAndEpoch, LogPosition, ReplicaKey, SnapshotId, VoterSet};
 
-/// Transitions that one event may cause; a bound against settings of 0 ms, not reached otherwise.
+/// The maximum number of role transitions per event. Only timeouts of 0 ms reach it.
 const TRANSITIONS_MAX: u32 = 8;
 
-/// One node's part in the quorum. See the module.
+/// One node's Raft state machine.
 #[derive(Debug)]
 pub struct Raft {
     pub(crate) config: RaftConfig,
@@ -36,15 +36,15 @@ pub struct Raft {
     pub(crate) leader_address: LeaderAddress,
     pub(crate) role: Role,
     pub(crate) log: LogState,
-    /// As far as this role knows; a new leader knows none until a record of its epoch is committed.
+    /// `None` on a new leader until a record of its epoch is committed.
     pub(crate) high_watermark: Option<Offset>,
-    /// What was announced as committed; never falls.
+    /// The last offset reported in `RaftEffect::Committed`. It never decreases.
     pub(crate) committed: Offset,
     pub(crate) peers: Peers,
     /// The content of `quorum-state`.
     written: Option<String>,
     announced: Option<LeaderAndEpoch>,
-    /// The sync under way and the end it covers.
+    /// The sync in flight and the end offset that it covers.
     syncing: Option<(SyncToken, Offset)>,
     next_sync: u64,
     stopping: Stopping,
@@ -60,27 +60,27 @@ enum Stopping {
     Done,
 }
 
-/// Where proposed records are.
+/// The offsets assigned to proposed records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Proposed {
-    /// Offset of the first of them.
+    /// The offset of the first record.
     pub first: Offset,
     /// Exclusive end; they are committed when `RaftEffect::Committed` reaches it in the same epoch.
     pub end: Offset,
 }
 
-/// Why records were not taken.
+/// The reason why a proposal was rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProposeError {
     /// This node does not lead that epoch (any more).
     NotLeader,
-    /// They do not fit one batch.
+    /// The records do not fit in one batch.
     TooLarge,
-    /// There are none.
+    /// The proposal has no records.
     Empty,
 }
 
-/// The shape of a role, for logs and metrics (`raft-metrics` `current-state`).
+/// The name of a role, for logs and metrics (`raft-metrics` `current-state`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RoleName {
     Unattached,
@@ -94,16 +94,17 @@ pub enum RoleName {
 }
 
 impl Raft {
-    /// Starts from what was found on disk. A node that is the only voter leads a new epoch when this returns, as soon
-    /// as its log is synced; one that was leader before starts resigned, one that had voted for itself goes on as candidate.
+    /// Starts from the recovered state. A sole voter leads a new epoch on return, effective once its log is
+    /// synced. Otherwise a former leader starts as resigned, and a node that voted for itself resumes as a
+    /// candidate.
     pub fn start(config: RaftConfig, rng: Rng, found: Recovery, now: Now, fx: &mut RaftEffects) -> Self {
         let (log, election, reset) = found.into_parts();
         if let Some(snapshot) = reset {
             fx.push(RaftEffect::ResetLog { snapshot });
         }
         let mut stored = election.unwrap_or(Election::NONE);
-        // Nothing follows the last epoch. Whoever votes alone has promised nothing in it to anybody, so that the epochs of
-        // its log are all that count.
+        // The maximum epoch cannot be bumped. A sole voter has made no promise to any peer in it, so it can
+        // fall back to the last epoch of its log.
         if stored.epoch.0 == i32::MAX && log.voters.last().is_only(config.key()) {
             fx.push(RaftEffect::Fault(Fault::LastEpoch));
             stored = Election::NONE;
@@ -134,7 +135,7 @@ impl Raft {
             raft.election = Election { epoch: raft.log.last_epoch(), leader: None, voted: None };
             raft.enter(Role::Unattached { deadline: timeout }, fx);
         } else if stored.leader == Some(me.id) {
-            // It must not vote in an epoch it led, nor write records with offsets it may have given out before.
+            // A former leader must not vote in its epoch or reuse offsets that it may already have assigned.
             raft.election.voted = None;
             raft.leader_endpoints = raft.config.endpoints.clone();
             let unacknowledged = raft.other_voters();
@@ -162,7 +163,7 @@ impl Raft {
         raft
     }
 
-    /// Takes one event and says what to do about it.
+    /// Handles one event and appends the resulting effects to `fx`.
     pub fn handle(&mut self, now: Now, event: RaftEvent, fx: &mut RaftEffects) {
         match event {
             RaftEvent::Tick => {}
@@ -189,7 +190,7 @@ impl Raft {
             RaftEvent::LogSynced { token } => self.on_synced(now, token, fx),
             RaftEvent::LogFailed { end } => self.on_log_failed(now, end, fx),
             RaftEvent::SnapshotFrozen { id, size } => {
-                // One from the leader may have taken the place of the log meanwhile.
+                // A snapshot from the leader may have replaced the log in the meantime.
                 if (self.log.start..=self.committed).contains(&id.end) {
                     self.log.add_snapshot(id, size);
                 }
@@ -213,7 +214,7 @@ impl Raft {
         self.poll(now, fx);
     }
 
-    /// Appends records as one batch and says at once where they are. All or nothing. `values` are framed records;
+    /// Appends the records atomically as one batch and returns their offsets. `values` are framed records;
     /// their timestamp is `now.wall`.
     pub fn propose(
         &mut self,
@@ -246,13 +247,14 @@ impl Raft {
         self.deadline
     }
 
-    /// Who leads which epoch, as far as known; during a leader's first moments itself already.
+    /// Returns the known leader and epoch. A new leader returns itself even before `LeaderChanged` reports
+    /// it.
     #[must_use]
     pub fn leader_and_epoch(&self) -> LeaderAndEpoch {
         LeaderAndEpoch { leader: self.election.leader, epoch: self.election.epoch }
     }
 
-    /// Whom it has voted for in this epoch: itself where it leads or wants to.
+    /// Returns the node that this node voted for in the current epoch. A leader or candidate returns itself.
     #[must_use]
     pub fn vote(&self) -> Option<BrokerId> {
         match self.role {
@@ -261,43 +263,41 @@ impl Raft {
         }
     }
 
-    /// Whether the voters have changed, and that is not committed.
+    /// Whether the latest VotersRecord is uncommitted.
     #[must_use]
     pub fn has_uncommitted_voters(&self) -> bool {
         self.log.voters.last_offset().is_some_and(|offset| offset >= self.committed)
     }
 
-    /// Exclusive end of what is committed.
+    /// The exclusive end offset of the committed records.
     #[must_use]
     pub fn committed(&self) -> Offset {
         self.committed
     }
 
-    /// The high watermark as this role knows it; a new leader knows none.
+    /// Returns `None` while the high watermark is unknown, as on a new leader.
     #[must_use]
     pub fn high_watermark(&self) -> Option<Offset> {
         self.high_watermark
     }
 
-    /// Where the log starts.
     #[must_use]
     pub fn log_start(&self) -> Offset {
         self.log.start
     }
 
-    /// Where the log ends, and the epoch of its last record.
+    /// The log end offset and the epoch of the last record.
     #[must_use]
     pub fn log_position(&self) -> LogPosition {
         self.log.position()
     }
 
-    /// The newest snapshot.
     #[must_use]
     pub fn latest_snapshot(&self) -> Option<SnapshotId> {
         self.log.latest_snapshot()
     }
 
-    /// The epoch of the record before `end`: with `end` the name of a snapshot of the state at `end`.
+    /// Returns the id for a snapshot at `end`: that offset and the epoch of the preceding record.
     #[must_use]
     pub fn snapshot_id(&self, end: Offset) -> Option<SnapshotId> {
         if end > self.committed || end <= self.log.start {
@@ -306,8 +306,8 @@ impl Raft {
         Some(LogPosition { epoch: self.log.epoch_before(end)?, end })
     }
 
-    /// `kraft.version` and the voters as of the records before `end`, for the head of a snapshot; no voters with
-    /// `kraft.version` 0.
+    /// `kraft.version` and the voters as of the records before `end`, for the head of a snapshot; no voters
+    /// with `kraft.version` 0.
     #[must_use]
     pub fn voters_at(&self, end: Offset) -> (i16, Option<VoterSet>) {
         let last = end.plus(-1);
@@ -316,19 +316,18 @@ impl Raft {
         (version, set)
     }
 
-    /// The voters now.
+    /// The current voter set.
     #[must_use]
     pub fn voters(&self) -> &VoterSet {
         self.log.voters.last()
     }
 
-    /// `kraft.version` now.
+    /// The current `kraft.version`.
     #[must_use]
     pub fn kraft_version(&self) -> i16 {
         self.log.voters.version()
     }
 
-    /// What role this is.
     #[must_use]
     pub fn role(&self) -> RoleName {
         match self.role {
@@ -352,9 +351,9 @@ impl Raft {
         self.voters().contains(self.me())
     }
 
-    /// Whether this replica may stand for election: a voter, or one whose vote is taken away by a record that is not
-    /// known to be committed. Without the latter, a leader that dies while it removes itself could leave a quorum behind
-    /// in which the only ones that may stand have too short a log.
+    /// Whether this replica may start an election: it is a voter, or its removal is not known to be
+    /// committed. Without the second case, a leader that crashes while removing itself could leave only
+    /// candidates whose logs are too short to win.
     pub(crate) fn may_stand(&self) -> bool {
         let history = &self.log.voters;
         let is_open = history.last_offset().is_some_and(|offset| offset >= self.committed);
@@ -381,7 +380,7 @@ impl Raft {
         }
     }
 
-    /// What every answer says.
+    /// Builds the fields that all responses share.
     pub(crate) fn standing(&self, error: Code) -> Standing {
         Standing {
             error,
@@ -391,7 +390,7 @@ impl Raft {
         }
     }
 
-    /// Makes the election durable and takes on the role, after which the old role's debts are paid.
+    /// Switches to `role`, persists the election state, and then aborts the old role's pending work.
     pub(crate) fn enter(&mut self, role: Role, fx: &mut RaftEffects) {
         let old = std::mem::replace(&mut self.role, role);
         self.transitions += 1;
@@ -417,7 +416,7 @@ impl Raft {
         }
     }
 
-    /// Puts one or more batches at the end of the log, up to `next`, and takes in what they say of the voters.
+    /// Appends batches of the current epoch. `next` is the new log end offset.
     pub(crate) fn append(&mut self, batches: Bytes, next: Offset, fx: &mut RaftEffects) {
         let (offset, epoch) = (self.log.end, self.election.epoch);
         self.log.append(epoch, next);
@@ -442,7 +441,7 @@ impl Raft {
         }
     }
 
-    /// Cuts the log, and what is known of the sync under way with it.
+    /// Truncates the log and caps the offset that the sync in flight covers.
     pub(crate) fn truncate(&mut self, end: Offset) {
         self.log.truncate(end);
         if let Some((_, covered)) = &mut self.syncing {
@@ -457,12 +456,13 @@ impl Raft {
         }
     }
 
-    /// Whether what this replica says of its log must be synced first: voters, and controllers that may become ones.
+    /// Whether this replica must sync before it acknowledges offsets. True for voters, and for controllers,
+    /// which may become voters.
     pub(crate) fn must_sync(&self) -> bool {
         self.config.controller || self.may_stand()
     }
 
-    /// Starts a sync when there is something to sync and none under way.
+    /// Starts a sync if the log has unsynced records and no sync is in flight.
     pub(crate) fn maybe_sync(&mut self, fx: &mut RaftEffects) {
         if !self.must_sync() || self.log.synced >= self.log.end {
             return;
@@ -485,8 +485,9 @@ impl Raft {
         self.update_high_watermark(now, fx);
     }
 
-    /// The append, and all effects behind it, were not performed: what those did is taken back or said again.
-    /// (A truncation or a snapshot never follows an append in one turn: a Fetch and its answer lie between.)
+    /// The failed append and all later effects were dropped, so this rolls back their state changes or emits
+    /// them again. A truncation or snapshot never follows an append in the same turn, because a Fetch round
+    /// trip separates them.
     fn on_log_failed(&mut self, now: Now, end: Offset, fx: &mut RaftEffects) {
         let end = end.clamp(self.log.start, self.log.end);
         self.truncate(end);
@@ -498,7 +499,8 @@ impl Raft {
         self.written = None;
         self.announced = None;
         if matches!(self.role, Role::Leader(_)) {
-            // Whoever proposed was told offsets that hold nothing now; only a new epoch makes that clear to all.
+            // The proposer was given offsets that no longer exist. Only a new epoch invalidates them
+            // everywhere.
             self.resign(now, fx);
         } else {
             self.persist(fx);
@@ -535,12 +537,12 @@ impl Raft {
         }
     }
 
-    /// Whether the answer was a good one, so that the peer may be asked again at once.
+    /// Returns true if the next request to the peer needs no backoff.
     fn on_response(&mut self, now: Now, peer: BrokerId, response: Response, fx: &mut RaftEffects) -> bool {
         match response {
             Response::Refused(error) => {
                 if error == code::UNSUPPORTED_VERSION && matches!(self.role, Role::Prospective { .. }) {
-                    // A voter that knows no pre-vote: the election goes on without.
+                    // The voter does not support pre-vote, so skip that phase.
                     self.become_candidate(now, fx);
                     return true;
                 }
@@ -570,12 +572,12 @@ impl Raft {
             Response::ApiVersions { error, kraft_versions } => {
                 self.on_api_versions(now, peer, error, kraft_versions, fx)
             }
-            // Whether the voters have changed is read in the log.
+            // The outcome of a voter change is learned from the log.
             Response::DescribeQuorum(_) | Response::AddVoter(_) | Response::RemoveVoter(_) => true,
         }
     }
 
-    /// What time and the role ask for; repeated while that changes the role.
+    /// Runs the current role's timers and sends its requests, repeating while the role changes.
     fn poll(&mut self, now: Now, fx: &mut RaftEffects) {
         let first = self.transitions;
         loop {
@@ -636,7 +638,7 @@ impl Raft {
         }
     }
 
-    /// Sends to `to` if it may be asked now; otherwise says when to try again.
+    /// Sends the request if the peer is ready. Returns the time at which to poll again.
     pub(crate) fn send(&mut self, now: Now, to: Peer, request: Request, fx: &mut RaftEffects) -> Mono {
         match self.peers.readiness(now.mono, to.id) {
             Readiness::Waiting(until) | Readiness::BackingOff(until) => until,
@@ -648,7 +650,7 @@ impl Raft {
         }
     }
 
-    /// Where to reach the voter with that id; `None` when it has no endpoint on the quorum's listener.
+    /// Returns the voter's address, or `None` when it has no endpoint on the quorum's listener.
     pub(crate) fn voter_peer(&self, id: BrokerId) -> Option<Peer> {
         let voter = self.voters().get(id)?;
         let endpoint = voter.endpoints.get(&self.config.listener)?;

@@ -1,12 +1,13 @@
-//! Changes of the voter set by request (KIP-853): AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter.
+//! Voter set changes (KIP-853): AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter.
 //!
-//! A change is one voters record. It counts from the moment it is in the log, committed or not; so there is one at a
-//! time, and none before the last one and a record of the leader's epoch are committed.
+//! A change is one VotersRecord and takes effect on append, committed or not. So only one change runs at a
+//! time, and only after the previous change and a record of the leader's epoch are committed.
 //!
-//! Raising `kraft.version` from 0 to 1 (`UpdateFeatures`) puts the voters into the log in the first place: once each of them has
-//! told the leader its directory by UpdateRaftVoter.
+//! Upgrading `kraft.version` from 0 to 1 (UpdateFeatures) writes the first VotersRecord. Every voter must
+//! first have reported its directory id with UpdateRaftVoter.
 //!
-//! What a follower asks for itself is here too: to join (`controller.quorum.auto.join.enable`), or to have its entry set right.
+//! This module also builds a follower's requests to join (`controller.quorum.auto.join.enable`) or to update
+//! its own entry.
 
 use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset};
 
@@ -19,13 +20,13 @@ use crate::raft::{ProposeError, Proposed, Raft};
 use crate::role::{Change, Replica, Role, Stage};
 use crate::types::{Voter, VoterSet};
 
-/// A replica counts as caught up, so that it may vote, if it was once and has fetched within this time.
+/// A replica can be added as a voter if it has ever caught up and has fetched within this time.
 const CAUGHT_UP_WITHIN_MS: i64 = 3_600_000;
 
-/// Why a change can not begin.
+/// The error code and message for a rejected voter change.
 type Refusal = (Code, &'static str);
 
-/// Ends a change and answers whoever asked for it.
+/// Completes a voter change and sends its response, if that is still pending.
 pub(crate) fn end_change(change: Change, error: Code, message: Option<&'static str>, fx: &mut RaftEffects) {
     if let Some(token) = change.token {
         fx.push(RaftEffect::Reply { token, response: change.answer(error, message) });
@@ -33,7 +34,7 @@ pub(crate) fn end_change(change: Change, error: Code, message: Option<&'static s
 }
 
 impl Raft {
-    /// The voters that a change may start from.
+    /// Returns the current voter set if a change may start now.
     fn changeable_voters(&self) -> Result<&VoterSet, Refusal> {
         let Role::Leader(leader) = &self.role else {
             return Err((code::NOT_LEADER_OR_FOLLOWER, "Not the leader"));
@@ -53,7 +54,8 @@ impl Raft {
         }
     }
 
-    /// The voters as `kraft.version` 1 would have them, if this node leads and all have said that they can run it.
+    /// Returns the voter set for an upgrade to `kraft.version` 1, if this node leads and all voters have
+    /// reported support for it.
     #[must_use]
     pub fn raised_voters(&self) -> Option<VoterSet> {
         let Role::Leader(leader) = &self.role else { return None };
@@ -62,7 +64,7 @@ impl Raft {
         (set.list().len() == self.voters().list().len() && self.is_recordable(&set)).then_some(set)
     }
 
-    /// What this follower has to ask of its leader so that the voter set is right about it.
+    /// Returns the request, if any, that brings this follower's entry in the voter set up to date.
     pub(crate) fn own_change(&self) -> Option<Request> {
         let Role::Follower(follower) = &self.role else { return None };
         let (mine, cluster_id) = (self.config.as_voter(), Some(self.config.cluster_id.clone()));
@@ -79,27 +81,27 @@ impl Raft {
             }));
         }
         (self.config.auto_join && is_dynamic).then(|| match entry {
-            // This node with the disk it had before.
+            // The entry has this node's id with a previous directory id.
             Some(old) => Request::RemoveVoter(RemoveVoter { cluster_id, voter: old.key }),
             None => Request::AddVoter(AddVoter {
                 cluster_id,
                 timeout_ms: i32::try_from(self.config.request_timeout_ms).unwrap_or(i32::MAX),
                 voter: mine.key,
                 endpoints: mine.endpoints,
-                // The commit may need this node's next Fetch, which waits for the answer.
+                // The commit may need this node's next Fetch, which waits for the response.
                 ack_when_committed: false,
             }),
         })
     }
 
-    /// The leader has answered an UpdateRaftVoter. One that has no use for it is not told again either.
+    /// Handles an UpdateRaftVoter result. The request is not retried after success or UNSUPPORTED_VERSION.
     pub(crate) fn note_updated(&mut self, error: Code) {
         if let Role::Follower(follower) = &mut self.role {
             follower.has_updated_leader |= matches!(error, code::NONE | code::UNSUPPORTED_VERSION);
         }
     }
 
-    /// Raises `kraft.version` to 1, and says where the two records of that are.
+    /// Upgrades `kraft.version` to 1 and returns the offsets of the two control records.
     pub fn raise_kraft_version(
         &mut self,
         now: Now,
@@ -116,7 +118,7 @@ impl Raft {
         Ok(Proposed { first, end: self.log.end })
     }
 
-    /// Whether the record of these voters is no larger than one may be: a replica names as many listeners as it likes.
+    /// Whether the VotersRecord is within the size limit. A request can list any number of listeners.
     fn is_recordable(&self, set: &VoterSet) -> bool {
         control::voters_batch_size(set) <= self.config.batch_bytes_max.min(VOTERS_BYTES_MAX)
     }
@@ -126,7 +128,7 @@ impl Raft {
         self.append_controls(now, &[Control::Voters(set)], fx);
         self.take_latest_voters();
         self.wake_parked(fx);
-        // With the voters the majority may have changed.
+        // The new voter set may have a different majority.
         self.update_high_watermark(now, fx);
         offset
     }
@@ -170,7 +172,7 @@ impl Raft {
         if !self.leader().is_some_and(|leader| leader.observers.iter().any(is_caught_up)) {
             return refused(code::REQUEST_TIMED_OUT, "The new voter is lagging behind");
         }
-        // That voter would answer in its place, and nobody would reach the new one for a vote.
+        // With a duplicate endpoint, the existing voter would receive the new voter's Vote requests.
         let listener = &self.config.listener;
         if self.voters().list().iter().any(|old| old.endpoints.get(listener) == voter.endpoints.get(listener))
         {
@@ -180,7 +182,8 @@ impl Raft {
             Readiness::Ready | Readiness::TimedOut => {}
             _ => return refused(code::REQUEST_TIMED_OUT, "The new voter can not be asked now"),
         }
-        // Kafka gives the change as long as the question to the new voter may take, whatever the request says.
+        // As in Kafka, the change times out with the ApiVersions request, regardless of its own timeout
+        // field.
         let deadline = self.send(now, peer, Request::ApiVersions, fx);
         let stage = Stage::Probe { voter, ack_when_committed: add.ack_when_committed };
         if let Some(leader) = self.leader() {
@@ -189,7 +192,7 @@ impl Raft {
         None
     }
 
-    /// The new voter has said what it runs: if that is enough, it is made a voter.
+    /// Adds the new voter if its ApiVersions response shows support for the cluster's `kraft.version`.
     pub(crate) fn on_api_versions(
         &mut self,
         now: Now,
@@ -254,7 +257,7 @@ impl Raft {
                 None => return refused(code::VOTER_NOT_FOUND, "The replica is not a voter, or the last one"),
             },
         };
-        // The change is known before the record is, so that it ends even if the record is committed at once.
+        // Register the change before the append, so that it completes even if the record commits immediately.
         let deadline = now.mono.after_ms(self.config.request_timeout_ms);
         let stage = Stage::Removed { offset: self.log.end };
         if let Some(leader) = self.leader() {
@@ -290,7 +293,7 @@ impl Raft {
         let endpoints = update.endpoints.clone();
         let voter = Voter { key: update.voter, endpoints, kraft_version_min: min, kraft_version_max: max };
         if self.kraft_version() == 0 {
-            // Nothing is written then; it is kept for the day that the version is raised.
+            // No record is written at version 0. The update is kept in memory for the upgrade.
             if self.voters().updated(&voter).is_some_and(|set| self.is_recordable(&set))
                 && let Some(leader) = self.leader()
             {
@@ -313,8 +316,8 @@ impl Raft {
         Ok(())
     }
 
-    /// Ends the change whose record is committed now. A leader that does not vote any more gives up then, whoever wrote
-    /// the record.
+    /// Completes the voter change once its record is committed. A leader that is no longer a voter then
+    /// resigns, even if an earlier leader wrote the record.
     pub(crate) fn maybe_end_change(&mut self, now: Now, high_watermark: Offset, fx: &mut RaftEffects) {
         let Some(leader) = self.leader() else { return };
         let committed = |change: &mut Change| match change.stage {
@@ -330,7 +333,7 @@ impl Raft {
         }
     }
 
-    /// Lets a change that takes too long go, and says when the next look is due.
+    /// Fails a voter change that has timed out, and returns the next deadline.
     pub(crate) fn poll_change(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
         let Some(leader) = self.leader() else { return Mono::NEVER };
         if let Some(change) = leader.change.take_if(|change| now.mono >= change.deadline) {

@@ -1,8 +1,7 @@
-//! From what lies on disk to what `Raft::start` needs: feed it the `quorum-state` text, the snapshots and the log, in
-//! this order.
+//! Builds the state for `Raft::start` from `quorum-state`, the snapshots and the log, in that order.
 //!
-//! Reads bytes that were read from files by others; knows no file. The log's batches were validated by `storage`;
-//! here only their order is checked.
+//! The caller reads the files. `storage` has already validated the batches, so only their order is checked
+//! here.
 
 use protocol::Offset;
 use protocol::records::{BatchView, Batches};
@@ -13,14 +12,14 @@ use crate::log::LogState;
 use crate::quorum_state::{self, Election, QuorumStateError};
 use crate::types::SnapshotId;
 
-/// Why a log or snapshot can't be started from.
+/// A defect in the log or a snapshot that prevents startup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecoveryError {
     /// Not a snapshot: it does not begin with a snapshot header.
     BadSnapshot { id: SnapshotId },
-    /// Offsets or epochs that go back, or a batch that can't be read; the log is good up to here.
+    /// A batch is corrupt, or its offset or epoch is out of order. The log is valid up to `end`.
     BadLog { end: Offset },
-    /// The log begins behind the end of the newest snapshot: records in between are missing.
+    /// The log starts after the end of the newest snapshot: records in between are missing.
     Gap { snapshot_end: Offset, log_start: Offset },
 }
 
@@ -39,7 +38,7 @@ impl std::fmt::Display for RecoveryError {
     }
 }
 
-/// See the module.
+/// The state recovered so far.
 #[derive(Clone, Debug)]
 pub struct Recovery {
     log: LogState,
@@ -47,26 +46,26 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    /// Nothing found yet: an empty log, no election ever.
+    /// Starts with an empty log and no election state.
     #[must_use]
     pub fn new(config: &RaftConfig) -> Self {
         Self { log: LogState::new(config.static_voters.clone()), election: None }
     }
 
-    /// The content of `quorum-state`. A file that is there but broken is the caller's decision: a node that is the only
-    /// voter may go on without it; any other might vote twice in an epoch, and must not start.
+    /// Loads `quorum-state`. The caller decides how to handle a corrupt file. A sole voter may continue
+    /// without it. Any other node might vote twice in an epoch and must not start.
     pub fn quorum_state(&mut self, text: &[u8]) -> Result<(), QuorumStateError> {
         self.election = Some(quorum_state::read(text)?);
         Ok(())
     }
 
-    /// Notes a snapshot that exists, any but the newest.
+    /// Registers a snapshot other than the newest.
     pub fn older_snapshot(&mut self, id: SnapshotId, size: u64) {
         self.log.add_snapshot(id, size);
     }
 
-    /// Takes in the newest snapshot; `head` is its content or the first part of it, with all control records that
-    /// begin it (1 MiB is always enough). With the bootstrap snapshot this is all a fresh directory has.
+    /// Loads the newest snapshot; `head` is its content or the first part of it, with all control records
+    /// that begin it (1 MiB is always enough). With the bootstrap snapshot this is all a fresh directory has.
     pub fn newest_snapshot(&mut self, id: SnapshotId, size: u64, head: &[u8]) -> Result<(), RecoveryError> {
         let controls = control::snapshot_controls(head).ok_or(RecoveryError::BadSnapshot { id })?;
         self.log.add_snapshot(id, size);
@@ -81,7 +80,7 @@ impl Recovery {
         Ok(())
     }
 
-    /// Where the log starts; before any batch, after the snapshots.
+    /// Sets the log start offset. Call it after the snapshots and before any batch.
     pub fn log_start(&mut self, start: Offset) -> Result<(), RecoveryError> {
         let snapshot_end = self.log.latest_snapshot().map_or(Offset::ZERO, |id| id.end);
         if start > snapshot_end {
@@ -93,7 +92,7 @@ impl Recovery {
         Ok(())
     }
 
-    /// Takes in batches, in order, all of the log.
+    /// Loads batches. The caller must pass the whole log, in order.
     pub fn batches(&mut self, bytes: &[u8]) -> Result<(), RecoveryError> {
         for batch in Batches::new(bytes) {
             match batch {
@@ -104,7 +103,7 @@ impl Recovery {
         Ok(())
     }
 
-    /// Takes in one batch. Those that lie before the start of the log, in a segment that holds both, are passed over.
+    /// Loads one batch. Skips batches below the log start offset, which the first segment may contain.
     pub fn batch(&mut self, batch: &BatchView<'_>) -> Result<(), RecoveryError> {
         if batch.next_offset() <= self.log.start {
             return Ok(());
@@ -139,8 +138,9 @@ impl Recovery {
         self.log.end
     }
 
-    /// The log, the election, and the snapshot to which the log on disk must be reset first: records before it are
-    /// missing (they were not synced, or it was fetched and the node died before the reset), so only it counts.
+    /// Returns the log state, the election state and, if needed, the snapshot to which the log on disk must
+    /// be reset. A reset is needed if records before the snapshot are missing: they were not synced, or the
+    /// node crashed between fetching the snapshot and resetting the log.
     pub(crate) fn into_parts(mut self) -> (LogState, Option<Election>, Option<SnapshotId>) {
         let snapshot = self.log.latest_snapshot();
         let reset = snapshot.filter(|id| self.log.end < id.end || self.log.last_epoch() < id.epoch);

@@ -1,14 +1,15 @@
-//! The roles of a replica and what each remembers beyond the election.
+//! The roles of a replica and their in-memory state.
 //!
-//! Data only; the transitions are in `elect`, what a leader and a follower do in `lead` and `follow`. An observer is no
-//! role of its own: it is a replica that is not in the voter set and so never leaves Unattached and Follower.
+//! The transitions are in `elect`, and the leader and follower logic is in `lead` and `follow`. An observer
+//! is not a separate role: it is a replica that is not in the voter set and so never leaves Unattached and
+//! Follower.
 //!
 //! ```text
-//! Unattached  -> Unattached (higher epoch, vote given), Prospective (election timeout), Follower (leader found)
+//! Unattached  -> Unattached (higher epoch, voted), Prospective (election timeout), Follower (new leader)
 //! Prospective -> Candidate (majority would vote), Unattached or Follower (lost or timed out; higher epoch)
 //! Candidate   -> Leader (majority voted), Prospective (timed out), Unattached or Follower (higher epoch)
 //! Follower    -> Prospective (fetch timeout), Unattached or Follower (higher epoch)
-//! Leader      -> Resigned (told to, or no majority fetches), Unattached or Follower (higher epoch)
+//! Leader      -> Resigned (on request, or no majority fetches), Unattached or Follower (higher epoch)
 //! Resigned    -> Unattached (election timeout, epoch + 1; higher epoch), Follower (higher epoch)
 //! ```
 
@@ -18,27 +19,36 @@ use crate::event::RequestToken;
 use crate::message::{Code, Fetch, Response, VoterChange};
 use crate::types::{Endpoints, ReplicaKey, SnapshotId, Voter, VoterSet};
 
-/// See the module.
 #[derive(Debug)]
 pub(crate) enum Role {
-    /// No leader to fetch from; perhaps a vote given in this epoch.
-    Unattached { deadline: Mono },
-    /// Asks whether it would get votes, without a new epoch (KIP-996).
-    Prospective { ballot: Ballot, deadline: Mono },
-    /// Voted for itself in a new epoch and asks for votes.
-    Candidate { ballot: Ballot, deadline: Mono },
-    /// Won the epoch.
+    /// The node has no leader to fetch from. It may have voted in this epoch.
+    Unattached {
+        deadline: Mono,
+    },
+    /// The node requests pre-votes without bumping the epoch (KIP-996).
+    Prospective {
+        ballot: Ballot,
+        deadline: Mono,
+    },
+    /// The node has voted for itself in a new epoch and requests votes.
+    Candidate {
+        ballot: Ballot,
+        deadline: Mono,
+    },
     Leader(Box<Leader>),
-    /// Fetches from the epoch's leader.
     Follower(Follower),
-    /// Led this epoch before and does no more. It can not vote in it.
-    Resigned { deadline: Mono, unacknowledged: Vec<BrokerId>, successors: Vec<ReplicaKey> },
+    /// The node has resigned as leader of this epoch and cannot vote in it.
+    Resigned {
+        deadline: Mono,
+        unacknowledged: Vec<BrokerId>,
+        successors: Vec<ReplicaKey>,
+    },
 }
 
 /// The votes of one election.
 #[derive(Debug)]
 pub(crate) struct Ballot {
-    /// `None`: not heard from.
+    /// The vote is `None` until the voter responds.
     votes: Vec<(ReplicaKey, Option<bool>)>,
 }
 
@@ -49,7 +59,7 @@ impl Ballot {
         Self { votes: voters.list().iter().map(vote).collect() }
     }
 
-    /// Notes a vote; the first one of a voter counts.
+    /// Records a vote. Only a voter's first response counts.
     pub(crate) fn record(&mut self, id: BrokerId, granted: bool) {
         if let Some((_, vote @ None)) = self.votes.iter_mut().find(|(key, _)| key.id == id) {
             *vote = Some(granted);
@@ -68,7 +78,7 @@ impl Ballot {
         self.count(Some(true)) >= self.majority()
     }
 
-    /// Whether no majority can come any more.
+    /// Whether a majority has become impossible.
     pub(crate) fn is_lost(&self) -> bool {
         self.count(Some(true)) + self.count(None) < self.majority()
     }
@@ -82,34 +92,33 @@ impl Ballot {
     }
 }
 
-/// What a follower remembers.
 #[derive(Debug)]
 pub(crate) struct Follower {
-    /// When the leader counts as gone.
+    /// When the fetch timeout expires.
     pub(crate) deadline: Mono,
-    /// Whether a Fetch of this epoch was answered; then the leader lives, and no pre-vote is given.
+    /// Whether a Fetch succeeded in this epoch. If so, the leader is alive and pre-votes are rejected.
     pub(crate) has_fetched: bool,
     /// The snapshot being received, instead of records.
     pub(crate) download: Option<Download>,
-    /// When to look again whether the own entry in the voter set is right.
+    /// When this node next checks its own entry in the voter set.
     pub(crate) update_voter_at: Mono,
-    /// Whether this leader has heard where the voter lies, which no record says while `kraft.version` is 0.
+    /// Whether the leader has acknowledged UpdateRaftVoter. At `kraft.version` 0 the log does not record
+    /// that.
     pub(crate) has_updated_leader: bool,
 }
 
-/// A snapshot on its way.
+/// A snapshot download in progress.
 #[derive(Debug)]
 pub(crate) struct Download {
     pub(crate) id: SnapshotId,
     pub(crate) position: u64,
-    /// Its first bytes, which hold the control records.
+    /// The snapshot's first bytes, which hold the control records.
     pub(crate) head: Vec<u8>,
 }
 
-/// What a leader remembers.
 #[derive(Debug)]
 pub(crate) struct Leader {
-    /// Where the epoch's first record is. Nothing is committed before that record is.
+    /// The offset of the epoch's first record. The high watermark does not advance until that record commits.
     pub(crate) epoch_start: Offset,
     pub(crate) voters: Vec<Replica>,
     pub(crate) observers: Vec<Replica>,
@@ -118,11 +127,11 @@ pub(crate) struct Leader {
     pub(crate) check_quorum_at: Mono,
     /// Voters that fetched since `check_quorum_at` was set.
     pub(crate) fetched: Vec<BrokerId>,
-    /// When the voters are told of the epoch again.
+    /// When BeginQuorumEpoch is next sent to the voters.
     pub(crate) begin_epoch_at: Mono,
     /// The change of the voter set in progress; one at a time.
     pub(crate) change: Option<Change>,
-    /// While `kraft.version` is 0: what static voters have said of themselves, each once.
+    /// The latest UpdateRaftVoter data of each static voter, while `kraft.version` is 0.
     pub(crate) updates: Vec<Voter>,
 }
 
@@ -131,10 +140,10 @@ pub(crate) struct Leader {
 pub(crate) struct Replica {
     pub(crate) key: ReplicaKey,
     pub(crate) endpoints: Endpoints,
-    /// Everything before it is safe with the replica.
+    /// The end offset that the replica has acknowledged.
     pub(crate) end: Option<Offset>,
     pub(crate) last_fetch: Timestamp,
-    /// The leader's end at that time.
+    /// The leader's log end offset at `last_fetch`.
     pub(crate) last_fetch_leader_end: Offset,
     pub(crate) last_caught_up: Timestamp,
 }
@@ -163,16 +172,16 @@ pub(crate) struct Parked {
 /// A change of the voter set that is not committed yet.
 #[derive(Debug)]
 pub(crate) struct Change {
-    /// Whom to answer; `None` once answered.
+    /// The pending request, or `None` once the response is sent.
     pub(crate) token: Option<RequestToken>,
     pub(crate) stage: Stage,
     pub(crate) deadline: Mono,
 }
 
-/// What is changed, and how far that is.
+/// The kind and progress of a voter change.
 #[derive(Debug)]
 pub(crate) enum Stage {
-    /// Asks the new voter which `kraft.version`s it runs.
+    /// An ApiVersions request for the new voter's `kraft.version` range is in flight.
     Probe {
         voter: Voter,
         ack_when_committed: bool,
@@ -187,7 +196,7 @@ pub(crate) enum Stage {
 }
 
 impl Change {
-    /// The answer to whoever asked for it.
+    /// Builds the AddRaftVoter or RemoveRaftVoter response.
     pub(crate) fn answer(&self, error: Code, message: Option<&'static str>) -> Response {
         let outcome = VoterChange { error, message };
         match self.stage {

@@ -1,8 +1,8 @@
-//! Snapshots of the metadata log: file names, contents, and when to make and to drop them.
+//! Snapshots of the metadata log: file names, contents, scheduling and retention.
 //!
-//! A snapshot is a control batch (header; with `kraft.version` 1 the version and the voters), batches of framed records,
-//! and a control batch with the footer; offsets count from 0, the epoch is the snapshot's. Pure functions over bytes:
-//! knows no file, and of the records only that they are bytes.
+//! A snapshot is a control batch (header; with `kraft.version` 1 the version and the voters), batches of
+//! framed records, and a control batch with the footer; offsets count from 0, the epoch is the snapshot's.
+//! This module does no I/O and treats records as opaque bytes.
 //!
 //! - Written as Kafka 4.4 writes it, bootstrap snapshot included.
 //! - A reader is bounded by the bytes given and never panics.
@@ -14,14 +14,14 @@ use protocol::{LeaderEpoch, Now, Offset, Timestamp};
 use crate::control::{self, Control};
 use crate::types::{LogPosition, SnapshotId, VoterSet};
 
-/// What a whole snapshot's file name ends in.
+/// The file suffix of a complete snapshot.
 pub const SUFFIX: &str = ".checkpoint";
-/// What the name of one still being written ends in.
+/// The file suffix of a snapshot that is being written.
 pub const PART_SUFFIX: &str = ".checkpoint.part";
-/// What the name of one waiting to be deleted ends in.
+/// The file suffix of a snapshot that awaits deletion.
 pub const DELETED_SUFFIX: &str = ".checkpoint.deleted";
 
-/// What a file in the log's directory is.
+/// The state of a snapshot file, according to its suffix.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FileKind {
     Whole,
@@ -37,13 +37,13 @@ pub fn file_name(id: SnapshotId) -> String {
     format!("{:020}-{:010}{SUFFIX}", id.end.0, id.epoch.0)
 }
 
-/// The name it has while it is written.
+/// The temporary file name used while the snapshot is written.
 #[must_use]
 pub fn part_file_name(id: SnapshotId) -> String {
     format!("{:020}-{:010}-corelog{PART_SUFFIX}", id.end.0, id.epoch.0)
 }
 
-/// What a file is by its name; `None` if no snapshot.
+/// Returns `None` if `name` is not the name of a snapshot file.
 #[must_use]
 pub fn parse_file_name(name: &str) -> Option<(SnapshotId, FileKind)> {
     let kind = if name.ends_with(PART_SUFFIX) {
@@ -68,13 +68,13 @@ pub fn parse_file_name(name: &str) -> Option<(SnapshotId, FileKind)> {
     Some((LogPosition { epoch: LeaderEpoch(epoch), end: Offset(end) }, kind))
 }
 
-/// Builds a snapshot's bytes. Take them with `take_bytes` as they grow, or all at the end.
+/// Serializes a snapshot in memory.
 #[derive(Debug)]
 pub struct Writer {
     epoch: LeaderEpoch,
     next: Offset,
     batch_bytes_max: usize,
-    /// Of the batch begun.
+    /// The timestamp of the open batch.
     timestamp: Timestamp,
     values: Vec<Bytes>,
     values_size: usize,
@@ -82,8 +82,8 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Begins the snapshot `id`. `last_log_timestamp` is that of the last batch it contains; `kraft_version` and
-    /// `voters` come from `Raft::voters_at`.
+    /// Begins the snapshot `id`. `last_log_timestamp` is that of the last batch it contains; `kraft_version`
+    /// and `voters` come from `Raft::voters_at`.
     #[must_use]
     pub fn new(
         id: SnapshotId,
@@ -109,7 +109,8 @@ impl Writer {
         }
     }
 
-    /// Adds framed records. They share batches as far as these may grow, and all of a batch its timestamp.
+    /// Appends framed records, filling each batch up to the size limit. Records in a batch share its
+    /// timestamp.
     pub fn append(&mut self, now: Now, values: impl IntoIterator<Item = Bytes>) {
         for value in values {
             let size = control::data_batch_size_max(std::slice::from_ref(&value));
@@ -140,7 +141,7 @@ impl Writer {
         std::mem::take(&mut self.out)
     }
 
-    /// Ends the snapshot; gives the bytes not yet taken.
+    /// Appends the footer and returns the snapshot's bytes.
     #[must_use]
     pub fn finish(mut self, now: Now) -> Vec<u8> {
         self.end_batch();
@@ -150,7 +151,7 @@ impl Writer {
     }
 }
 
-/// What a snapshot says.
+/// A decoded snapshot.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Contents<'a> {
     pub last_log_timestamp: Timestamp,
@@ -158,16 +159,16 @@ pub struct Contents<'a> {
     pub voters: Option<VoterSet>,
     /// Framed metadata records, in order.
     pub records: Vec<&'a [u8]>,
-    /// False for a snapshot whose end is missing: it was cut, or never ended.
+    /// False if the footer is missing, because the snapshot was truncated or never finished.
     pub is_complete: bool,
 }
 
-/// Why bytes are not a snapshot.
+/// The reason why a snapshot cannot be decoded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SnapshotError {
-    /// It does not begin with a snapshot header.
+    /// The snapshot header is missing.
     NoHeader,
-    /// The batch at this position is cut, broken or has a wrong checksum.
+    /// The batch at this position is truncated, malformed or has a wrong checksum.
     BadBatch { position: usize },
     /// The batch at this position is compressed, which no writer of metadata snapshots does.
     Compressed { position: usize },
@@ -242,13 +243,13 @@ pub struct Policy {
 }
 
 impl Policy {
-    /// Begins to count: at the start, or when a snapshot was loaded.
+    /// Starts counting bytes and time. Called at startup and after a snapshot is loaded.
     #[must_use]
     pub fn new(record_bytes_max: u64, interval_ms_max: i64, now: Now) -> Self {
         Self { record_bytes_max, interval_ms_max, bytes: 0, since: now.mono }
     }
 
-    /// Counts `bytes` of committed batches; true if a snapshot up to their end is due. Then it counts anew.
+    /// Counts `bytes` of committed batches. Returns true and resets the counters if a snapshot is due.
     #[must_use]
     pub fn note_committed(&mut self, now: Now, bytes: u64) -> bool {
         self.bytes = self.bytes.saturating_add(bytes);
@@ -267,12 +268,13 @@ impl Policy {
 pub struct SnapshotFile {
     pub id: SnapshotId,
     pub size: u64,
-    /// From its header.
+    /// The timestamp from the snapshot header.
     pub last_log_timestamp: Timestamp,
 }
 
-/// From which snapshot on everything is kept (`metadata.max.retention.bytes`, `metadata.max.retention.ms`; a negative
-/// limit is none), or `None` if all of it is. `files` from old to new. The newest snapshot always stays.
+/// Returns the oldest snapshot to retain under `metadata.max.retention.bytes` and
+/// `metadata.max.retention.ms`, or `None` if nothing is to be deleted. A negative limit is unlimited. `files`
+/// is ordered oldest first. The newest snapshot is always retained.
 #[must_use]
 pub fn retain_from(
     now: Now,

@@ -1,8 +1,9 @@
-//! The nouns of the quorum: who a replica is, where it listens, which replicas vote, and how far a log reaches.
+//! The quorum's basic types: replica keys, endpoints, voter sets and log positions.
 //!
-//! Knows nothing of roles, messages or files.
+//! They do not depend on roles, messages or files.
 //!
-//! - A zero directory id means "not known": such a key matches every replica with its id, as with static voters.
+//! - A zero directory id means "not known": such a key matches every replica with its id, as with static
+//!   voters.
 //! - A voter set is sorted by id and holds each id once.
 
 use std::sync::Arc;
@@ -25,15 +26,15 @@ impl ReplicaKey {
         Self { id, directory: Uuid::ZERO }
     }
 
-    /// Whether `other` is the replica this key names. A key without directory names every one with its id.
+    /// Whether this key matches `other`. A key without a directory id matches any replica with its node id.
     #[must_use]
     pub fn names(self, other: Self) -> bool {
         self.id == other.id && (self.directory.is_zero() || self.directory == other.directory)
     }
 }
 
-/// A place in a log: the end offset of a prefix and the epoch of its last record. Orders by epoch first, which is
-/// how two logs are compared in an election.
+/// A position in a log: the end offset of a prefix and the epoch of its last record. Orders by epoch first,
+/// which is how two logs are compared in an election.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct LogPosition {
     /// Epoch of the last record before `end`.
@@ -46,8 +47,8 @@ pub struct LogPosition {
 pub type SnapshotId = LogPosition;
 
 impl LogPosition {
-    /// The snapshot that formatting leaves behind. It is never replicated: the first leader writes what it says
-    /// into the log.
+    /// The id of the snapshot that formatting writes. It is never replicated: the first leader copies its
+    /// records into the log.
     pub const BOOTSTRAP: Self = Self { epoch: LeaderEpoch(0), end: Offset(0) };
 }
 
@@ -66,7 +67,7 @@ pub struct Endpoint {
 #[derive(Clone, Eq, Debug, Default)]
 pub struct Endpoints(Option<Arc<[Endpoint]>>);
 
-/// In any order: Kafka writes them in that of a hash map.
+/// Ignores order, because Kafka writes endpoints in hash map order.
 impl PartialEq for Endpoints {
     fn eq(&self, other: &Self) -> bool {
         let (ours, theirs) = (self.list(), other.list());
@@ -79,25 +80,23 @@ impl Endpoints {
     /// No listener known.
     pub const EMPTY: Self = Self(None);
 
-    /// From a list; an empty one is [`Self::EMPTY`].
+    /// An empty list yields [`Self::EMPTY`].
     #[must_use]
     pub fn new(list: Vec<Endpoint>) -> Self {
         if list.is_empty() { Self::EMPTY } else { Self(Some(list.into())) }
     }
 
-    /// All of them.
     #[must_use]
     pub fn list(&self) -> &[Endpoint] {
         self.0.as_deref().unwrap_or(&[])
     }
 
-    /// The one on the listener of that name.
+    /// Returns the endpoint with this listener name.
     #[must_use]
     pub fn get(&self, listener: &str) -> Option<&Endpoint> {
         self.list().iter().find(|endpoint| endpoint.name == listener)
     }
 
-    /// Whether none is known.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_none()
@@ -107,13 +106,11 @@ impl Endpoints {
 /// A replica that votes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Voter {
-    /// Who it is.
     pub key: ReplicaKey,
-    /// Where it listens.
     pub endpoints: Endpoints,
-    /// Lowest `kraft.version` it can run.
+    /// Lowest `kraft.version` that the voter supports.
     pub kraft_version_min: i16,
-    /// Highest `kraft.version` it can run.
+    /// Highest `kraft.version` that the voter supports.
     pub kraft_version_max: i16,
 }
 
@@ -125,7 +122,7 @@ impl VoterSet {
     /// No voter known: an observer that has not read the voters from the log yet.
     pub const EMPTY: Self = Self(None);
 
-    /// Sorted by id; of voters with the same id the first stays.
+    /// Sorts the voters by id and keeps the first of any duplicates.
     #[must_use]
     pub fn new(mut voters: Vec<Voter>) -> Self {
         voters.sort_by_key(|voter| voter.key.id);
@@ -133,7 +130,7 @@ impl VoterSet {
         if voters.is_empty() { Self::EMPTY } else { Self(Some(voters.into())) }
     }
 
-    /// All voters by rising id.
+    /// All voters in ascending id order.
     #[must_use]
     pub fn list(&self) -> &[Voter] {
         self.0.as_deref().unwrap_or(&[])
@@ -145,25 +142,26 @@ impl VoterSet {
         self.list().iter().find(|voter| voter.key.id == id)
     }
 
-    /// Whether that very replica votes.
+    /// Whether `replica` is a voter, by node id and directory id.
     #[must_use]
     pub fn contains(&self, replica: ReplicaKey) -> bool {
         self.get(replica.id).is_some_and(|voter| voter.key.names(replica))
     }
 
-    /// Whether that very replica is the only voter.
+    /// Whether `replica` is the only voter.
     #[must_use]
     pub fn is_only(&self, replica: ReplicaKey) -> bool {
         self.list().len() == 1 && self.contains(replica)
     }
 
-    /// Where the voter with that id listens.
+    /// Returns the voter's endpoints, which are empty for an unknown id.
     #[must_use]
     pub fn endpoints(&self, id: BrokerId) -> Endpoints {
         self.get(id).map(|voter| voter.endpoints.clone()).unwrap_or_default()
     }
 
-    /// With `voter` in the place of the voter of the same key, if there is one.
+    /// Returns a copy in which `voter` replaces the entry with the same key, or `None` if there is no such
+    /// entry.
     #[must_use]
     pub fn updated(&self, voter: &Voter) -> Option<Self> {
         if !self.contains(voter.key) {
@@ -178,7 +176,7 @@ impl VoterSet {
         Some(Self::new(list))
     }
 
-    /// With one voter more; `None` when the id votes already.
+    /// Returns a copy with `voter` added, or `None` if its id is already in the set.
     #[must_use]
     pub fn added(&self, voter: Voter) -> Option<Self> {
         if self.get(voter.key.id).is_some() {
@@ -189,7 +187,7 @@ impl VoterSet {
         Some(Self::new(list))
     }
 
-    /// With one voter less; `None` when that very replica does not vote or is the last.
+    /// Returns a copy without `replica`, or `None` if it is not a voter or is the last voter.
     #[must_use]
     pub fn removed(&self, replica: ReplicaKey) -> Option<Self> {
         if !self.contains(replica) || self.list().len() == 1 {
@@ -199,11 +197,10 @@ impl VoterSet {
     }
 }
 
-/// Who leads which epoch, as far as this node knows.
+/// The current leader and epoch, as known to this node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LeaderAndEpoch {
     /// The leader, when known.
     pub leader: Option<BrokerId>,
-    /// The epoch.
     pub epoch: LeaderEpoch,
 }

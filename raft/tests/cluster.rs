@@ -1,10 +1,10 @@
-//! Quorums of 1, 3 and 5 voters (and observers) on a lossy network, with disks that lose what was not synced, crashes,
-//! refused writes, snapshots and resignations, over many seeds; every run follows from its seed.
+//! Quorums of 1, 3 and 5 voters (and observers) on a lossy network, with disks that lose unsynced data,
+//! crashes, failed writes, snapshots and resignations, over many seeds; every run is determined by its seed.
 //!
-//! Checked after every event: at most one leader in an epoch (election safety); a leader has all that was ever committed
-//! (leader completeness); all nodes commit the same records, and nothing committed is ever lost or changed (state machine
-//! safety). Checked now and then: equal offset and epoch mean equal logs up to there (log matching). At the end the
-//! network heals, and all nodes must agree on a longer committed log.
+//! Checked after every event: at most one leader in an epoch (election safety); a leader has every committed
+//! record (leader completeness); all nodes commit the same records, and nothing committed is ever lost or
+//! changed (state machine safety). Checked now and then: equal offset and epoch mean equal logs up to there
+//! (log matching). At the end the network heals, and all nodes must agree on a longer committed log.
 
 mod world;
 
@@ -46,7 +46,7 @@ fn five_voters_keep_what_they_committed() {
     run(400..408, 5, 0, Trouble::ALL);
 }
 
-/// Somebody keeps making nodes voters and taking that back (KIP-853), one at a time.
+/// An admin client keeps adding and removing voters (KIP-853), one at a time.
 #[test]
 fn changing_voters_keep_what_was_committed() {
     let mut changes = 0;
@@ -71,7 +71,7 @@ fn three_voters_without_trouble_elect_once() {
     }
 }
 
-/// The same seed gives the same run, or no failure could be found again.
+/// Failures are reproducible only if the same seed gives the same run.
 #[test]
 fn a_run_follows_from_its_seed() {
     let summary = |seed| {

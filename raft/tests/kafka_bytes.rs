@@ -1,4 +1,5 @@
-//! What this crate writes is, byte for byte, what Apache Kafka 4.4 wrote; what Kafka wrote is read back in full.
+//! Checks that logs and snapshots match Apache Kafka 4.4's byte for byte, and that Kafka's files are read in
+//! full.
 //!
 //! `tests/data` holds files of two Kafka 4.4 nodes: `static` with `controller.quorum.voters`, `dynamic` with
 //! `kraft.version` 1.
@@ -27,7 +28,7 @@ fn id(end: i64, epoch: i32) -> LogPosition {
     LogPosition { epoch: LeaderEpoch(epoch), end: Offset(end) }
 }
 
-/// Builds a snapshot with the contents and the times of one of Kafka's.
+/// Rebuilds a Kafka snapshot from its records and timestamps.
 fn rebuilt(kafka: &[u8], id: LogPosition) -> Vec<u8> {
     let contents = snapshot::read(kafka).expect("a snapshot");
     assert!(contents.is_complete);
@@ -111,7 +112,7 @@ fn fixed() -> RaftConfig {
     config.with_static_voters(&[(1, "localhost", 9093)])
 }
 
-/// Starts on a freshly formatted directory and writes Kafka's second batch too: the log must be Kafka's.
+/// Starts on a freshly formatted directory, proposes Kafka's second batch, and compares the log with Kafka's.
 fn first_batches(config: RaftConfig, bootstrap: &[u8], kafka: &[u8]) {
     let kafka = batches(kafka);
     let mut found = Recovery::new(&config);
@@ -123,7 +124,8 @@ fn first_batches(config: RaftConfig, bootstrap: &[u8], kafka: &[u8]) {
         .expect("not compressed")
         .map(|record| Bytes::copy_from_slice(record.expect("good").value.expect("a value")))
         .collect();
-    raft.propose(at(kafka[1].base_timestamp()), LeaderEpoch(1), &values, &mut fx).expect("it leads");
+    raft.propose(at(kafka[1].base_timestamp()), LeaderEpoch(1), &values, &mut fx)
+        .expect("the node is leader");
     let appended: Vec<_> = fx
         .drain()
         .filter_map(|effect| match effect {
@@ -144,7 +146,8 @@ fn the_first_batches_of_a_static_quorum_are_kafkas() {
     first_batches(fixed(), BOOTSTRAP_STATIC, STATIC_LOG);
 }
 
-/// On a directory that Kafka left, the next epoch begins with a leader change alone: the voters are in the log already.
+/// On a directory that Kafka left, the next epoch begins with a leader change alone: the voters are in the
+/// log already.
 #[test]
 fn a_node_goes_on_where_kafka_stopped() {
     for (config, state, log, written) in [

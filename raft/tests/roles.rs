@@ -1,7 +1,8 @@
-//! Each role's rules as scripts: what happens to one node, line by line, and what it does about it.
+//! Scripted tests of each Raft role on a single node.
 //!
-//! `>` is an event, the lines under it are its effects in order. Positions are `epoch:end`. The election timeout is
-//! 1000 ms plus a random part, the fetch timeout 2000 ms. `UPDATE_EXPECT=1 cargo test` rewrites what is expected.
+//! `>` is an event, the lines under it are its effects in order. Positions are `epoch:end`. The election
+//! timeout is 1000 ms plus a random part, the fetch timeout 2000 ms. `UPDATE_EXPECT=1 cargo test` rewrites
+//! the expected output.
 
 mod script;
 

@@ -1,7 +1,7 @@
-//! No event makes a node panic, whatever a peer, a client or a disk puts in it: random events with extreme numbers.
+//! Checks that random events with extreme values from peers, clients or the disk never cause a panic.
 //!
-//! Nothing is said here of what comes out, but that effects stay in bounds: appends continue the log as the node knows
-//! it, and what is committed never goes back.
+//! The only other checks are that the log's offsets stay ordered and that the committed offset never
+//! decreases.
 
 use bytes::Bytes;
 use protocol::records::BatchBuilder;
@@ -26,7 +26,7 @@ impl Chaos {
     }
 
     fn int(&mut self) -> i32 {
-        // Mostly small, or a first epoch of 2^31 - 1 would end all of it.
+        // Prefer small values, because an early epoch of 2^31 - 1 would fence all later events.
         if self.0.one_in(200) { self.long() as i32 } else { self.0.below(9) as i32 - 1 }
     }
 

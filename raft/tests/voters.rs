@@ -1,4 +1,4 @@
-//! Who votes, and who does not, as scripts: changes of the voters, and words of strangers. `script/mod.rs` says how to read them.
+//! Scripted tests of voter changes and of requests from non-voters. `roles.rs` explains the script format.
 
 mod script;
 
@@ -190,7 +190,7 @@ fn nobody_but_a_voter_ends_an_epoch() {
               reply 2 error 94 epoch 1 leader 1
         "#]],
     );
-    // Static voters are known for good.
+    // A static voter set never changes.
     check(
         "start voters=3 me=1 log=1:3
          vote from=7 epoch=5 last=4:9

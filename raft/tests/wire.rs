@@ -1,4 +1,4 @@
-//! Requests as Kafka 4.4's own classes encode them, and the answers a Kafka 4.4 node gave: ours are the same bytes.
+//! Replays requests encoded by Kafka 4.4 and compares the responses with a Kafka 4.4 node's, byte for byte.
 //!
 //! The node: static voter 1 on 127.0.0.1:39307, leader of epoch 1.
 
@@ -10,7 +10,7 @@ use raft::{Raft, RaftConfig, RaftEffect, RaftEffects, RaftEvent, Recovery, Reque
 
 const NOW: Now = Now { mono: Mono(1), wall: Timestamp(0x01a2_2810_85e9) };
 
-/// Key, version, body of the request, body of the answer.
+/// API key, version, request body and response body.
 const KAFKA: &[(ApiKey, i16, &str, &str)] = &[
     (ApiKey::Vote, 0, "000100", "002a0100"),
     (ApiKey::Vote, 1, "00ffffffff0100", "002a0100"),
@@ -57,7 +57,7 @@ fn leader() -> Raft {
     let mut fx = RaftEffects::new();
     let mut raft = Raft::start(config, Rng::new(1), found, NOW, &mut fx);
     let values = vec![Bytes::from_static(b"x"); 562];
-    raft.propose(NOW, LeaderEpoch(1), &values, &mut fx).expect("it leads");
+    raft.propose(NOW, LeaderEpoch(1), &values, &mut fx).expect("the node is leader");
     let syncs: Vec<_> = fx
         .drain()
         .filter_map(|e| if let RaftEffect::Sync { token } = e { Some(token) } else { None })
@@ -80,7 +80,7 @@ fn answer(raft: &mut Raft, key: ApiKey, version: i16, body: &[u8]) -> Option<Vec
         _ => None,
     })?;
     let mut out = Vec::new();
-    wire::encode_response(&mut out, key, version, &response, "CONTROLLER").expect("can be said");
+    wire::encode_response(&mut out, key, version, &response, "CONTROLLER").expect("the response encodes");
     Some(out)
 }
 
@@ -88,12 +88,12 @@ fn answer(raft: &mut Raft, key: ApiKey, version: i16, body: &[u8]) -> Option<Vec
 fn answers_are_kafkas() {
     let mut raft = leader();
     for &(key, version, request, expected) in KAFKA {
-        let answer = answer(&mut raft, key, version, &bytes(request)).expect("an answer");
+        let answer = answer(&mut raft, key, version, &bytes(request)).expect("a response");
         assert_eq!(answer, bytes(expected), "{key:?} v{version} {request}");
     }
 }
 
-/// Whatever comes in, there is an answer or an error, never a panic, and the node still leads.
+/// Any input yields a response or an error, never a panic, and the node remains leader.
 #[test]
 fn broken_requests_do_no_harm() {
     let mut raft = leader();

@@ -1,5 +1,5 @@
-//! What lies in the metadata log's directory, and what other nodes send: a node starts on it or says why not, and any
-//! message that decodes is handled.
+//! Fuzzes the files of the metadata log directory and the messages from peers. Recovery must succeed or
+//! return an error, and the node must handle any message that decodes.
 #![no_main]
 
 use bytes::Bytes;
@@ -45,7 +45,7 @@ fuzz_target!(|bytes: &[u8]| {
     if let Ok(election) = quorum_state::read(text) {
         let version = i16::from(flags & 4 != 0);
         let again = quorum_state::write(&election, version, &config.static_voters);
-        let again = quorum_state::read(again.as_bytes()).expect("what was written can be read");
+        let again = quorum_state::read(again.as_bytes()).expect("the encoding round-trips");
         assert_eq!((again.epoch, again.leader), (election.epoch, election.leader));
         let _ = found.quorum_state(text);
     }
@@ -87,7 +87,7 @@ fuzz_target!(|bytes: &[u8]| {
     }
 });
 
-/// Puts checksums right, since no fuzzer guesses one.
+/// Recomputes the batch CRCs, which a fuzzer cannot guess.
 fn put_right(bytes: &[u8]) -> Vec<u8> {
     let mut out = bytes.to_vec();
     let mut at = 0;

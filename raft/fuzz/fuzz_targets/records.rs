@@ -1,4 +1,4 @@
-//! Records of the metadata log, one behind the other, each behind its int16 size: replayed, compared, written as a
+//! Fuzzes metadata records, each prefixed with its int16 size. They are replayed, diffed, written as a
 //! snapshot and replayed again.
 #![no_main]
 
@@ -33,29 +33,29 @@ fuzz_target!(|bytes: &[u8]| {
     let _ = replay.publish();
     let image = replay.image();
     if image.metadata_version() < MetadataVersion(7) {
-        // Nothing can be written before a level is known.
+        // Records cannot be encoded until `metadata.version` is known.
         let _ = image.to_records();
         return;
     }
     let once = rebuilt(image);
     let twice = rebuilt(&once);
-    // What a level cannot hold is left out the first time.
+    // The first round trip drops fields that the `metadata.version` does not support.
     assert_eq!(format!("{:?}", once.to_records()), format!("{:?}", twice.to_records()));
     let _ = Delta::between(image, &once);
     let _ = Delta::between(&once, &Image::empty());
 });
 
-/// The image that a snapshot of this one makes.
+/// Round-trips the image through a snapshot.
 fn rebuilt(image: &Image) -> Image {
     let level = image.metadata_version();
     let mut again = Image::empty();
     for record in image.to_records() {
         let mut out = Vec::new();
         if record.encode(level, &mut out).is_err() {
-            // A string grew when its bytes were no UTF-8.
+            // Lossy UTF-8 decoding made a string too long.
             continue;
         }
-        let read = Record::decode(&out).expect("what was written can be read");
+        let read = Record::decode(&out).expect("the encoding round-trips");
         again.apply(&read).expect("a snapshot's records fit each other");
     }
     again

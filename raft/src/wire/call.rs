@@ -1,7 +1,7 @@
-//! Requests that go out, and their answers coming in.
+//! Encodes outbound requests and decodes their responses.
 //!
-//! - Records and snapshot bytes are slices of the answer, not copies.
-//! - An answer that is not about the quorum's partition reads as refused.
+//! - Records and snapshot bytes are slices of the response buffer, not copies.
+//! - A response without the metadata partition decodes as a top-level error.
 
 use std::borrow::Cow;
 
@@ -24,8 +24,8 @@ use crate::message::{
 };
 use crate::types::{Endpoint, Endpoints, LogPosition, ReplicaKey};
 
-/// The API of a request and the newest version this crate speaks. With a peer that speaks only older ones, ask
-/// `encode_request` for theirs.
+/// Returns the request's API key and latest supported version. For an older peer, pass a lower version to
+/// `encode_request`.
 #[must_use]
 pub fn key_and_version(request: &Request) -> (ApiKey, i16) {
     match request {
@@ -46,8 +46,8 @@ fn cow(text: &Option<String>) -> Option<Cow<'_, str>> {
     text.as_deref().map(Cow::Borrowed)
 }
 
-/// Appends the body of a request. A version that can't say what must be said (a pre-vote before version 2 of Vote) is an
-/// error; report `Response::Refused` with UNSUPPORTED_VERSION as the answer then, as a peer would.
+/// Appends a request body. Fails if the version cannot represent the request, such as a pre-vote before Vote
+/// v2. The caller then reports `Response::Refused` with UNSUPPORTED_VERSION, as a peer would.
 pub fn encode_request(out: &mut Vec<u8>, version: i16, request: &Request) -> Result<(), EncodeError> {
     match request {
         Request::Vote(x) => {
@@ -227,8 +227,8 @@ pub fn encode_request(out: &mut Vec<u8>, version: i16, request: &Request) -> Res
     }
 }
 
-/// Takes an answer's body apart. `listener` is the quorum's: endpoints in answers are on it. `None` for an API that is
-/// not asked.
+/// Decodes a response body. Its endpoints belong to `listener`, the controller listener. Returns `None` for
+/// an API that the quorum never sends.
 pub fn decode_response(
     key: ApiKey,
     version: i16,
@@ -323,7 +323,7 @@ fn position(epoch: i32, end: i64) -> LogPosition {
     LogPosition { epoch: LeaderEpoch(epoch), end: Offset(end) }
 }
 
-/// `part`, which was read from `body`, as a slice of it.
+/// Returns `part`, which was decoded from `body`, as a slice of `body`.
 fn slice(body: &Bytes, part: &[u8]) -> Bytes {
     let range = body.as_ptr_range();
     // Copied in the one case where the codec had to make a copy itself.

@@ -1,10 +1,11 @@
 //! The quorum's messages on the wire: `serve` for requests that come in, `call` for requests that go out.
 //!
-//! Knows all versions and which field each of them has; decides nothing but what Kafka decides while it takes a request
-//! apart: that it is about the one partition there is. Bodies only, no headers.
+//! This module handles the bodies of all versions, without headers. Like Kafka's request parsing, it
+//! validates only that a request addresses the metadata partition.
 //!
-//! Versions: Vote 0-2 (1: KIP-853, 2: KIP-996), BeginQuorumEpoch 0-1, EndQuorumEpoch 0-1, Fetch 4-18 (12: quorum, 17:
-//! KIP-853, 18: KIP-1166), FetchSnapshot 0-1, DescribeQuorum 0-2, AddRaftVoter 0-1, RemoveRaftVoter 0, UpdateRaftVoter 0.
+//! Versions: Vote 0-2 (1: KIP-853, 2: KIP-996), BeginQuorumEpoch 0-1, EndQuorumEpoch 0-1, Fetch 4-18 (12:
+//! quorum, 17: KIP-853, 18: KIP-1166), FetchSnapshot 0-1, DescribeQuorum 0-2, AddRaftVoter 0-1,
+//! RemoveRaftVoter 0, UpdateRaftVoter 0.
 
 mod call;
 mod serve;
@@ -14,5 +15,5 @@ pub use serve::{Inbound, decode_request, encode_response};
 
 /// The quorum's topic.
 pub const TOPIC: &str = "__cluster_metadata";
-/// Its only partition.
+/// The metadata topic's only partition.
 const PARTITION: i32 = 0;

@@ -1,7 +1,7 @@
-//! Requests that come in, and their answers going out.
+//! Decodes inbound requests and encodes their responses.
 //!
-//! - What is not about partition 0 of the metadata topic is answered here, as Kafka answers it.
-//! - An answer tells only what its version can carry; the leader's endpoint is that on the listener asked.
+//! - A request for anything but partition 0 of the metadata topic is rejected here, with Kafka's error.
+//! - A response has only the fields of its version, and the leader's endpoint on the request's listener.
 
 use std::borrow::Cow;
 
@@ -24,12 +24,13 @@ use crate::message::{
 };
 use crate::types::{Endpoint, Endpoints, LogPosition, ReplicaKey};
 
-/// A request taken apart.
+/// A decoded request.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Inbound {
-    /// To be handled.
+    /// A request for the state machine.
     Request(Request),
-    /// Not about the quorum's partition: this body answers it, or none can.
+    /// The request is not for the metadata partition. Holds the encoded error response, or the encoding
+    /// failure.
     Answer(Result<Vec<u8>, EncodeError>),
 }
 
@@ -53,7 +54,7 @@ fn endpoints<T>(list: Vec<T>, parts: impl Fn(T) -> (String, String, u16)) -> End
     Endpoints::new(list.into_iter().map(endpoint).collect())
 }
 
-/// The one partition of the one topic, if that is what a request is about.
+/// Returns the request's partition entry if the request addresses only the metadata partition.
 fn sole<T, P>(
     topics: Vec<T>,
     about: impl Fn(&T) -> bool,
@@ -68,7 +69,7 @@ fn sole<T, P>(
     (index(&partition) == PARTITION).then_some(partition)
 }
 
-/// Takes a request's body apart. `None` for an API that is not the quorum's.
+/// Decodes a request body. Returns `None` if `key` is not a quorum API.
 pub fn decode_request(key: ApiKey, version: i16, body: &[u8]) -> Option<Result<Inbound, DecodeError>> {
     let r = &mut Reader::new(body);
     Some(match key {
@@ -109,7 +110,7 @@ pub fn decode_request(key: ApiKey, version: i16, body: &[u8]) -> Option<Result<I
     })
 }
 
-/// The answer to a request about another partition, for the APIs that refuse it as a whole.
+/// Builds the top-level error with which most APIs reject a request for another partition.
 fn refused(key: ApiKey, version: i16) -> Inbound {
     let response = Response::Refused(code::INVALID_REQUEST);
     answer(|out| encode_response(out, key, version, &response, ""))
@@ -171,7 +172,7 @@ fn end_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeError>
 fn fetch_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeError> {
     let x = FetchRequest::decode(r, version)?;
     let replica = if version >= 15 { x.replica_state.replica_id } else { x.replica_id };
-    // By id alone: a Fetch before version 13 names the topic, and Kafka's controllers refuse it.
+    // Match by topic id only. A Fetch before v13 uses the topic name, and Kafka's controllers reject it.
     let about = |t: &fetch::FetchTopic<'_>| t.topic_id == Uuid::METADATA_TOPIC;
     let Some(p) = sole(x.topics, about, |t| t.partitions, |p| p.partition) else {
         return Ok(refused(ApiKey::Fetch, version));
@@ -243,14 +244,14 @@ fn describe_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeE
     Ok(answer(|out| response.encode(out, version)))
 }
 
-/// What an answer with a text says of a code where nothing more exact is known.
+/// Returns the default error message for a code.
 fn message_of(error: Code) -> Cow<'static, str> {
     let name = ErrorCode::all().find(|known| known.code() == error).map(ErrorCode::name);
     Cow::Borrowed(name.unwrap_or("UNKNOWN_SERVER_ERROR"))
 }
 
-/// Appends the body of an answer. `listener` is the one the request came in on. In Fetch and FetchSnapshot answers the
-/// bytes must have been read already; a plan left in is sent as no bytes.
+/// Appends a response body. `listener` is the listener on which the request arrived. The caller must already
+/// have read the payload of a Fetch or FetchSnapshot response. An unread range is encoded as empty.
 pub fn encode_response(
     out: &mut Vec<u8>,
     key: ApiKey,
@@ -342,7 +343,7 @@ pub fn encode_response(
             UpdateRaftVoterResponse { throttle_time_ms: 0, error_code: at.error, current_leader }
                 .encode(out, version)
         }
-        // Only ever received.
+        // The quorum only receives this response.
         Response::ApiVersions { .. } => Err(EncodeError::Unsupported("ApiVersions")),
     }
 }

@@ -67,7 +67,7 @@ impl<'a> Words<'a> {
         Some(self.get("cluster").unwrap_or("c").to_owned())
     }
 
-    /// A replica that is only known by its number has a directory made of it.
+    /// The replica's directory id is derived from its node id.
     fn replica(&self, name: &str) -> ReplicaKey {
         replica(self.int(name, -1))
     }
@@ -91,7 +91,7 @@ struct Bench {
     raft: Option<Raft>,
     now_ms: u64,
     requests: u64,
-    /// The calls under way.
+    /// The requests in flight.
     calls: Vec<(BrokerId, CallToken)>,
     sync: Option<SyncToken>,
 }
@@ -110,7 +110,7 @@ impl Bench {
             return self.show(fx, out);
         }
         if command == "tick" {
-            // As a loop would: every deadline on the way is met.
+            // Fire every intermediate deadline, as the event loop would.
             let end = self.now_ms + words.argument() as u64;
             loop {
                 let due = self.raft.as_ref().expect("started").deadline();
@@ -155,13 +155,13 @@ impl Bench {
             return RaftEvent::Request { token: RequestToken(self.requests), request };
         }
         match command {
-            "sync" => RaftEvent::LogSynced { token: self.sync.take().expect("a sync under way") },
+            "sync" => RaftEvent::LogSynced { token: self.sync.take().expect("a sync is in flight") },
             "full" => RaftEvent::LogFailed { end: Offset(words.argument()) },
             "shutdown" => RaftEvent::Shutdown,
             _ => {
-                let from = words.get("from").expect("from whom");
+                let from = words.get("from").expect("from= is set");
                 let asked = |(peer, _): &(BrokerId, CallToken)| from == "any" || peer.to_string() == from;
-                let index = self.calls.iter().rposition(asked).expect("it was asked");
+                let index = self.calls.iter().rposition(asked).expect("a request is in flight");
                 let (peer, call) = self.calls.remove(index);
                 if command == "unreachable" {
                     return RaftEvent::Unreachable { call };
@@ -248,7 +248,7 @@ fn request(command: &str, words: &Words<'_>) -> Option<Request> {
             voter: words.replica("to"),
             replica: words.replica("from"),
             epoch,
-            last: words.position("last").expect("where its log ends"),
+            last: words.position("last").expect("last= is set"),
             pre_vote: words.has("pre"),
         }),
         "begin" => Request::BeginQuorumEpoch(BeginQuorumEpoch {
@@ -259,7 +259,7 @@ fn request(command: &str, words: &Words<'_>) -> Option<Request> {
             endpoints: Endpoints::EMPTY,
         }),
         "end" => {
-            let successors = words.get("successors").expect("who follows");
+            let successors = words.get("successors").expect("successors= is set");
             Request::EndQuorumEpoch(EndQuorumEpoch {
                 cluster_id,
                 leader: words.replica("from").id,
@@ -272,7 +272,7 @@ fn request(command: &str, words: &Words<'_>) -> Option<Request> {
             cluster_id,
             replica: words.replica("from"),
             epoch,
-            position: words.position("at").expect("from where"),
+            position: words.position("at").expect("at= is set"),
             wait_ms_max: words.int("wait", 0),
             bytes_max: 1 << 20,
             high_watermark: Offset(words.number("hw").unwrap_or(i64::MAX)),

@@ -1,4 +1,4 @@
-//! The disk of a simulated node: what is synced survives a crash, of the rest a part may.
+//! A simulated disk. Synced data survives a crash, and a prefix of the unsynced data may.
 
 use std::collections::BTreeMap;
 
@@ -48,7 +48,7 @@ impl Disk {
 
     pub fn truncate(&mut self, end: Offset) {
         self.batches.retain(|batch| batch.next <= end);
-        assert_eq!(self.end(), end, "cut between batches");
+        assert_eq!(self.end(), end, "truncation is at a batch boundary");
         self.synced = self.synced.min(end);
     }
 
@@ -85,7 +85,7 @@ impl Disk {
         (self.snapshots.len() > 2).then_some(LogPosition { epoch, end })
     }
 
-    /// A crash: of the batches not synced, some from the front survive.
+    /// Simulates a crash, which keeps a random prefix of the unsynced batches.
     pub fn lose_unsynced(&mut self, random: u64) {
         let unsynced = self.batches.iter().filter(|batch| batch.next > self.synced).count();
         let lost = random as usize % (unsynced + 1);
@@ -94,7 +94,6 @@ impl Disk {
     }
 
     pub fn recover(&mut self, config: &RaftConfig) -> Recovery {
-        // What survived is on disk.
         let mut found = Recovery::new(config);
         if let Some(text) = &self.quorum_state {
             found.quorum_state(text.as_bytes()).expect("written by a node");
@@ -108,7 +107,7 @@ impl Disk {
                 found.older_snapshot(id, content.len() as u64);
             }
         }
-        found.log_start(self.start).expect("a snapshot covers what is gone");
+        found.log_start(self.start).expect("a snapshot covers the deleted prefix");
         for batch in &self.batches {
             found.batches(&batch.bytes).expect("written by a node");
         }
@@ -126,7 +125,7 @@ impl Disk {
         out.into()
     }
 
-    /// The records of `from..end`, as far as they are there: epoch and value, empty for control records.
+    /// Returns the epoch and value of each stored record in `from..end`. Control records have an empty value.
     pub fn records(&self, from: Offset, end: Offset) -> Vec<(LeaderEpoch, Bytes)> {
         let mut out = Vec::new();
         for stored in self.batches.iter().filter(|batch| batch.next > from && batch.first < end) {

@@ -1,4 +1,4 @@
-//! A world for quorums: nodes with disks, a network and a clock, all simulated and all driven by one seed.
+//! A quorum simulator: nodes with disks, a network and a clock, all simulated and all driven by one seed.
 
 mod disk;
 
@@ -15,10 +15,10 @@ use raft::{
 };
 
 const MS: u64 = 1_000_000;
-/// Tokens of requests that no node has sent.
+/// The first token used for admin requests.
 const ADMIN: u64 = 1 << 60;
 
-/// What goes wrong, each as "once in so many chances"; 0 is never.
+/// Fault rates, each as one in N. Zero disables the fault.
 #[derive(Clone, Copy, Debug)]
 pub struct Trouble {
     /// Messages lost.
@@ -27,9 +27,9 @@ pub struct Trouble {
     crash: u64,
     /// Several nodes crash at once, per step.
     blackout: u64,
-    /// A node cut off for a while, per step.
+    /// A node is partitioned from the network for a while, per step.
     cut: u64,
-    /// Appends refused by a full disk.
+    /// Appends that fail on a full disk.
     full: u64,
     /// Leaders that resign, per step.
     resign: u64,
@@ -37,7 +37,7 @@ pub struct Trouble {
     snapshot: u64,
     /// Messages that arrive a second time.
     twice: u64,
-    /// Somebody makes a node a voter, or one no voter, per step.
+    /// An admin client adds or removes a voter, per step.
     reconfigure: u64,
 }
 
@@ -64,7 +64,7 @@ impl Trouble {
         twice: 20,
         reconfigure: 0,
     };
-    /// The voters change, under less of the rest: with too much of it nothing would get done.
+    /// Voter changes, with lower rates for the other faults so that the changes can complete.
     pub const RECONFIGURED: Self =
         Self { crash: 2500, blackout: 25, resign: 60, cut: 30, full: 400, reconfigure: 4, ..Self::ALL };
 }
@@ -73,7 +73,8 @@ fn happens(rng: &mut Rng, one_in: u64) -> bool {
     one_in > 0 && rng.one_in(one_in)
 }
 
-/// Encodes and decodes a request in the newest version or an older one; `None` if that one can not say it.
+/// Encodes and decodes a request in the newest version or an older one; `None` if the version cannot
+/// represent it.
 fn over_the_wire(rng: &mut Rng, old_too: bool, request: &Request) -> Option<(i16, Request)> {
     let (key, newest) = wire::key_and_version(request);
     let oldest = if key == ApiKey::Fetch { 13 } else { 0 };
@@ -95,7 +96,7 @@ fn over_the_wire(rng: &mut Rng, old_too: bool, request: &Request) -> Option<(i16
     }
 }
 
-/// A node, and which of its lives.
+/// The node and incarnation that sent a request.
 #[derive(Clone, Copy, Debug)]
 struct Asker {
     node: usize,
@@ -124,7 +125,7 @@ enum Arrival {
     Tick,
     Propose,
     Restart,
-    /// Half a second has passed: time for mischief.
+    /// Injects faults, about every half second.
     Step,
 }
 
@@ -132,11 +133,11 @@ struct Replica {
     config: RaftConfig,
     disk: Disk,
     raft: Option<Raft>,
-    /// Counts starts; what was under way in an earlier life does not arrive.
+    /// Counts restarts. Messages in flight to an earlier incarnation are dropped.
     life: u64,
     applied: Offset,
     cut_until: u64,
-    /// Of requests being answered: who asked, and under which call.
+    /// The sender, call token and API of each pending request.
     asked: BTreeMap<u64, (Asker, CallToken, (ApiKey, i16))>,
     leads: Option<LeaderEpoch>,
     /// The next tick queued.
@@ -157,7 +158,7 @@ pub struct World {
     committed: Vec<(LeaderEpoch, Bytes)>,
     leaders: BTreeMap<LeaderEpoch, usize>,
     proposals: u64,
-    /// Changes of the voters that were made.
+    /// The number of successful voter changes.
     pub changes: u64,
 }
 
@@ -226,7 +227,7 @@ impl World {
         }
     }
 
-    /// Asks the leader to make some node a voter, or no longer one.
+    /// Sends the leader an AddRaftVoter or RemoveRaftVoter request for a random node.
     fn reconfigure(&mut self) {
         let Some(leader) = self.nodes.iter().position(|node| node.leads.is_some()) else { return };
         let chosen = self.rng.below(self.nodes.len() as u64) as usize;
@@ -352,7 +353,7 @@ impl World {
         self.send(node, down_ms * MS, Arrival::Restart);
     }
 
-    /// Performs effects in order, as an integrator must.
+    /// Performs effects in order, as every caller of `Raft` must.
     fn perform(&mut self, node: usize, mut fx: RaftEffects) {
         let effects: Vec<_> = fx.drain().collect();
         for effect in effects {
@@ -395,7 +396,7 @@ impl World {
                 RaftEffect::Send { to, call, request } => {
                     let me = config.node_id.0 as usize - 1;
                     let target = (to.host[1..].parse::<usize>().expect("a host name of ours")) - 1;
-                    assert_ne!(target, me, "nobody asks itself");
+                    assert_ne!(target, me, "a node never sends to itself");
                     let from = Asker { node, life: self.nodes[node].life };
                     match over_the_wire(&mut self.rng, self.trouble.reconfigure == 0, &request) {
                         Some((version, request)) => {
@@ -415,11 +416,11 @@ impl World {
                 RaftEffect::Reply { token, response } => {
                     let response = disk.fill(response);
                     let Some((from, call, (key, version))) = self.nodes[node].asked.remove(&token.0) else {
-                        panic!("seed {}: answered twice", self.seed)
+                        panic!("seed {}: duplicate response", self.seed)
                     };
                     let mut body = Vec::new();
                     wire::encode_response(&mut body, key, version, &response, "CONTROLLER")
-                        .expect("can be said");
+                        .expect("the response encodes");
                     let response = wire::decode_response(key, version, &body.into(), "CONTROLLER")
                         .expect("an API of the quorum")
                         .expect("well encoded");
@@ -442,7 +443,7 @@ impl World {
         self.check(node);
     }
 
-    /// Disks are quick, and now and then they are not.
+    /// Returns a sync latency that is usually short and sometimes long.
     fn sync_ms(&mut self) -> u64 {
         let most = if self.rng.one_in(3) { 200 } else { 8 };
         self.rng.below(most)
@@ -492,7 +493,7 @@ impl World {
         it.applied = end;
     }
 
-    /// What must hold after every event.
+    /// Checks the invariants that must hold after every event.
     fn check(&mut self, node: usize) {
         let it = &mut self.nodes[node];
         let Some(raft) = &it.raft else { return };
@@ -530,7 +531,7 @@ impl World {
             }
             let mut fx = RaftEffects::new();
             let before = raft.log_position().end;
-            let proposed = raft.propose(now, epoch, &values, &mut fx).expect("it leads");
+            let proposed = raft.propose(now, epoch, &values, &mut fx).expect("the node is leader");
             assert_eq!((proposed.first, proposed.end), (before, before.plus(count as i64)));
             self.perform(node, fx);
         }
@@ -570,7 +571,7 @@ impl World {
         self.send(0, after, Arrival::Step);
     }
 
-    /// Makes a snapshot of what is applied, and lets the oldest one go.
+    /// Snapshots the applied state and deletes the oldest snapshot.
     fn snapshot(&mut self, node: usize) {
         let now = self.clock();
         let Replica { disk, raft: Some(raft), applied, .. } = &mut self.nodes[node] else { return };
@@ -607,7 +608,7 @@ impl World {
         }
     }
 
-    /// Ends all trouble and starts every node.
+    /// Disables all faults and starts every node.
     pub fn heal(&mut self) {
         self.trouble = Trouble::NONE;
         for node in 0..self.nodes.len() {
@@ -616,7 +617,7 @@ impl World {
         }
     }
 
-    /// All nodes follow one leader, and have committed the same, more than before the last seconds.
+    /// Asserts that there is one leader, that commits still advance, and that every node keeps up.
     pub fn assert_agreement(&mut self) {
         let seed = self.seed;
         self.check_logs_match();
@@ -636,7 +637,7 @@ impl World {
         self.leaders.keys().last().map_or(0, |epoch| epoch.0)
     }
 
-    /// What happened, in short.
+    /// Summarizes the run for determinism checks.
     pub fn summary(&self) -> String {
         let ends: Vec<_> = self.nodes[..self.voters].iter().map(|node| node.disk.end()).collect();
         format!("{} {:?} {:?} {}", self.committed.len(), self.leaders, ends, self.next)
@@ -644,7 +645,7 @@ impl World {
 }
 
 impl Disk {
-    /// Puts the bytes in that an answer only names.
+    /// Reads the payload of a Fetch or FetchSnapshot response from the disk.
     fn fill(&self, response: Response) -> Response {
         match response {
             Response::Fetch(mut fetched) => {
