@@ -15,6 +15,8 @@
 //! 4. `snapshot::Policy` decides when a snapshot is due; `snapshot_id`, `voters_at` and `snapshot::Writer`
 //!    build it; `SnapshotFrozen` reports it as durable.
 
+#![forbid(unsafe_code)]
+
 pub mod bugs;
 mod config;
 pub mod control;

@@ -136,11 +136,6 @@ impl Writer {
         self.values_size = 0;
     }
 
-    /// The bytes finished since the last call, to be written behind those before.
-    pub fn take_bytes(&mut self) -> Vec<u8> {
-        std::mem::take(&mut self.out)
-    }
-
     /// Appends the footer and returns the snapshot's bytes.
     #[must_use]
     pub fn finish(mut self, now: Now) -> Vec<u8> {

@@ -1,5 +1,7 @@
 //! Cluster metadata: records to image and delta, controller requests to records, and the registry of every config key.
 
+#![forbid(unsafe_code)]
+
 pub mod access;
 pub mod authorizer;
 pub mod bootstrap;
