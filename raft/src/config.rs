@@ -19,7 +19,7 @@ pub const CHECK_QUORUM_PERCENT: i64 = 150;
 /// DescribeQuorum omits an observer that has not fetched for this long.
 pub const OBSERVER_SESSION_MS: i64 = 300_000;
 /// The maximum number of delayed fetches. Further fetches complete immediately.
-pub const PARKED_FETCHES_MAX: usize = 4096;
+pub const DELAYED_FETCHES_MAX: usize = 4096;
 /// The maximum number of tracked observers. The leader evicts the one with the oldest fetch.
 pub const OBSERVERS_MAX: usize = 4096;
 /// The interval at which a follower retries a change to its own entry in the voter set.

@@ -16,24 +16,26 @@ use crate::types::{Endpoints, ReplicaKey};
 
 impl Raft {
     pub(crate) fn on_vote(&mut self, now: Now, vote: &Vote, fx: &mut RaftEffects) -> Response {
-        let answer =
-            |raft: &Self, error: Code, granted: bool| Response::Vote { at: raft.standing(error), granted };
+        let build_response = |raft: &Self, error: Code, granted: bool| Response::Vote {
+            at: raft.leader_status(error),
+            granted,
+        };
         // A pre-vote does not bump the epoch, so the sender's log may have records of that epoch.
         let last_epoch_is_bad =
             if vote.pre_vote { vote.last.epoch > vote.epoch } else { vote.last.epoch >= vote.epoch };
         if vote.last.end.0 < 0 || vote.last.epoch.0 < 0 || last_epoch_is_bad {
-            return answer(self, code::INVALID_REQUEST, false);
+            return build_response(self, code::INVALID_REQUEST, false);
         }
-        if let Some(error) = self.refuse_voter_only(vote.replica.id, vote.epoch) {
-            return answer(self, error, false);
+        if let Some(error) = self.validate_voter_only_request(vote.replica.id, vote.epoch) {
+            return build_response(self, error, false);
         }
         if vote.epoch > self.election.epoch {
             self.become_unattached(now, vote.epoch, None, fx);
         }
-        if !self.is_meant(vote.voter) {
-            return answer(self, code::INVALID_VOTER_KEY, false);
+        if !self.is_addressed_to_self(vote.voter) {
+            return build_response(self, code::INVALID_VOTER_KEY, false);
         }
-        let granted = self.grants(vote);
+        let granted = self.can_grant_vote(vote);
         if granted && !vote.pre_vote && self.election.voted.is_none() {
             self.election.voted = Some(vote.replica);
             self.persist(fx);
@@ -48,11 +50,11 @@ impl Raft {
                 _ => {}
             }
         }
-        answer(self, code::NONE, granted)
+        build_response(self, code::NONE, granted)
     }
 
     /// Whether to grant the vote or pre-vote. The request's epoch equals the local epoch here.
-    fn grants(&self, vote: &Vote) -> bool {
+    fn can_grant_vote(&self, vote: &Vote) -> bool {
         if vote.replica.id == self.config.node_id {
             return false;
         }
@@ -71,7 +73,7 @@ impl Raft {
         }
     }
 
-    pub(crate) fn on_vote_answer(
+    pub(crate) fn on_vote_response(
         &mut self,
         now: Now,
         peer: BrokerId,
@@ -79,8 +81,8 @@ impl Raft {
         granted: bool,
         fx: &mut RaftEffects,
     ) -> bool {
-        if let Some(good) = self.common(now, at, fx) {
-            return good;
+        if let Some(is_ok) = self.on_common_response(now, at, fx) {
+            return is_ok;
         }
         if at.error != code::NONE {
             fx.push(RaftEffect::Fault(Fault::UnexpectedError { code: at.error }));
@@ -92,7 +94,7 @@ impl Raft {
                 if ballot.is_won() {
                     self.become_candidate(now, fx);
                 } else if ballot.is_lost() {
-                    self.lose_prospective(now, fx);
+                    self.on_pre_vote_lost(now, fx);
                 }
             }
             Role::Candidate { ballot, .. } => {
@@ -114,22 +116,22 @@ impl Raft {
         begin: BeginQuorumEpoch,
         fx: &mut RaftEffects,
     ) -> Response {
-        if let Some(error) = self.refuse_voter_only(begin.leader, begin.epoch) {
-            return Response::BeginQuorumEpoch(self.standing(error));
+        if let Some(error) = self.validate_voter_only_request(begin.leader, begin.epoch) {
+            return Response::BeginQuorumEpoch(self.leader_status(error));
         }
         if !self.maybe_transition(now, Some(begin.leader), begin.epoch, begin.endpoints, fx) {
-            return Response::BeginQuorumEpoch(self.standing(code::INVALID_REQUEST));
+            return Response::BeginQuorumEpoch(self.leader_status(code::INVALID_REQUEST));
         }
-        let error = if self.is_meant(begin.voter) { code::NONE } else { code::INVALID_VOTER_KEY };
-        Response::BeginQuorumEpoch(self.standing(error))
+        let error = if self.is_addressed_to_self(begin.voter) { code::NONE } else { code::INVALID_VOTER_KEY };
+        Response::BeginQuorumEpoch(self.leader_status(error))
     }
 
     pub(crate) fn on_end_epoch(&mut self, now: Now, end: EndQuorumEpoch, fx: &mut RaftEffects) -> Response {
-        if let Some(error) = self.refuse_voter_only(end.leader, end.epoch) {
-            return Response::EndQuorumEpoch(self.standing(error));
+        if let Some(error) = self.validate_voter_only_request(end.leader, end.epoch) {
+            return Response::EndQuorumEpoch(self.leader_status(error));
         }
         if !self.maybe_transition(now, Some(end.leader), end.epoch, end.endpoints, fx) {
-            return Response::EndQuorumEpoch(self.standing(code::INVALID_REQUEST));
+            return Response::EndQuorumEpoch(self.leader_status(code::INVALID_REQUEST));
         }
         let backoff_ms = self.succession_backoff_ms(&end.successors);
         if let Role::Follower(follower) = &mut self.role {
@@ -137,7 +139,7 @@ impl Raft {
             // Otherwise this node would reject the successor's pre-vote.
             follower.has_fetched = false;
         }
-        Response::EndQuorumEpoch(self.standing(code::NONE))
+        Response::EndQuorumEpoch(self.leader_status(code::NONE))
     }
 
     /// The best successor starts an election at once, the others later the further down the list they are.
@@ -154,7 +156,7 @@ impl Raft {
     }
 
     /// Returns the error, if any, from the checks shared by Vote, BeginQuorumEpoch and EndQuorumEpoch.
-    fn refuse_voter_only(&self, sender: BrokerId, epoch: LeaderEpoch) -> Option<Code> {
+    fn validate_voter_only_request(&self, sender: BrokerId, epoch: LeaderEpoch) -> Option<Code> {
         if epoch < self.election.epoch {
             Some(code::FENCED_LEADER_EPOCH)
         } else if sender.0 < 0 || (epoch > self.election.epoch && sender == self.config.node_id) {
@@ -185,14 +187,19 @@ impl Raft {
     }
 
     /// Whether a request with that voter key is for this replica.
-    fn is_meant(&self, voter: ReplicaKey) -> bool {
+    fn is_addressed_to_self(&self, voter: ReplicaKey) -> bool {
         voter.id.0 < 0 || voter.names(self.me())
     }
 
     /// Handles the error, leader and epoch that every response carries. Returns `Some(true)` if the response
     /// is fully handled, and `Some(false)` if the peer also needs a backoff. Returns `None` if the response
     /// is for the current epoch and the caller should process the rest.
-    pub(crate) fn common(&mut self, now: Now, at: &Standing, fx: &mut RaftEffects) -> Option<bool> {
+    pub(crate) fn on_common_response(
+        &mut self,
+        now: Now,
+        at: &Standing,
+        fx: &mut RaftEffects,
+    ) -> Option<bool> {
         let leader = (at.leader.0 >= 0).then_some(at.leader);
         if at.epoch < self.election.epoch || at.error == code::UNKNOWN_LEADER_EPOCH {
             return Some(false);
@@ -265,10 +272,10 @@ impl Raft {
             self.maybe_replace_leader_endpoints(endpoints.clone());
         }
         let endpoints = if endpoints.is_empty() { self.voters().endpoints(leader) } else { endpoints };
-        let news = epoch > self.election.epoch
+        let is_new_information = epoch > self.election.epoch
             || known.is_none()
             || endpoints.list().len() > self.leader_endpoints.list().len();
-        if news {
+        if is_new_information {
             self.become_follower(now, epoch, leader, endpoints, fx);
         }
         true
@@ -290,7 +297,7 @@ impl Raft {
         // Keep a running election timer. Otherwise a peer that keeps bumping the epoch could prevent this
         // node from ever starting an election.
         let deadline = match &self.role {
-            _ if !self.may_stand() => Mono::NEVER,
+            _ if !self.can_start_election() => Mono::NEVER,
             Role::Unattached { deadline }
             | Role::Candidate { deadline, .. }
             | Role::Resigned { deadline, .. } => *deadline,
@@ -364,7 +371,7 @@ impl Raft {
     }
 
     /// After a lost pre-vote, becomes a follower if the leader's endpoint is known, or else unattached.
-    fn lose_prospective(&mut self, now: Now, fx: &mut RaftEffects) {
+    fn on_pre_vote_lost(&mut self, now: Now, fx: &mut RaftEffects) {
         let (epoch, leader) = (self.election.epoch, self.election.leader);
         match leader {
             Some(leader) if self.leader_endpoints.get(&self.config.listener).is_some() => {
@@ -374,17 +381,17 @@ impl Raft {
         }
     }
 
-    pub(crate) fn poll_nominee(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
+    pub(crate) fn poll_election(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
         let (pre_vote, ballot, deadline) = match &self.role {
             Role::Prospective { ballot, deadline } => (true, ballot, *deadline),
             Role::Candidate { ballot, deadline } => (false, ballot, *deadline),
             _ => return Mono::NEVER,
         };
-        let (unheard, lost) = (ballot.unheard(), ballot.is_lost());
+        let (pending_voters, lost) = (ballot.pending_voters(), ballot.is_lost());
         if now.mono >= deadline && !self.is_stopping() {
             if pre_vote {
-                self.lose_prospective(now, fx);
-            } else if self.may_stand() {
+                self.on_pre_vote_lost(now, fx);
+            } else if self.can_start_election() {
                 self.become_prospective(now, fx);
             } else {
                 self.become_unattached(now, self.election.epoch, None, fx);
@@ -395,7 +402,7 @@ impl Raft {
         if lost {
             return wake;
         }
-        for voter in unheard {
+        for voter in pending_voters {
             let Some(peer) = self.voter_peer(voter.id) else { continue };
             let request = Request::Vote(Vote {
                 cluster_id: Some(self.config.cluster_id.clone()),

@@ -30,9 +30,9 @@ impl Raft {
         if self.is_stopping() {
             return Mono::NEVER;
         }
-        let deadline = if self.may_stand() { deadline } else { Mono::NEVER };
+        let deadline = if self.can_start_election() { deadline } else { Mono::NEVER };
         if now.mono >= deadline {
-            let turn = self.turn_to_stand(now);
+            let turn = self.staggered_election_time(now);
             match &mut self.role {
                 // Stagger the election, because the other followers time out at the same moment.
                 Role::Follower(follower) if follower.has_fetched => {
@@ -43,7 +43,7 @@ impl Raft {
             return now.mono;
         }
         if now.mono >= update_at {
-            let request = self.own_change();
+            let request = self.own_voter_request();
             let leader = self.leader_peer();
             let free = leader.filter(|peer| self.peers.readiness(now.mono, peer.id) == Readiness::Ready);
             if (request.is_none() || free.is_some())
@@ -61,8 +61,8 @@ impl Raft {
     /// Handles a peer that is unreachable or returned NOT_LEADER_OR_FOLLOWER. If it was the leader, the
     /// voters start staggered elections. A false alarm is harmless, because the other voters reject the
     /// pre-vote.
-    pub(crate) fn maybe_give_leader_up(&mut self, now: Now, peer: BrokerId) {
-        let turn = self.turn_to_stand(now);
+    pub(crate) fn on_peer_unavailable(&mut self, now: Now, peer: BrokerId) {
+        let turn = self.staggered_election_time(now);
         if let Role::Follower(follower) = &mut self.role
             && self.election.leader == Some(peer)
         {
@@ -72,7 +72,7 @@ impl Raft {
     }
 
     /// Returns when this voter starts its election if all voters lose the leader now.
-    fn turn_to_stand(&self, now: Now) -> Mono {
+    fn staggered_election_time(&self, now: Now) -> Mono {
         let is_before = |id: &BrokerId| Some(*id) != self.election.leader && *id < self.config.node_id;
         let before = self.other_voters().into_iter().filter(is_before).count() as i64;
         now.mono.after_ms((before + 1) * SUCCESSION_STEP_MS)
@@ -80,14 +80,14 @@ impl Raft {
 
     /// Fetches from the leader or, while the leader is unresponsive, from any peer that may know a newer one.
     fn fetch_from_best(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
-        let Some(leader) = self.leader_peer() else { return self.fetch_from_anyone(now, fx) };
+        let Some(leader) = self.leader_peer() else { return self.fetch_from_any_peer(now, fx) };
         match self.peers.readiness(now.mono, leader.id) {
             Readiness::TimedOut => {
                 self.peers.reset(leader.id);
                 self.note_leader_address(leader.id, false);
-                self.fetch_from_anyone(now, fx)
+                self.fetch_from_any_peer(now, fx)
             }
-            Readiness::BackingOff(until) => self.fetch_from_anyone(now, fx).min(until),
+            Readiness::BackingOff(until) => self.fetch_from_any_peer(now, fx).min(until),
             Readiness::Waiting(until) => until,
             Readiness::Ready => match self.peers.in_flight(now.mono) {
                 Some(until) => until,
@@ -97,7 +97,7 @@ impl Raft {
     }
 
     /// Fetches from a random ready bootstrap server, with at most one request in flight.
-    pub(crate) fn fetch_from_anyone(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
+    pub(crate) fn fetch_from_any_peer(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
         if let Some(until) = self.peers.in_flight(now.mono) {
             return until;
         }
@@ -178,20 +178,20 @@ impl Raft {
         self.send(now, peer, request, fx)
     }
 
-    pub(crate) fn on_fetched(
+    pub(crate) fn on_fetch_response(
         &mut self,
         now: Now,
         peer: BrokerId,
         fetched: Fetched,
         fx: &mut RaftEffects,
     ) -> bool {
-        if let Some(good) = self.common(now, &fetched.at, fx) {
+        if let Some(is_ok) = self.on_common_response(now, &fetched.at, fx) {
             if fetched.at.error == code::NOT_LEADER_OR_FOLLOWER {
-                self.maybe_give_leader_up(now, peer);
+                self.on_peer_unavailable(now, peer);
             }
             // Back off after an error. Otherwise the node would fetch in a tight loop while there is no
             // leader.
-            return good && fetched.at.error == code::NONE;
+            return is_ok && fetched.at.error == code::NONE;
         }
         if !matches!(self.role, Role::Follower(_)) {
             return false;
@@ -200,27 +200,27 @@ impl Raft {
             fx.push(RaftEffect::Fault(Fault::UnexpectedError { code: fetched.at.error }));
             return false;
         }
-        let good = if let Some(diverging) = fetched.diverging {
+        let is_ok = if let Some(diverging) = fetched.diverging {
             self.follow_truncation(diverging, fx)
         } else if let Some(id) = fetched.snapshot {
             self.begin_download(id, fx)
         } else {
-            let good = match fetched.records {
+            let is_ok = match fetched.records {
                 Records::Bytes(bytes) if !bytes.is_empty() => self.append_fetched(&bytes, fx),
                 _ => true,
             };
-            if good {
+            if is_ok {
                 self.follow_high_watermark(fetched.high_watermark, fx);
             }
-            good
+            is_ok
         };
-        if good {
-            self.heard_from_leader(now, true);
+        if is_ok {
+            self.reset_fetch_timeout(now, true);
         }
-        good
+        is_ok
     }
 
-    fn heard_from_leader(&mut self, now: Now, has_fetched: bool) {
+    fn reset_fetch_timeout(&mut self, now: Now, has_fetched: bool) {
         let deadline = now.mono.after_ms(self.config.fetch_timeout_ms);
         if let Role::Follower(follower) = &mut self.role {
             follower.deadline = deadline;
@@ -283,7 +283,7 @@ impl Raft {
         fx.push(RaftEffect::Append { offset: first, epoch: first_epoch, batches: bytes.slice(..taken) });
         let version = self.kraft_version();
         for (offset, control) in &controls {
-            self.note_control(*offset, control);
+            self.apply_control(*offset, control);
         }
         if version != self.kraft_version() {
             self.persist(fx);
@@ -307,44 +307,44 @@ impl Raft {
         true
     }
 
-    pub(crate) fn on_fetched_snapshot(
+    pub(crate) fn on_fetch_snapshot_response(
         &mut self,
         now: Now,
-        piece: FetchedSnapshot,
+        chunk: FetchedSnapshot,
         fx: &mut RaftEffects,
     ) -> bool {
-        if let Some(good) = self.common(now, &piece.at, fx) {
-            return good && piece.at.error == code::NONE;
+        if let Some(is_ok) = self.on_common_response(now, &chunk.at, fx) {
+            return is_ok && chunk.at.error == code::NONE;
         }
         let Role::Follower(follower) = &mut self.role else { return true };
         let Some(mut download) = follower.download.take() else { return true };
         let id = download.id;
-        if piece.at.error != code::NONE || piece.snapshot.end.0 < 0 || piece.snapshot.epoch.0 < 0 {
+        if chunk.at.error != code::NONE || chunk.snapshot.end.0 < 0 || chunk.snapshot.epoch.0 < 0 {
             // The leader has replaced the snapshot. The next Fetch returns the new snapshot id.
             fx.push(RaftEffect::SnapshotAbandon { id });
-            let gone = piece.at.error == code::SNAPSHOT_NOT_FOUND || piece.at.error == code::NONE;
+            let gone = chunk.at.error == code::SNAPSHOT_NOT_FOUND || chunk.at.error == code::NONE;
             if gone {
-                self.heard_from_leader(now, false);
+                self.reset_fetch_timeout(now, false);
             } else {
-                fx.push(RaftEffect::Fault(Fault::UnexpectedError { code: piece.at.error }));
+                fx.push(RaftEffect::Fault(Fault::UnexpectedError { code: chunk.at.error }));
             }
             return gone;
         }
-        let SnapshotBytes::Bytes(bytes) = piece.bytes else {
+        let SnapshotBytes::Bytes(bytes) = chunk.bytes else {
             fx.push(RaftEffect::SnapshotAbandon { id });
             return false;
         };
         let position = download.position;
         let end = position.saturating_add(bytes.len() as u64);
-        let size = u64::try_from(piece.size).unwrap_or(0);
-        let fits = piece.snapshot == id && i64::try_from(position) == Ok(piece.position);
+        let size = u64::try_from(chunk.size).unwrap_or(0);
+        let fits = chunk.snapshot == id && i64::try_from(position) == Ok(chunk.position);
         if !fits || bytes.is_empty() || end > size {
             fx.push(RaftEffect::SnapshotAbandon { id });
             fx.push(RaftEffect::Fault(Fault::BadSnapshot { id }));
             return false;
         }
-        let room = SNAPSHOT_HEAD_BYTES_MAX.saturating_sub(download.head.len());
-        download.head.extend_from_slice(&bytes[..bytes.len().min(room)]);
+        let capacity = SNAPSHOT_HEAD_BYTES_MAX.saturating_sub(download.head.len());
+        download.head.extend_from_slice(&bytes[..bytes.len().min(capacity)]);
         download.position = end;
         fx.push(RaftEffect::SnapshotWrite { id, position, bytes });
         if end < size {
@@ -352,7 +352,7 @@ impl Raft {
         } else if !self.finish_download(&download, size, fx) {
             return false;
         }
-        self.heard_from_leader(now, true);
+        self.reset_fetch_timeout(now, true);
         true
     }
 
@@ -369,7 +369,7 @@ impl Raft {
         self.truncate(self.log.start);
         self.log.reset_to(id, size);
         for control in &controls {
-            self.note_control(id.end.plus(-1), control);
+            self.apply_control(id.end.plus(-1), control);
         }
         self.persist(fx);
         self.follow_high_watermark(id.end, fx);

@@ -10,7 +10,7 @@ use protocol::{BrokerId, Mono, Now, Offset, Timestamp};
 
 use crate::bugs;
 use crate::config::{
-    CHECK_QUORUM_PERCENT, FETCH_WAIT_MS_MAX, OBSERVER_SESSION_MS, OBSERVERS_MAX, PARKED_FETCHES_MAX,
+    CHECK_QUORUM_PERCENT, DELAYED_FETCHES_MAX, FETCH_WAIT_MS_MAX, OBSERVER_SESSION_MS, OBSERVERS_MAX,
 };
 use crate::control::Control;
 use crate::event::{RaftEffect, RaftEffects, RequestToken};
@@ -21,7 +21,7 @@ use crate::message::{
 };
 use crate::raft::Raft;
 use crate::reconfigure::end_change;
-use crate::role::{Leader, Parked, Replica, Role};
+use crate::role::{DelayedFetch, Leader, Replica, Role};
 use crate::types::{Endpoints, LogPosition, ReplicaKey, VoterSet};
 
 impl Leader {
@@ -30,7 +30,7 @@ impl Leader {
             epoch_start,
             voters: voters.list().iter().map(|v| Replica::new(v.key, v.endpoints.clone())).collect(),
             observers: Vec::new(),
-            parked: Vec::new(),
+            delayed: Vec::new(),
             check_quorum_at: now.mono.after_ms(check_quorum_ms),
             fetched: Vec::new(),
             begin_epoch_at: now.mono,
@@ -63,7 +63,7 @@ impl Leader {
     }
 
     /// Switches to a new voter set and keeps each replica's fetch state.
-    pub(crate) fn take_voters(&mut self, set: &VoterSet) {
+    pub(crate) fn set_voters(&mut self, set: &VoterSet) {
         let mut known = std::mem::take(&mut self.voters);
         for voter in set.list() {
             let old =
@@ -91,7 +91,7 @@ impl Leader {
     }
 
     /// Records a Fetch, and resets the check-quorum timer once a majority of the voters has fetched.
-    fn note_fetch(&mut self, key: ReplicaKey, me: BrokerId, now: Mono, check_quorum_ms: i64) {
+    fn record_fetch(&mut self, key: ReplicaKey, me: BrokerId, now: Mono, check_quorum_ms: i64) {
         let votes = self.voters.iter().any(|replica| replica.key.names(key));
         if votes && !self.fetched.contains(&key.id) {
             self.fetched.push(key.id);
@@ -143,22 +143,22 @@ impl Raft {
             }
         }
         self.append_controls(now, &controls, fx);
-        self.take_latest_voters();
+        self.apply_latest_voters();
     }
 
     /// Switches the leader to the latest voter set in the log.
-    pub(crate) fn take_latest_voters(&mut self) {
+    pub(crate) fn apply_latest_voters(&mut self) {
         let set = self.voters().clone();
         if let Some(leader) = self.leader() {
-            leader.take_voters(&set);
+            leader.set_voters(&set);
         }
     }
 
     /// Fails the delayed fetches and the pending voter change after leadership is lost.
-    pub(crate) fn dismiss(&mut self, leader: Leader, fx: &mut RaftEffects) {
-        for parked in leader.parked {
+    pub(crate) fn fail_pending_requests(&mut self, leader: Leader, fx: &mut RaftEffects) {
+        for delayed in leader.delayed {
             let response = self.fetch_error(code::NOT_LEADER_OR_FOLLOWER);
-            fx.push(RaftEffect::Reply { token: parked.token, response });
+            fx.push(RaftEffect::Reply { token: delayed.token, response });
         }
         if let Some(change) = leader.change {
             end_change(change, code::NOT_LEADER_OR_FOLLOWER, None, fx);
@@ -190,12 +190,12 @@ impl Raft {
         let end = end.min(self.log.end);
         self.high_watermark = Some(end);
         self.commit(end, fx);
-        self.wake_parked(fx);
+        self.complete_delayed_fetches(fx);
         self.maybe_end_change(now, end, fx);
     }
 
     /// Returns the error, if any, for a request that only the leader can serve.
-    pub(crate) fn refuse_leader_only(&self, epoch: protocol::LeaderEpoch) -> Option<Code> {
+    pub(crate) fn validate_leader_only_request(&self, epoch: protocol::LeaderEpoch) -> Option<Code> {
         if epoch < self.election.epoch {
             Some(code::FENCED_LEADER_EPOCH)
         } else if epoch > self.election.epoch {
@@ -221,27 +221,27 @@ impl Raft {
         if fetch.wait_ms_max < 0 || end.0 < 0 || epoch.0 < 0 || epoch > fetch.epoch {
             return Some(self.fetch_error(code::INVALID_REQUEST));
         }
-        if let Some(error) = self.refuse_leader_only(fetch.epoch) {
+        if let Some(error) = self.validate_leader_only_request(fetch.epoch) {
             return Some(self.fetch_error(error));
         }
         if fetch.replica.id == self.config.node_id {
             return Some(self.fetch_error(code::UNKNOWN_SERVER_ERROR));
         }
         if self.position_of(&fetch) == Position::Valid && fetch.replica.id.0 >= 0 {
-            self.note_position(now, fetch.replica, end, fx);
+            self.update_replica_state(now, fetch.replica, end, fx);
         }
         let fetched = self.fetched(&fetch);
-        let silent = fetched.records == Records::None
+        let is_empty = fetched.records == Records::None
             && fetched.diverging.is_none()
             && fetched.snapshot.is_none()
             && fetched.high_watermark <= fetch.high_watermark;
         let deadline = now.mono.after_ms(i64::from(fetch.wait_ms_max.min(FETCH_WAIT_MS_MAX)));
-        if silent
+        if is_empty
             && fetch.wait_ms_max > 0
             && let Some(leader) = self.leader()
-            && leader.parked.len() < PARKED_FETCHES_MAX
+            && leader.delayed.len() < DELAYED_FETCHES_MAX
         {
-            leader.parked.push(Parked { token, fetch, deadline });
+            leader.delayed.push(DelayedFetch { token, fetch, deadline });
             return None;
         }
         Some(Response::Fetch(fetched))
@@ -258,7 +258,7 @@ impl Raft {
     }
 
     /// Records that the replica has acknowledged all offsets before `end`.
-    fn note_position(&mut self, now: Now, key: ReplicaKey, end: Offset, fx: &mut RaftEffects) {
+    fn update_replica_state(&mut self, now: Now, key: ReplicaKey, end: Offset, fx: &mut RaftEffects) {
         let (me, leader_end, check_quorum_ms) = (self.config.node_id, self.log.end, self.check_quorum_ms());
         let Some(leader) = self.leader() else { return };
         let replica = leader.replica(key);
@@ -271,13 +271,13 @@ impl Raft {
         replica.last_fetch_leader_end = leader_end;
         replica.last_fetch = replica.last_fetch.max(now.wall);
         replica.end = Some(end);
-        leader.note_fetch(key, me, now.mono, check_quorum_ms);
+        leader.record_fetch(key, me, now.mono, check_quorum_ms);
         self.update_high_watermark(now, fx);
     }
 
     fn fetch_error(&self, error: Code) -> Response {
         Response::Fetch(Fetched {
-            at: self.standing(error),
+            at: self.leader_status(error),
             high_watermark: Offset::NONE,
             log_start: self.log.start,
             diverging: None,
@@ -299,7 +299,7 @@ impl Raft {
             Position::Snapshot(id) => snapshot = Some(id),
         }
         Fetched {
-            at: self.standing(code::NONE),
+            at: self.leader_status(code::NONE),
             high_watermark: self.high_watermark.unwrap_or(Offset::NONE),
             log_start: self.log.start,
             diverging,
@@ -309,44 +309,44 @@ impl Raft {
     }
 
     /// Completes all delayed fetches after an append or a high watermark change.
-    pub(crate) fn wake_parked(&mut self, fx: &mut RaftEffects) {
+    pub(crate) fn complete_delayed_fetches(&mut self, fx: &mut RaftEffects) {
         let Some(leader) = self.leader() else { return };
-        for parked in std::mem::take(&mut leader.parked) {
-            let response = Response::Fetch(self.fetched(&parked.fetch));
-            fx.push(RaftEffect::Reply { token: parked.token, response });
+        for delayed in std::mem::take(&mut leader.delayed) {
+            let response = Response::Fetch(self.fetched(&delayed.fetch));
+            fx.push(RaftEffect::Reply { token: delayed.token, response });
         }
     }
 
     pub(crate) fn on_fetch_snapshot(&mut self, now: Now, fetch: &FetchSnapshot) -> Response {
-        let nothing = |raft: &Self, error: Code| {
+        let error_response = |raft: &Self, error: Code| {
             Response::FetchSnapshot(FetchedSnapshot {
-                at: raft.standing(error),
+                at: raft.leader_status(error),
                 snapshot: LogPosition::default(),
                 size: 0,
                 position: 0,
                 bytes: SnapshotBytes::None,
             })
         };
-        if let Some(error) = self.refuse_leader_only(fetch.epoch) {
-            return nothing(self, error);
+        if let Some(error) = self.validate_leader_only_request(fetch.epoch) {
+            return error_response(self, error);
         }
         let size = match self.log.snapshot_size(fetch.snapshot) {
             Some(size) if fetch.snapshot != LogPosition::BOOTSTRAP => size,
-            _ => return nothing(self, code::SNAPSHOT_NOT_FOUND),
+            _ => return error_response(self, code::SNAPSHOT_NOT_FOUND),
         };
         let size = i64::try_from(size).unwrap_or(i64::MAX);
         if fetch.position < 0 || fetch.position >= size {
-            return nothing(self, code::POSITION_OUT_OF_RANGE);
+            return error_response(self, code::POSITION_OUT_OF_RANGE);
         }
         let (me, check_quorum_ms) = (self.config.node_id, self.check_quorum_ms());
         if fetch.replica.id != me
             && let Some(leader) = self.leader()
         {
-            leader.note_fetch(fetch.replica, me, now.mono, check_quorum_ms);
+            leader.record_fetch(fetch.replica, me, now.mono, check_quorum_ms);
         }
         let bytes_max = fetch.bytes_max.clamp(0, self.config.fetch_snapshot_bytes_max);
         Response::FetchSnapshot(FetchedSnapshot {
-            at: self.standing(code::NONE),
+            at: self.leader_status(code::NONE),
             snapshot: fetch.snapshot,
             size,
             position: fetch.position,
@@ -389,29 +389,29 @@ impl Raft {
         let begin_every_ms = self.config.fetch_timeout_ms / 2;
         let Role::Leader(leader) = &mut self.role else { return Mono::NEVER };
         // A leader that has removed itself needs fetches even if only one voter remains.
-        let deserted = !only && now.mono >= leader.check_quorum_at;
-        if deserted || (self.is_stopping() && !only) {
+        let has_lost_quorum = !only && now.mono >= leader.check_quorum_at;
+        if has_lost_quorum || (self.is_stopping() && !only) {
             self.resign(now, fx);
             return now.mono;
         }
         let Role::Leader(leader) = &mut self.role else { return Mono::NEVER };
         let mut wake = if only { Mono::NEVER } else { leader.check_quorum_at };
-        let late = leader.parked.extract_if(.., |parked| now.mono >= parked.deadline).collect::<Vec<_>>();
-        wake = leader.parked.iter().map(|parked| parked.deadline).fold(wake, Mono::min);
-        let tell = now.mono >= leader.begin_epoch_at;
-        if tell {
+        let late = leader.delayed.extract_if(.., |delayed| now.mono >= delayed.deadline).collect::<Vec<_>>();
+        wake = leader.delayed.iter().map(|delayed| delayed.deadline).fold(wake, Mono::min);
+        let is_begin_due = now.mono >= leader.begin_epoch_at;
+        if is_begin_due {
             leader.begin_epoch_at = now.mono.after_ms(begin_every_ms);
         }
         let begin_at = leader.begin_epoch_at;
-        for parked in late {
-            let response = Response::Fetch(self.fetched(&parked.fetch));
-            fx.push(RaftEffect::Reply { token: parked.token, response });
+        for delayed in late {
+            let response = Response::Fetch(self.fetched(&delayed.fetch));
+            fx.push(RaftEffect::Reply { token: delayed.token, response });
         }
         let others = self.other_voters();
         if !others.is_empty() {
             wake = wake.min(begin_at);
         }
-        if tell {
+        if is_begin_due {
             for voter in others {
                 let Some(peer) = self.voter_peer(voter) else { continue };
                 let request = Request::BeginQuorumEpoch(BeginQuorumEpoch {

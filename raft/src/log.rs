@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_off_this_log_diverges_where_the_logs_part() {
+    fn fetch_position_outside_the_log_returns_the_diverging_epoch() {
         let log = log();
         for (follower, expected) in [
             (at(4, 25), Position::Valid),
@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn a_truncation_takes_epochs_and_voters_back() {
+    fn truncation_rolls_back_epochs_and_voter_history() {
         let mut log = log();
         log.voters.add_version(Offset(21), 1);
         log.truncate(Offset(20));

@@ -78,9 +78,9 @@ impl Peers {
     }
 
     /// Completes a request and starts the retry backoff if it failed. Ignores a stale call.
-    pub(crate) fn answered(&mut self, now: Mono, call: CallToken, good: bool) {
+    pub(crate) fn complete(&mut self, now: Mono, call: CallToken, is_ok: bool) {
         let Some(peer) = self.waiting_for(call) else { return };
-        if good {
+        if is_ok {
             self.reset(peer);
         } else {
             self.set(peer, Connection::BackingOff { until: now.after_ms(self.retry_backoff_ms) });

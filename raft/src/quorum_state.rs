@@ -165,7 +165,7 @@ mod tests {
     ];
 
     #[test]
-    fn text_is_kafkas_and_reads_back() {
+    fn kafka_quorum_state_files_round_trip() {
         for (text, kraft_version, ids) in KAFKA {
             let election = read(text.as_bytes()).unwrap();
             assert_eq!(write(&election, kraft_version, &voters(ids)), text);
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn garbage_is_an_error_never_a_panic() {
+    fn malformed_quorum_state_returns_an_error() {
         for text in ["", "null", "[]", "{", "{}", r#"{"data_version":2,"leaderEpoch":1}"#] {
             assert!(read(text.as_bytes()).is_err(), "{text}");
         }

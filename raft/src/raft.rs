@@ -56,7 +56,7 @@ pub struct Raft {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stopping {
     No,
-    Asked,
+    Requested,
     Done,
 }
 
@@ -97,8 +97,8 @@ impl Raft {
     /// Starts from the recovered state. A sole voter leads a new epoch on return, effective once its log is
     /// synced. Otherwise a former leader starts as resigned, and a node that voted for itself resumes as a
     /// candidate.
-    pub fn start(config: RaftConfig, rng: Rng, found: Recovery, now: Now, fx: &mut RaftEffects) -> Self {
-        let (log, election, reset) = found.into_parts();
+    pub fn start(config: RaftConfig, rng: Rng, recovery: Recovery, now: Now, fx: &mut RaftEffects) -> Self {
+        let (log, election, reset) = recovery.into_parts();
         if let Some(snapshot) = reset {
             fx.push(RaftEffect::ResetLog { snapshot });
         }
@@ -172,20 +172,20 @@ impl Raft {
                 if let Some(peer) = self.peers.waiting_for(call) {
                     let is_fetch = matches!(response, Response::Fetch(_) | Response::Refused(_));
                     let epoch = self.election.epoch;
-                    let good = self.on_response(now, peer, response, fx);
+                    let is_ok = self.on_response(now, peer, response, fx);
                     if is_fetch && epoch == self.election.epoch {
-                        self.note_leader_address(peer, good);
+                        self.note_leader_address(peer, is_ok);
                     }
-                    self.peers.answered(now.mono, call, good);
+                    self.peers.complete(now.mono, call, is_ok);
                 }
             }
-            RaftEvent::CallFailed { call } => self.peers.answered(now.mono, call, false),
+            RaftEvent::CallFailed { call } => self.peers.complete(now.mono, call, false),
             RaftEvent::Unreachable { call } => {
                 if let Some(peer) = self.peers.waiting_for(call) {
-                    self.maybe_give_leader_up(now, peer);
+                    self.on_peer_unavailable(now, peer);
                     self.note_leader_address(peer, false);
                 }
-                self.peers.answered(now.mono, call, false);
+                self.peers.complete(now.mono, call, false);
             }
             RaftEvent::LogSynced { token } => self.on_synced(now, token, fx),
             RaftEvent::LogFailed { end } => self.on_log_failed(now, end, fx),
@@ -207,7 +207,7 @@ impl Raft {
             }
             RaftEvent::Shutdown => {
                 if self.stopping == Stopping::No {
-                    self.stopping = Stopping::Asked;
+                    self.stopping = Stopping::Requested;
                 }
             }
         }
@@ -236,7 +236,7 @@ impl Raft {
         let end = first.plus(i64::try_from(values.len()).map_err(|_| ProposeError::TooLarge)?);
         let batch = control::data_batch(first, epoch, now.wall, values);
         self.append(batch.into(), end, fx);
-        self.wake_parked(fx);
+        self.complete_delayed_fetches(fx);
         self.maybe_sync(fx);
         Ok(Proposed { first, end })
     }
@@ -354,7 +354,7 @@ impl Raft {
     /// Whether this replica may start an election: it is a voter, or its removal is not known to be
     /// committed. Without the second case, a leader that crashes while removing itself could leave only
     /// candidates whose logs are too short to win.
-    pub(crate) fn may_stand(&self) -> bool {
+    pub(crate) fn can_start_election(&self) -> bool {
         let history = &self.log.voters;
         let is_open = history.last_offset().is_some_and(|offset| offset >= self.committed);
         self.is_voter() || (is_open && history.previous().contains(self.me()))
@@ -381,7 +381,7 @@ impl Raft {
     }
 
     /// Builds the fields that all responses share.
-    pub(crate) fn standing(&self, error: Code) -> Standing {
+    pub(crate) fn leader_status(&self, error: Code) -> Standing {
         Standing {
             error,
             leader: self.election.leader.unwrap_or(BrokerId::NONE),
@@ -397,7 +397,7 @@ impl Raft {
         self.peers.reset_all();
         self.persist(fx);
         match old {
-            Role::Leader(leader) => self.dismiss(*leader, fx),
+            Role::Leader(leader) => self.fail_pending_requests(*leader, fx),
             Role::Follower(follower) => {
                 if let Some(download) = follower.download {
                     fx.push(RaftEffect::SnapshotAbandon { id: download.id });
@@ -429,11 +429,11 @@ impl Raft {
         let batch = control::control_batch(first, self.election.epoch, now.wall, controls);
         self.append(batch.into(), first.plus(controls.len() as i64), fx);
         for (index, control) in controls.iter().enumerate() {
-            self.note_control(first.plus(index as i64), control);
+            self.apply_control(first.plus(index as i64), control);
         }
     }
 
-    pub(crate) fn note_control(&mut self, offset: Offset, control: &Control) {
+    pub(crate) fn apply_control(&mut self, offset: Offset, control: &Control) {
         match control {
             Control::Voters(set) => self.log.voters.add_set(offset, set.clone()),
             Control::KraftVersion(version) => self.log.voters.add_version(offset, *version),
@@ -459,7 +459,7 @@ impl Raft {
     /// Whether this replica must sync before it acknowledges offsets. True for voters, and for controllers,
     /// which may become voters.
     pub(crate) fn must_sync(&self) -> bool {
-        self.config.controller || self.may_stand()
+        self.config.controller || self.can_start_election()
     }
 
     /// Starts a sync if the log has unsynced records and no sync is in flight.
@@ -514,7 +514,7 @@ impl Raft {
             let response = match request {
                 Request::AddVoter(_) => Response::AddVoter(VoterChange { error, message }),
                 Request::RemoveVoter(_) => Response::RemoveVoter(VoterChange { error, message }),
-                Request::UpdateVoter(_) => Response::UpdateVoter(self.standing(error)),
+                Request::UpdateVoter(_) => Response::UpdateVoter(self.leader_status(error)),
                 _ => Response::Refused(error),
             };
             fx.push(RaftEffect::Reply { token, response });
@@ -546,29 +546,31 @@ impl Raft {
                     self.become_candidate(now, fx);
                     return true;
                 }
-                self.note_updated(error);
+                self.on_update_voter_result(error);
                 if error != code::BROKER_NOT_AVAILABLE {
                     fx.push(RaftEffect::Fault(Fault::UnexpectedError { code: error }));
                 }
                 false
             }
-            Response::Vote { at, granted } => self.on_vote_answer(now, peer, &at, granted, fx),
-            Response::BeginQuorumEpoch(at) => self.common(now, &at, fx).unwrap_or(at.error == code::NONE),
+            Response::Vote { at, granted } => self.on_vote_response(now, peer, &at, granted, fx),
+            Response::BeginQuorumEpoch(at) => {
+                self.on_common_response(now, &at, fx).unwrap_or(at.error == code::NONE)
+            }
             Response::UpdateVoter(at) => {
-                self.note_updated(at.error);
-                self.common(now, &at, fx).unwrap_or(at.error == code::NONE)
+                self.on_update_voter_result(at.error);
+                self.on_common_response(now, &at, fx).unwrap_or(at.error == code::NONE)
             }
             Response::EndQuorumEpoch(at) => {
-                if let Some(good) = self.common(now, &at, fx) {
-                    return good;
+                if let Some(is_ok) = self.on_common_response(now, &at, fx) {
+                    return is_ok;
                 }
                 if let Role::Resigned { unacknowledged, .. } = &mut self.role {
                     unacknowledged.retain(|id| *id != peer);
                 }
                 at.error == code::NONE
             }
-            Response::Fetch(fetched) => self.on_fetched(now, peer, fetched, fx),
-            Response::FetchSnapshot(piece) => self.on_fetched_snapshot(now, piece, fx),
+            Response::Fetch(fetched) => self.on_fetch_response(now, peer, fetched, fx),
+            Response::FetchSnapshot(chunk) => self.on_fetch_snapshot_response(now, chunk, fx),
             Response::ApiVersions { error, kraft_versions } => {
                 self.on_api_versions(now, peer, error, kraft_versions, fx)
             }
@@ -593,7 +595,7 @@ impl Raft {
         }
         self.maybe_sync(fx);
         self.announce(fx);
-        if self.stopping == Stopping::Asked {
+        if self.stopping == Stopping::Requested {
             let led_elsewhere = self.election.leader.is_some_and(|leader| leader != self.config.node_id);
             if !self.is_voter() || led_elsewhere || self.voters().is_only(self.me()) {
                 self.stopping = Stopping::Done;
@@ -606,8 +608,8 @@ impl Raft {
         match &self.role {
             Role::Unattached { deadline } => {
                 let deadline = *deadline;
-                if !self.may_stand() {
-                    return self.fetch_from_anyone(now, fx);
+                if !self.can_start_election() {
+                    return self.fetch_from_any_peer(now, fx);
                 }
                 if self.is_stopping() {
                     return Mono::NEVER;
@@ -616,9 +618,9 @@ impl Raft {
                     self.become_prospective(now, fx);
                     return now.mono;
                 }
-                self.fetch_from_anyone(now, fx).min(deadline)
+                self.fetch_from_any_peer(now, fx).min(deadline)
             }
-            Role::Prospective { .. } | Role::Candidate { .. } => self.poll_nominee(now, fx),
+            Role::Prospective { .. } | Role::Candidate { .. } => self.poll_election(now, fx),
             Role::Leader(_) => self.poll_leader(now, fx),
             Role::Follower(_) => self.poll_follower(now, fx),
             Role::Resigned { .. } => self.poll_resigned(now, fx),

@@ -24,18 +24,18 @@ use crate::types::{Voter, VoterSet};
 const CAUGHT_UP_WITHIN_MS: i64 = 3_600_000;
 
 /// The error code and message for a rejected voter change.
-type Refusal = (Code, &'static str);
+type Rejection = (Code, &'static str);
 
 /// Completes a voter change and sends its response, if that is still pending.
 pub(crate) fn end_change(change: Change, error: Code, message: Option<&'static str>, fx: &mut RaftEffects) {
     if let Some(token) = change.token {
-        fx.push(RaftEffect::Reply { token, response: change.answer(error, message) });
+        fx.push(RaftEffect::Reply { token, response: change.build_response(error, message) });
     }
 }
 
 impl Raft {
     /// Returns the current voter set if a change may start now.
-    fn changeable_voters(&self) -> Result<&VoterSet, Refusal> {
+    fn changeable_voters(&self) -> Result<&VoterSet, Rejection> {
         let Role::Leader(leader) = &self.role else {
             return Err((code::NOT_LEADER_OR_FOLLOWER, "Not the leader"));
         };
@@ -65,7 +65,7 @@ impl Raft {
     }
 
     /// Returns the request, if any, that brings this follower's entry in the voter set up to date.
-    pub(crate) fn own_change(&self) -> Option<Request> {
+    pub(crate) fn own_voter_request(&self) -> Option<Request> {
         let Role::Follower(follower) = &self.role else { return None };
         let (mine, cluster_id) = (self.config.as_voter(), Some(self.config.cluster_id.clone()));
         let (entry, is_dynamic) = (self.voters().get(mine.key.id), self.kraft_version() > 0);
@@ -95,7 +95,7 @@ impl Raft {
     }
 
     /// Handles an UpdateRaftVoter result. The request is not retried after success or UNSUPPORTED_VERSION.
-    pub(crate) fn note_updated(&mut self, error: Code) {
+    pub(crate) fn on_update_voter_result(&mut self, error: Code) {
         if let Role::Follower(follower) = &mut self.role {
             follower.has_updated_leader |= matches!(error, code::NONE | code::UNSUPPORTED_VERSION);
         }
@@ -112,8 +112,8 @@ impl Raft {
         let voters = voters.ok_or(ProposeError::NotLeader)?;
         let first = self.log.end;
         self.append_controls(now, &[Control::KraftVersion(1), Control::Voters(voters)], fx);
-        self.take_latest_voters();
-        self.wake_parked(fx);
+        self.apply_latest_voters();
+        self.complete_delayed_fetches(fx);
         self.maybe_sync(fx);
         Ok(Proposed { first, end: self.log.end })
     }
@@ -126,8 +126,8 @@ impl Raft {
     fn append_voters(&mut self, now: Now, set: VoterSet, fx: &mut RaftEffects) -> Offset {
         let offset = self.log.end;
         self.append_controls(now, &[Control::Voters(set)], fx);
-        self.take_latest_voters();
-        self.wake_parked(fx);
+        self.apply_latest_voters();
+        self.complete_delayed_fetches(fx);
         // The new voter set may have a different majority.
         self.update_high_watermark(now, fx);
         offset
@@ -140,28 +140,24 @@ impl Raft {
         add: AddVoter,
         fx: &mut RaftEffects,
     ) -> Option<Response> {
-        let refused =
-            |error, message| Some(Response::AddVoter(VoterChange { error, message: Some(message) }));
-        if let Some(error) = self.refuse_leader_only(self.election.epoch) {
+        let reject = |error, message| Some(Response::AddVoter(VoterChange { error, message: Some(message) }));
+        if let Some(error) = self.validate_leader_only_request(self.election.epoch) {
             return Some(Response::AddVoter(VoterChange { error, message: None }));
         }
         if add.voter.id.0 < 0 || add.voter.directory.is_zero() {
-            return refused(code::INVALID_REQUEST, "Add voter request didn't include a valid voter");
+            return reject(code::INVALID_REQUEST, "Add voter request didn't include a valid voter");
         }
         let Some(endpoint) = add.endpoints.get(&self.config.listener) else {
-            return refused(
-                code::INVALID_REQUEST,
-                "The new voter has no endpoint on the controller listener",
-            );
+            return reject(code::INVALID_REQUEST, "The new voter has no endpoint on the controller listener");
         };
         let peer = Peer { id: add.voter.id, host: endpoint.host.clone(), port: endpoint.port };
         let voter =
             Voter { key: add.voter, endpoints: add.endpoints, kraft_version_min: 0, kraft_version_max: 0 };
         match self.changeable_voters().map(|voters| voters.added(voter.clone())) {
-            Err((error, message)) => return refused(error, message),
-            Ok(None) => return refused(code::DUPLICATE_VOTER, "The id is in the voter set already"),
+            Err((error, message)) => return reject(error, message),
+            Ok(None) => return reject(code::DUPLICATE_VOTER, "The id is in the voter set already"),
             Ok(Some(set)) if !self.is_recordable(&set) => {
-                return refused(code::INVALID_REQUEST, "The new voter has too many listeners");
+                return reject(code::INVALID_REQUEST, "The new voter has too many listeners");
             }
             Ok(Some(_)) => {}
         }
@@ -170,17 +166,17 @@ impl Raft {
             replica.key == voter.key && replica.last_caught_up.0 > 0 && replica.last_fetch.0 > recent
         };
         if !self.leader().is_some_and(|leader| leader.observers.iter().any(is_caught_up)) {
-            return refused(code::REQUEST_TIMED_OUT, "The new voter is lagging behind");
+            return reject(code::REQUEST_TIMED_OUT, "The new voter is lagging behind");
         }
         // With a duplicate endpoint, the existing voter would receive the new voter's Vote requests.
         let listener = &self.config.listener;
         if self.voters().list().iter().any(|old| old.endpoints.get(listener) == voter.endpoints.get(listener))
         {
-            return refused(code::INVALID_REQUEST, "Another voter has the endpoint of the new one");
+            return reject(code::INVALID_REQUEST, "Another voter has the endpoint of the new one");
         }
         match self.peers.readiness(now.mono, peer.id) {
             Readiness::Ready | Readiness::TimedOut => {}
-            _ => return refused(code::REQUEST_TIMED_OUT, "The new voter can not be asked now"),
+            _ => return reject(code::REQUEST_TIMED_OUT, "The new voter can not be asked now"),
         }
         // As in Kafka, the change times out with the ApiVersions request, regardless of its own timeout
         // field.
@@ -227,7 +223,7 @@ impl Raft {
         let offset = self.append_voters(now, set, fx);
         change.stage = Stage::Added { offset };
         if ack_now && let Some(token) = change.token.take() {
-            fx.push(RaftEffect::Reply { token, response: change.answer(code::NONE, None) });
+            fx.push(RaftEffect::Reply { token, response: change.build_response(code::NONE, None) });
         }
         if let Some(leader) = self.leader() {
             leader.change = Some(change);
@@ -242,19 +238,19 @@ impl Raft {
         remove: &RemoveVoter,
         fx: &mut RaftEffects,
     ) -> Option<Response> {
-        let refused =
+        let reject =
             |error, message| Some(Response::RemoveVoter(VoterChange { error, message: Some(message) }));
-        if let Some(error) = self.refuse_leader_only(self.election.epoch) {
+        if let Some(error) = self.validate_leader_only_request(self.election.epoch) {
             return Some(Response::RemoveVoter(VoterChange { error, message: None }));
         }
         if remove.voter.id.0 < 0 || remove.voter.directory.is_zero() {
-            return refused(code::INVALID_REQUEST, "Remove voter request didn't include a valid voter");
+            return reject(code::INVALID_REQUEST, "Remove voter request didn't include a valid voter");
         }
         let set = match self.changeable_voters() {
-            Err((error, message)) => return refused(error, message),
+            Err((error, message)) => return reject(error, message),
             Ok(voters) => match voters.removed(remove.voter) {
                 Some(set) => set,
-                None => return refused(code::VOTER_NOT_FOUND, "The replica is not a voter, or the last one"),
+                None => return reject(code::VOTER_NOT_FOUND, "The replica is not a voter, or the last one"),
             },
         };
         // Register the change before the append, so that it completes even if the record commits immediately.
@@ -274,11 +270,11 @@ impl Raft {
         fx: &mut RaftEffects,
     ) -> Response {
         let error = self.update_voter(now, update, fx).err().unwrap_or(code::NONE);
-        Response::UpdateVoter(self.standing(error))
+        Response::UpdateVoter(self.leader_status(error))
     }
 
     fn update_voter(&mut self, now: Now, update: &UpdateVoter, fx: &mut RaftEffects) -> Result<(), Code> {
-        if let Some(error) = self.refuse_leader_only(update.epoch) {
+        if let Some(error) = self.validate_leader_only_request(update.epoch) {
             return Err(error);
         }
         let (min, max) = (update.kraft_version_min, update.kraft_version_max);

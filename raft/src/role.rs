@@ -83,7 +83,7 @@ impl Ballot {
         self.count(Some(true)) + self.count(None) < self.majority()
     }
 
-    pub(crate) fn unheard(&self) -> Vec<ReplicaKey> {
+    pub(crate) fn pending_voters(&self) -> Vec<ReplicaKey> {
         self.votes.iter().filter(|(_, vote)| vote.is_none()).map(|(key, _)| *key).collect()
     }
 
@@ -122,7 +122,7 @@ pub(crate) struct Leader {
     pub(crate) epoch_start: Offset,
     pub(crate) voters: Vec<Replica>,
     pub(crate) observers: Vec<Replica>,
-    pub(crate) parked: Vec<Parked>,
+    pub(crate) delayed: Vec<DelayedFetch>,
     /// When the leader resigns if no majority has fetched.
     pub(crate) check_quorum_at: Mono,
     /// Voters that fetched since `check_quorum_at` was set.
@@ -163,7 +163,7 @@ impl Replica {
 
 /// A Fetch that waits for records.
 #[derive(Debug)]
-pub(crate) struct Parked {
+pub(crate) struct DelayedFetch {
     pub(crate) token: RequestToken,
     pub(crate) fetch: Fetch,
     pub(crate) deadline: Mono,
@@ -197,7 +197,7 @@ pub(crate) enum Stage {
 
 impl Change {
     /// Builds the AddRaftVoter or RemoveRaftVoter response.
-    pub(crate) fn answer(&self, error: Code, message: Option<&'static str>) -> Response {
+    pub(crate) fn build_response(&self, error: Code, message: Option<&'static str>) -> Response {
         let outcome = VoterChange { error, message };
         match self.stage {
             Stage::Probe { .. } | Stage::Added { .. } => Response::AddVoter(outcome),

@@ -9,11 +9,11 @@
 mod world;
 
 use protocol::Rng;
-use world::{Trouble, World};
+use world::{FaultProfile, World};
 
-fn run(seeds: std::ops::Range<u64>, voters: i32, observers: i32, trouble: Trouble) {
+fn run(seeds: std::ops::Range<u64>, voters: i32, observers: i32, faults: FaultProfile) {
     for seed in seeds {
-        let mut world = World::new(seed, voters, observers, trouble);
+        let mut world = World::new(seed, voters, observers, faults);
         world.run_for_ms(20_000);
         world.heal();
         world.run_for_ms(30_000);
@@ -23,35 +23,35 @@ fn run(seeds: std::ops::Range<u64>, voters: i32, observers: i32, trouble: Troubl
 
 #[test]
 fn a_single_voter_never_loses_what_it_committed() {
-    run(0..30, 1, 0, Trouble::ALL);
+    run(0..30, 1, 0, FaultProfile::ALL);
 }
 
 #[test]
-fn a_single_voter_feeds_its_observers() {
-    run(100..120, 1, 2, Trouble::ALL);
+fn a_single_voter_replicates_to_observers() {
+    run(100..120, 1, 2, FaultProfile::ALL);
 }
 
 #[test]
 fn three_voters_keep_what_they_committed() {
-    run(200..220, 3, 0, Trouble::ALL);
+    run(200..220, 3, 0, FaultProfile::ALL);
 }
 
 #[test]
 fn three_voters_and_an_observer_keep_what_they_committed() {
-    run(300..310, 3, 1, Trouble::ALL);
+    run(300..310, 3, 1, FaultProfile::ALL);
 }
 
 #[test]
 fn five_voters_keep_what_they_committed() {
-    run(400..408, 5, 0, Trouble::ALL);
+    run(400..408, 5, 0, FaultProfile::ALL);
 }
 
 /// An admin client keeps adding and removing voters (KIP-853), one at a time.
 #[test]
-fn changing_voters_keep_what_was_committed() {
+fn voter_changes_preserve_committed_records() {
     let mut changes = 0;
     for seed in 600..612 {
-        let mut world = World::new(seed, 3, 2, Trouble::RECONFIGURED);
+        let mut world = World::new(seed, 3, 2, FaultProfile::RECONFIGURED);
         world.run_for_ms(40_000);
         world.heal();
         world.run_for_ms(30_000);
@@ -62,9 +62,9 @@ fn changing_voters_keep_what_was_committed() {
 }
 
 #[test]
-fn three_voters_without_trouble_elect_once() {
+fn three_voters_without_faults_keep_a_stable_leader() {
     for seed in 500..520 {
-        let mut world = World::new(seed, 3, 0, Trouble::NONE);
+        let mut world = World::new(seed, 3, 0, FaultProfile::NONE);
         world.run_for_ms(30_000);
         world.assert_agreement();
         assert!(world.highest_epoch() <= 3, "seed {seed}: epoch {}", world.highest_epoch());
@@ -73,9 +73,9 @@ fn three_voters_without_trouble_elect_once() {
 
 /// Failures are reproducible only if the same seed gives the same run.
 #[test]
-fn a_run_follows_from_its_seed() {
+fn the_same_seed_gives_the_same_run() {
     let summary = |seed| {
-        let mut world = World::new(seed, 3, 1, Trouble::ALL);
+        let mut world = World::new(seed, 3, 1, FaultProfile::ALL);
         world.run_for_ms(10_000);
         world.summary()
     };

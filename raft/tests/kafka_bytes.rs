@@ -70,7 +70,7 @@ fn snapshot_contents_are_read() {
 }
 
 #[test]
-fn a_cut_snapshot_is_incomplete_or_an_error() {
+fn a_truncated_snapshot_is_incomplete_or_an_error() {
     for end in 0..BOOTSTRAP_DYNAMIC.len() {
         if let Ok(contents) = snapshot::read(&BOOTSTRAP_DYNAMIC[..end]) {
             assert!(!contents.is_complete, "cut at {end}");
@@ -115,10 +115,10 @@ fn fixed() -> RaftConfig {
 /// Starts on a freshly formatted directory, proposes Kafka's second batch, and compares the log with Kafka's.
 fn first_batches(config: RaftConfig, bootstrap: &[u8], kafka: &[u8]) {
     let kafka = batches(kafka);
-    let mut found = Recovery::new(&config);
-    found.newest_snapshot(id(0, 0), bootstrap.len() as u64, bootstrap).expect("a snapshot");
+    let mut recovery = Recovery::new(&config);
+    recovery.newest_snapshot(id(0, 0), bootstrap.len() as u64, bootstrap).expect("a snapshot");
     let mut fx = RaftEffects::new();
-    let mut raft = Raft::start(config, Rng::new(1), found, at(kafka[0].base_timestamp()), &mut fx);
+    let mut raft = Raft::start(config, Rng::new(1), recovery, at(kafka[0].base_timestamp()), &mut fx);
     let values: Vec<_> = kafka[1]
         .records()
         .expect("not compressed")
@@ -149,7 +149,7 @@ fn the_first_batches_of_a_static_quorum_are_kafkas() {
 /// On a directory that Kafka left, the next epoch begins with a leader change alone: the voters are in the
 /// log already.
 #[test]
-fn a_node_goes_on_where_kafka_stopped() {
+fn a_node_starts_the_next_epoch_on_a_kafka_log() {
     for (config, state, log, written) in [
         (
             dynamic(),
@@ -164,13 +164,13 @@ fn a_node_goes_on_where_kafka_stopped() {
             r#"{"clusterId":"","leaderId":1,"leaderEpoch":2,"votedId":-1,"appliedOffset":0,"currentVoters":[{"voterId":1}],"data_version":0}"#,
         ),
     ] {
-        let mut found = Recovery::new(&config);
-        found.quorum_state(state.as_bytes()).expect("Kafka's");
-        found.log_start(Offset::ZERO).expect("from the start");
-        found.batches(log).expect("Kafka's");
-        let end = found.log_end();
+        let mut recovery = Recovery::new(&config);
+        recovery.quorum_state(state.as_bytes()).expect("Kafka's");
+        recovery.log_start(Offset::ZERO).expect("from the start");
+        recovery.batches(log).expect("Kafka's");
+        let end = recovery.log_end();
         let mut fx = RaftEffects::new();
-        let raft = Raft::start(config, Rng::new(1), found, at(Timestamp(7)), &mut fx);
+        let raft = Raft::start(config, Rng::new(1), recovery, at(Timestamp(7)), &mut fx);
         assert_eq!(raft.role(), RoleName::Leader);
         let effects: Vec<_> = fx.drain().collect();
         assert_eq!(effects[0], RaftEffect::WriteQuorumState { text: written.to_owned() });

@@ -69,7 +69,7 @@ fn a_former_leader_starts_resigned_and_does_not_vote_in_its_epoch() {
 }
 
 #[test]
-fn a_vote_is_durable_before_it_is_given_and_given_once() {
+fn one_vote_per_epoch_is_persisted_before_the_response() {
     check(
         "start voters=3 me=1 log=1:3
          vote from=2 epoch=2 last=1:3
@@ -135,7 +135,7 @@ fn bad_votes_get_kafkas_errors() {
 }
 
 #[test]
-fn an_election_asks_first_and_then_counts() {
+fn an_election_runs_pre_vote_before_vote() {
     check(
         "start voters=3 me=1 log=1:3
          tick 2000
@@ -214,7 +214,7 @@ fn a_prospective_that_loses_goes_back_to_its_leader() {
 }
 
 #[test]
-fn a_peer_without_pre_votes_lets_the_election_go_on_without() {
+fn unsupported_version_skips_pre_vote() {
     check(
         "start voters=3 me=1 log=1:3
          tick 2000
@@ -237,7 +237,7 @@ fn a_peer_without_pre_votes_lets_the_election_go_on_without() {
 }
 
 #[test]
-fn a_leader_holds_positions_against_its_log() {
+fn the_leader_validates_fetch_offset_and_epoch() {
     check(
         "start voters=3 me=1 log=1:3,2:6
          tick 2000
@@ -293,7 +293,7 @@ fn a_leader_holds_positions_against_its_log() {
 }
 
 #[test]
-fn nothing_of_older_epochs_is_committed_before_a_record_of_the_own() {
+fn high_watermark_waits_for_a_record_of_the_current_epoch() {
     check(
         "start voters=3 me=1 log=1:3,2:6
          tick 2000
@@ -388,7 +388,7 @@ fn a_leader_without_a_majority_resigns_and_comes_back_in_a_new_epoch() {
 }
 
 #[test]
-fn a_follower_syncs_before_it_fetches_on() {
+fn a_follower_syncs_before_its_next_fetch() {
     check(
         "start voters=3 me=1 log=1:3
          begin from=2 epoch=2
@@ -462,7 +462,7 @@ fn a_follower_truncates_to_the_leaders_epoch_end_but_not_what_is_committed() {
 }
 
 #[test]
-fn a_follower_that_hears_from_its_leader_gives_no_pre_vote() {
+fn a_follower_rejects_pre_vote_after_a_successful_fetch() {
     check(
         "start voters=3 me=1 log=1:3
          begin from=2 epoch=2
@@ -496,7 +496,7 @@ fn a_follower_that_hears_from_its_leader_gives_no_pre_vote() {
 }
 
 #[test]
-fn the_best_successor_stands_for_election_at_once() {
+fn end_quorum_epoch_makes_the_first_successor_start_an_election() {
     check(
         "start voters=3 me=1 log=1:3
          begin from=2 epoch=2
@@ -544,7 +544,7 @@ fn two_leaders_in_one_epoch_are_a_fault_not_a_panic() {
 }
 
 #[test]
-fn an_observer_finds_the_leader_and_never_votes_itself_in() {
+fn an_observer_never_starts_an_election() {
     check(
         "start voters=2 me=5
          tick 10
@@ -601,7 +601,7 @@ fn an_observer_finds_the_leader_and_never_votes_itself_in() {
 }
 
 #[test]
-fn a_full_disk_takes_back_what_was_promised() {
+fn a_failed_append_rolls_back_the_proposal() {
     check(
         "start voters=1 me=1
          sync
@@ -639,7 +639,7 @@ fn a_full_disk_takes_back_what_was_promised() {
 }
 
 #[test]
-fn a_single_voter_stops_at_once_and_a_leader_hands_over() {
+fn shutdown_waits_for_a_new_leader_only_with_other_voters() {
     check(
         "start voters=1 me=1
          sync
@@ -695,7 +695,7 @@ fn a_single_voter_stops_at_once_and_a_leader_hands_over() {
 }
 
 #[test]
-fn followers_of_a_silent_leader_stand_one_after_the_other() {
+fn elections_are_staggered_after_a_fetch_timeout() {
     check(
         "start voters=3 me=3 log=1:3
          begin from=2 epoch=2

@@ -39,7 +39,7 @@ impl Chaos {
         ReplicaKey { id: BrokerId(self.int()), directory }
     }
 
-    fn place(&mut self) -> LogPosition {
+    fn position(&mut self) -> LogPosition {
         LogPosition { epoch: LeaderEpoch(self.int()), end: Offset(self.long()) }
     }
 
@@ -52,7 +52,7 @@ impl Chaos {
         LeaderEpoch(self.int())
     }
 
-    fn standing(&mut self) -> Standing {
+    fn leader_status(&mut self) -> Standing {
         let error = [0, 0, 0, 6, 74, 75, 42, 125, 98, 8, -1][self.0.below(11) as usize];
         let leader = BrokerId(self.int());
         Standing { error, leader, epoch: self.epoch(), endpoints: self.endpoints() }
@@ -66,7 +66,7 @@ impl Chaos {
                 voter: if self.flag() { ReplicaKey::UNSAID } else { self.key() },
                 replica: self.key(),
                 epoch: self.epoch(),
-                last: self.place(),
+                last: self.position(),
                 pre_vote: self.flag(),
             }),
             1 => Request::BeginQuorumEpoch(BeginQuorumEpoch {
@@ -104,7 +104,7 @@ impl Chaos {
                 cluster_id,
                 replica: self.key(),
                 epoch: self.epoch(),
-                snapshot: self.place(),
+                snapshot: self.position(),
                 position: self.long(),
                 bytes_max: self.int(),
             }),
@@ -112,7 +112,7 @@ impl Chaos {
                 cluster_id,
                 replica: self.key(),
                 epoch: self.epoch(),
-                position: self.place(),
+                position: self.position(),
                 wait_ms_max: self.int(),
                 bytes_max: self.int(),
                 high_watermark: Offset(self.long()),
@@ -139,7 +139,7 @@ impl Chaos {
     }
 
     fn response(&mut self, end: Offset) -> Response {
-        let at = self.standing();
+        let at = self.leader_status();
         match self.0.below(12) {
             0 => Response::Refused([35, 8, 31, -1][self.0.below(4) as usize]),
             1 | 2 => Response::Vote { at, granted: self.flag() },
@@ -153,7 +153,7 @@ impl Chaos {
             7 => Response::AddVoter(VoterChange { error: at.error, message: None }),
             8 => {
                 let now = Now { mono: Mono(0), wall: Timestamp(0) };
-                let id = self.place();
+                let id = self.position();
                 let content = snapshot::Writer::new(id, Timestamp(1), 1, Some(VoterSet::EMPTY), 1000, now);
                 let content = content.finish(now);
                 let size = if self.flag() { content.len() as i64 } else { self.long() };
@@ -165,8 +165,8 @@ impl Chaos {
                 at,
                 high_watermark: Offset(self.long()),
                 log_start: Offset(self.long()),
-                diverging: self.0.one_in(4).then(|| self.place()),
-                snapshot: self.0.one_in(4).then(|| self.place()),
+                diverging: self.0.one_in(4).then(|| self.position()),
+                snapshot: self.0.one_in(4).then(|| self.position()),
                 records: Records::Bytes(self.records(end)),
             }),
         }
@@ -181,9 +181,9 @@ fn no_event_makes_a_node_panic() {
         let voters = [(1, "h", 9), (2, "h", 10), (3, "h", 11)];
         config = config.with_static_voters(&voters[..[1, 3][seed as usize % 2]]);
         let mut now = Now { mono: Mono(0), wall: Timestamp(0) };
-        let found = Recovery::new(&config);
+        let recovery = Recovery::new(&config);
         let mut fx = RaftEffects::new();
-        let mut raft = Raft::start(config, Rng::new(seed), found, now, &mut fx);
+        let mut raft = Raft::start(config, Rng::new(seed), recovery, now, &mut fx);
         let mut calls = Vec::<CallToken>::new();
         let mut syncs = Vec::<SyncToken>::new();
         for step in 0..400 {
@@ -207,8 +207,8 @@ fn no_event_makes_a_node_panic() {
                 10 | 11 => RaftEvent::LogSynced { token: syncs.pop().unwrap_or(SyncToken(99)) },
                 12 => match chaos.0.below(4) {
                     0 => RaftEvent::LogFailed { end: Offset(chaos.long()) },
-                    1 => RaftEvent::SnapshotFrozen { id: chaos.place(), size: 100 },
-                    2 => RaftEvent::DeleteBefore { id: chaos.place() },
+                    1 => RaftEvent::SnapshotFrozen { id: chaos.position(), size: 100 },
+                    2 => RaftEvent::DeleteBefore { id: chaos.position() },
                     _ => RaftEvent::Resign { epoch: chaos.epoch() },
                 },
                 13 => {

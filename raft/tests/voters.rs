@@ -6,7 +6,7 @@ use expect_test::expect;
 use script::check;
 
 #[test]
-fn a_voter_change_is_one_record_and_counts_from_the_log_on() {
+fn a_voter_change_takes_effect_on_append() {
     check(
         "start voters=1 me=1 dynamic
          sync
@@ -106,7 +106,7 @@ fn the_voters_do_not_change_with_kraft_version_0() {
 }
 
 #[test]
-fn a_replica_with_more_listeners_than_a_record_can_hold_is_refused() {
+fn a_voter_with_too_many_listeners_is_rejected() {
     check(
         "start voters=1 me=1 dynamic
          sync
@@ -135,7 +135,7 @@ fn a_replica_with_more_listeners_than_a_record_can_hold_is_refused() {
 }
 
 #[test]
-fn nobody_but_a_voter_ends_an_epoch() {
+fn a_non_voter_cannot_bump_the_epoch() {
     check(
         "start voters=1 me=1
          sync
@@ -214,7 +214,7 @@ fn nobody_but_a_voter_ends_an_epoch() {
 }
 
 #[test]
-fn a_single_voter_leaves_even_the_last_epoch() {
+fn a_single_voter_recovers_from_the_maximum_epoch() {
     check(
         "start voters=1 me=1 epoch=2147483647 log=3:4",
         &expect![[r#"
@@ -240,7 +240,7 @@ fn a_single_voter_leaves_even_the_last_epoch() {
 }
 
 #[test]
-fn no_request_uses_the_epochs_up_and_an_answer_teaches_any() {
+fn a_large_epoch_jump_is_accepted_only_from_a_response() {
     check(
         "start voters=3 me=1 epoch=4 leader=2
          vote from=3 epoch=2147483647 last=4:9
@@ -264,7 +264,7 @@ fn no_request_uses_the_epochs_up_and_an_answer_teaches_any() {
 }
 
 #[test]
-fn voters_whose_leader_does_not_listen_stand_one_after_the_other() {
+fn elections_are_staggered_when_the_leader_is_unreachable() {
     check(
         "start voters=3 me=3 epoch=4 leader=1
          fetched from=1 epoch=4 hw=0

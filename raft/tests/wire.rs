@@ -53,9 +53,9 @@ fn leader() -> Raft {
     let config = RaftConfig::controller(BrokerId(1), Uuid::ZERO, "Y29yZWxvZy1nb2xkZW4tMQ")
         .listening_on("127.0.0.1", 39307)
         .with_static_voters(&[(1, "127.0.0.1", 39307)]);
-    let found = Recovery::new(&config);
+    let recovery = Recovery::new(&config);
     let mut fx = RaftEffects::new();
-    let mut raft = Raft::start(config, Rng::new(1), found, NOW, &mut fx);
+    let mut raft = Raft::start(config, Rng::new(1), recovery, NOW, &mut fx);
     let values = vec![Bytes::from_static(b"x"); 562];
     raft.propose(NOW, LeaderEpoch(1), &values, &mut fx).expect("the node is leader");
     let syncs: Vec<_> = fx
@@ -68,7 +68,7 @@ fn leader() -> Raft {
     raft
 }
 
-fn answer(raft: &mut Raft, key: ApiKey, version: i16, body: &[u8]) -> Option<Vec<u8>> {
+fn respond(raft: &mut Raft, key: ApiKey, version: i16, body: &[u8]) -> Option<Vec<u8>> {
     let request = match wire::decode_request(key, version, body)?.ok()? {
         Inbound::Answer(body) => return body.ok(),
         Inbound::Request(request) => request,
@@ -85,23 +85,23 @@ fn answer(raft: &mut Raft, key: ApiKey, version: i16, body: &[u8]) -> Option<Vec
 }
 
 #[test]
-fn answers_are_kafkas() {
+fn quorum_responses_match_kafka() {
     let mut raft = leader();
     for &(key, version, request, expected) in KAFKA {
-        let answer = answer(&mut raft, key, version, &bytes(request)).expect("a response");
-        assert_eq!(answer, bytes(expected), "{key:?} v{version} {request}");
+        let actual = respond(&mut raft, key, version, &bytes(request)).expect("a response");
+        assert_eq!(actual, bytes(expected), "{key:?} v{version} {request}");
     }
 }
 
 /// Any input yields a response or an error, never a panic, and the node remains leader.
 #[test]
-fn broken_requests_do_no_harm() {
+fn malformed_requests_do_not_change_the_leader() {
     let mut raft = leader();
     let mut rng = Rng::new(11);
     for &(key, version, request, _) in KAFKA {
         let good = bytes(request);
         for cut in 0..good.len() {
-            let _ = answer(&mut raft, key, version, &good[..cut]);
+            let _ = respond(&mut raft, key, version, &good[..cut]);
         }
         for _ in 0..500 {
             let mut bad = good.clone();
@@ -109,14 +109,14 @@ fn broken_requests_do_no_harm() {
                 let at = rng.below(bad.len() as u64) as usize;
                 bad[at] = rng.next_u64() as u8;
             }
-            let _ = answer(&mut raft, key, version, &bad);
+            let _ = respond(&mut raft, key, version, &bad);
         }
     }
     assert_eq!(raft.leader_and_epoch().leader, Some(BrokerId(1)));
 }
 
 #[test]
-fn other_partitions_are_refused_as_kafka_refuses_them() {
+fn requests_for_other_partitions_get_kafkas_errors() {
     // DescribeQuorum of topic "t", partition 3.
     let body = wire::decode_request(ApiKey::DescribeQuorum, 0, &bytes("0202740200000003000000"));
     let Some(Ok(Inbound::Answer(Ok(body)))) = body else { panic!("{body:?}") };
@@ -145,7 +145,7 @@ fn other_partitions_are_refused_as_kafka_refuses_them() {
 }
 
 #[test]
-fn broken_answers_are_errors() {
+fn malformed_responses_do_not_panic() {
     let mut rng = Rng::new(12);
     for &(key, version, _, response) in KAFKA {
         let good = bytes(response);

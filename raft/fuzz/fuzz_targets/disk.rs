@@ -40,33 +40,33 @@ fuzz_target!(|bytes: &[u8]| {
         rest = tail;
         Some(piece)
     };
-    let mut found = Recovery::new(&config);
+    let mut recovery = Recovery::new(&config);
     let Some(text) = next() else { return };
     if let Ok(election) = quorum_state::read(text) {
         let version = i16::from(flags & 4 != 0);
         let again = quorum_state::write(&election, version, &config.static_voters);
         let again = quorum_state::read(again.as_bytes()).expect("the encoding round-trips");
         assert_eq!((again.epoch, again.leader), (election.epoch, election.leader));
-        let _ = found.quorum_state(text);
+        let _ = recovery.quorum_state(text);
     }
     let Some(head) = next() else { return };
-    let head = put_right(head);
+    let head = fix_checksums(head);
     let _ = snapshot::read(&head);
     let id = LogPosition { epoch: LeaderEpoch(i32::from(end & 7)), end: Offset(i64::from(end >> 3)) };
-    if !head.is_empty() && found.newest_snapshot(id, head.len() as u64, &head).is_err() {
+    if !head.is_empty() && recovery.newest_snapshot(id, head.len() as u64, &head).is_err() {
         return;
     }
-    if found.log_start(Offset(i64::from(flags >> 4))).is_err() {
+    if recovery.log_start(Offset(i64::from(flags >> 4))).is_err() {
         return;
     }
     let Some(log) = next() else { return };
-    if found.batches(&put_right(log)).is_err() {
+    if recovery.batches(&fix_checksums(log)).is_err() {
         return;
     }
-    let log_end = found.log_end();
+    let log_end = recovery.log_end();
     let mut fx = RaftEffects::new();
     let mut now = Now { mono: Mono(1), wall: Timestamp(1) };
-    let mut raft = Raft::start(config, Rng::new(1), found, now, &mut fx);
+    let mut raft = Raft::start(config, Rng::new(1), recovery, now, &mut fx);
     assert!(log_end >= Offset::ZERO);
     for number in 0..8 {
         fx.clear();
@@ -88,7 +88,7 @@ fuzz_target!(|bytes: &[u8]| {
 });
 
 /// Recomputes the batch CRCs, which a fuzzer cannot guess.
-fn put_right(bytes: &[u8]) -> Vec<u8> {
+fn fix_checksums(bytes: &[u8]) -> Vec<u8> {
     let mut out = bytes.to_vec();
     let mut at = 0;
     for size in Batches::new(bytes).map_while(|batch| Some(batch.ok()?.total_len())) {

@@ -240,16 +240,16 @@ pub fn decode_response(
         ApiKey::Vote => VoteResponse::decode(r, version).map(|x| {
             let p = x.topics.iter().flat_map(|t| &t.partitions).next();
             let nodes = x.node_endpoints.iter().map(|e| (e.node_id, &e.host, Some(e.port)));
-            or_refused(x.error_code, p, |p| Response::Vote {
-                at: standing(p.error_code, p.leader_id, p.leader_epoch, nodes, listener),
+            or_top_level_error(x.error_code, p, |p| Response::Vote {
+                at: leader_status(p.error_code, p.leader_id, p.leader_epoch, nodes, listener),
                 granted: p.vote_granted,
             })
         }),
         ApiKey::BeginQuorumEpoch => BeginQuorumEpochResponse::decode(r, version).map(|x| {
             let p = x.topics.iter().flat_map(|t| &t.partitions).next();
             let nodes = x.node_endpoints.iter().map(|e| (e.node_id, &e.host, Some(e.port)));
-            or_refused(x.error_code, p, |p| {
-                Response::BeginQuorumEpoch(standing(
+            or_top_level_error(x.error_code, p, |p| {
+                Response::BeginQuorumEpoch(leader_status(
                     p.error_code,
                     p.leader_id,
                     p.leader_epoch,
@@ -261,22 +261,28 @@ pub fn decode_response(
         ApiKey::EndQuorumEpoch => EndQuorumEpochResponse::decode(r, version).map(|x| {
             let p = x.topics.iter().flat_map(|t| &t.partitions).next();
             let nodes = x.node_endpoints.iter().map(|e| (e.node_id, &e.host, Some(e.port)));
-            or_refused(x.error_code, p, |p| {
-                Response::EndQuorumEpoch(standing(p.error_code, p.leader_id, p.leader_epoch, nodes, listener))
+            or_top_level_error(x.error_code, p, |p| {
+                Response::EndQuorumEpoch(leader_status(
+                    p.error_code,
+                    p.leader_id,
+                    p.leader_epoch,
+                    nodes,
+                    listener,
+                ))
             })
         }),
         ApiKey::Fetch => FetchResponse::decode(r, version).map(|x| {
             let p = x.responses.iter().flat_map(|t| &t.partitions).next();
             let nodes = x.node_endpoints.iter().map(|e| (e.node_id, &e.host, u16::try_from(e.port).ok()));
-            or_refused(x.error_code, p, |p| Response::Fetch(fetched(body, p, nodes, listener)))
+            or_top_level_error(x.error_code, p, |p| Response::Fetch(fetched(body, p, nodes, listener)))
         }),
         ApiKey::FetchSnapshot => FetchSnapshotResponse::decode(r, version).map(|x| {
             let p = x.topics.iter().flat_map(|t| &t.partitions).next();
             let nodes = x.node_endpoints.iter().map(|e| (e.node_id, &e.host, Some(e.port)));
-            or_refused(x.error_code, p, |p| {
+            or_top_level_error(x.error_code, p, |p| {
                 let (leader, epoch) = (p.current_leader.leader_id, p.current_leader.leader_epoch);
                 Response::FetchSnapshot(FetchedSnapshot {
-                    at: standing(p.error_code, leader, epoch, nodes, listener),
+                    at: leader_status(p.error_code, leader, epoch, nodes, listener),
                     snapshot: position(p.snapshot_id.epoch, p.snapshot_id.end_offset),
                     size: p.size,
                     position: p.position,
@@ -288,7 +294,7 @@ pub fn decode_response(
             let leader = x.current_leader;
             let node = (leader.leader_id, &leader.host, u16::try_from(leader.port).ok());
             let nodes = std::iter::once(node).filter(|(_, host, _)| !host.is_empty());
-            Response::UpdateVoter(standing(
+            Response::UpdateVoter(leader_status(
                 x.error_code,
                 leader.leader_id,
                 leader.leader_epoch,
@@ -311,7 +317,7 @@ pub fn decode_response(
     })
 }
 
-fn or_refused<P>(error: Code, partition: Option<&P>, read: impl FnOnce(&P) -> Response) -> Response {
+fn or_top_level_error<P>(error: Code, partition: Option<&P>, read: impl FnOnce(&P) -> Response) -> Response {
     match partition {
         _ if error != code::NONE => Response::Refused(error),
         Some(partition) => read(partition),
@@ -334,7 +340,7 @@ fn slice(body: &Bytes, part: &[u8]) -> Bytes {
     }
 }
 
-fn standing<'a>(
+fn leader_status<'a>(
     error: Code,
     leader: i32,
     epoch: i32,
@@ -358,7 +364,7 @@ fn fetched<'a>(
 ) -> Fetched {
     let (diverging, snapshot) = (p.diverging_epoch, p.snapshot_id);
     Fetched {
-        at: standing(
+        at: leader_status(
             p.error_code,
             p.current_leader.leader_id,
             p.current_leader.leader_epoch,

@@ -55,14 +55,14 @@ fn endpoints<T>(list: Vec<T>, parts: impl Fn(T) -> (String, String, u16)) -> End
 }
 
 /// Returns the request's partition entry if the request addresses only the metadata partition.
-fn sole<T, P>(
+fn single_partition<T, P>(
     topics: Vec<T>,
-    about: impl Fn(&T) -> bool,
+    is_metadata_topic: impl Fn(&T) -> bool,
     partitions: impl Fn(T) -> Vec<P>,
     index: impl Fn(&P) -> i32,
 ) -> Option<P> {
     let [topic] = <[T; 1]>::try_from(topics).ok()?;
-    if !about(&topic) {
+    if !is_metadata_topic(&topic) {
         return None;
     }
     let [partition] = <[P; 1]>::try_from(partitions(topic)).ok()?;
@@ -111,20 +111,22 @@ pub fn decode_request(key: ApiKey, version: i16, body: &[u8]) -> Option<Result<I
 }
 
 /// Builds the top-level error with which most APIs reject a request for another partition.
-fn refused(key: ApiKey, version: i16) -> Inbound {
+fn reject(key: ApiKey, version: i16) -> Inbound {
     let response = Response::Refused(code::INVALID_REQUEST);
-    answer(|out| encode_response(out, key, version, &response, ""))
+    respond(|out| encode_response(out, key, version, &response, ""))
 }
 
-fn answer(write: impl FnOnce(&mut Vec<u8>) -> Result<(), EncodeError>) -> Inbound {
+fn respond(write: impl FnOnce(&mut Vec<u8>) -> Result<(), EncodeError>) -> Inbound {
     let mut out = Vec::new();
     Inbound::Answer(write(&mut out).map(|()| out))
 }
 
 fn vote_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeError> {
     let x = VoteRequest::decode(r, version)?;
-    let Some(p) = sole(x.topics, |t| t.topic_name == TOPIC, |t| t.partitions, |p| p.partition_index) else {
-        return Ok(refused(ApiKey::Vote, version));
+    let Some(p) =
+        single_partition(x.topics, |t| t.topic_name == TOPIC, |t| t.partitions, |p| p.partition_index)
+    else {
+        return Ok(reject(ApiKey::Vote, version));
     };
     Ok(Inbound::Request(Request::Vote(Vote {
         cluster_id: text(x.cluster_id),
@@ -138,8 +140,10 @@ fn vote_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeError
 
 fn begin_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeError> {
     let x = BeginQuorumEpochRequest::decode(r, version)?;
-    let Some(p) = sole(x.topics, |t| t.topic_name == TOPIC, |t| t.partitions, |p| p.partition_index) else {
-        return Ok(refused(ApiKey::BeginQuorumEpoch, version));
+    let Some(p) =
+        single_partition(x.topics, |t| t.topic_name == TOPIC, |t| t.partitions, |p| p.partition_index)
+    else {
+        return Ok(reject(ApiKey::BeginQuorumEpoch, version));
     };
     Ok(Inbound::Request(Request::BeginQuorumEpoch(BeginQuorumEpoch {
         cluster_id: text(x.cluster_id),
@@ -152,8 +156,10 @@ fn begin_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeErro
 
 fn end_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeError> {
     let x = EndQuorumEpochRequest::decode(r, version)?;
-    let Some(p) = sole(x.topics, |t| t.topic_name == TOPIC, |t| t.partitions, |p| p.partition_index) else {
-        return Ok(refused(ApiKey::EndQuorumEpoch, version));
+    let Some(p) =
+        single_partition(x.topics, |t| t.topic_name == TOPIC, |t| t.partitions, |p| p.partition_index)
+    else {
+        return Ok(reject(ApiKey::EndQuorumEpoch, version));
     };
     let successors = if p.preferred_candidates.is_empty() {
         p.preferred_successors.iter().map(|&id| ReplicaKey::of(BrokerId(id))).collect()
@@ -173,9 +179,9 @@ fn fetch_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeErro
     let x = FetchRequest::decode(r, version)?;
     let replica = if version >= 15 { x.replica_state.replica_id } else { x.replica_id };
     // Match by topic id only. A Fetch before v13 uses the topic name, and Kafka's controllers reject it.
-    let about = |t: &fetch::FetchTopic<'_>| t.topic_id == Uuid::METADATA_TOPIC;
-    let Some(p) = sole(x.topics, about, |t| t.partitions, |p| p.partition) else {
-        return Ok(refused(ApiKey::Fetch, version));
+    let is_metadata_topic = |t: &fetch::FetchTopic<'_>| t.topic_id == Uuid::METADATA_TOPIC;
+    let Some(p) = single_partition(x.topics, is_metadata_topic, |t| t.partitions, |p| p.partition) else {
+        return Ok(reject(ApiKey::Fetch, version));
     };
     Ok(Inbound::Request(Request::Fetch(Fetch {
         cluster_id: text(x.cluster_id),
@@ -191,13 +197,13 @@ fn fetch_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeErro
 fn fetch_snapshot_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeError> {
     let x = FetchSnapshotRequest::decode(r, version)?;
     let Some(first) = x.topics.first() else {
-        return Ok(refused(ApiKey::FetchSnapshot, version));
+        return Ok(reject(ApiKey::FetchSnapshot, version));
     };
     if x.topics.len() != 1 && first.partitions.len() != 1 {
-        return Ok(refused(ApiKey::FetchSnapshot, version));
+        return Ok(reject(ApiKey::FetchSnapshot, version));
     }
-    let asked = x.topics.iter().filter(|t| t.name == TOPIC).flat_map(|t| &t.partitions);
-    let Some(p) = asked.into_iter().find(|p| p.partition == PARTITION) else {
+    let requested = x.topics.iter().filter(|t| t.name == TOPIC).flat_map(|t| &t.partitions);
+    let Some(p) = requested.into_iter().find(|p| p.partition == PARTITION) else {
         let index = first.partitions.first().map_or(0, |p| p.partition);
         let partition = fetch_snapshot::ResponsePartitionSnapshot {
             index,
@@ -207,7 +213,7 @@ fn fetch_snapshot_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, D
         let topic =
             fetch_snapshot::ResponseTopicSnapshot { name: first.name.clone(), partitions: vec![partition] };
         let response = FetchSnapshotResponse { topics: vec![topic], ..Default::default() };
-        return Ok(answer(|out| response.encode(out, version)));
+        return Ok(respond(|out| response.encode(out, version)));
     };
     Ok(Inbound::Request(Request::FetchSnapshot(FetchSnapshot {
         replica: key(x.replica_id, p.replica_directory_id),
@@ -241,7 +247,7 @@ fn describe_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeE
     };
     let response =
         DescribeQuorumResponse { topics: x.topics.into_iter().map(topic).collect(), ..Default::default() };
-    Ok(answer(|out| response.encode(out, version)))
+    Ok(respond(|out| response.encode(out, version)))
 }
 
 /// Returns the default error message for a code.
@@ -260,7 +266,7 @@ pub fn encode_response(
     listener: &str,
 ) -> Result<(), EncodeError> {
     match response {
-        Response::Refused(error) => encode_refusal(out, key, version, *error),
+        Response::Refused(error) => encode_top_level_error(out, key, version, *error),
         Response::Vote { at, granted } => {
             let partition = vote::ResponsePartitionData {
                 partition_index: PARTITION,
@@ -318,7 +324,7 @@ pub fn encode_response(
             EndQuorumEpochResponse { error_code: code::NONE, topics, node_endpoints }.encode(out, version)
         }
         Response::Fetch(fetched) => encode_fetched(out, version, fetched, listener),
-        Response::FetchSnapshot(piece) => encode_piece(out, version, piece, listener),
+        Response::FetchSnapshot(chunk) => encode_snapshot_chunk(out, version, chunk, listener),
         Response::DescribeQuorum(quorum) => encode_quorum(out, version, quorum),
         Response::AddVoter(VoterChange { error, message }) => AddRaftVoterResponse {
             throttle_time_ms: 0,
@@ -358,7 +364,12 @@ fn leader_endpoint<'a>(
     at.endpoints.get(listener).filter(|_| known).into_iter()
 }
 
-fn encode_refusal(out: &mut Vec<u8>, key: ApiKey, version: i16, error_code: Code) -> Result<(), EncodeError> {
+fn encode_top_level_error(
+    out: &mut Vec<u8>,
+    key: ApiKey,
+    version: i16,
+    error_code: Code,
+) -> Result<(), EncodeError> {
     match key {
         ApiKey::Vote => VoteResponse { error_code, ..Default::default() }.encode(out, version),
         ApiKey::BeginQuorumEpoch => {
@@ -427,7 +438,7 @@ fn encode_fetched(out: &mut Vec<u8>, version: i16, x: &Fetched, listener: &str) 
     FetchResponse { responses: vec![topic], node_endpoints, ..Default::default() }.encode(out, version)
 }
 
-fn encode_piece(
+fn encode_snapshot_chunk(
     out: &mut Vec<u8>,
     version: i16,
     x: &FetchedSnapshot,

@@ -160,8 +160,8 @@ impl Bench {
             "shutdown" => RaftEvent::Shutdown,
             _ => {
                 let from = words.get("from").expect("from= is set");
-                let asked = |(peer, _): &(BrokerId, CallToken)| from == "any" || peer.to_string() == from;
-                let index = self.calls.iter().rposition(asked).expect("a request is in flight");
+                let is_peer = |(peer, _): &(BrokerId, CallToken)| from == "any" || peer.to_string() == from;
+                let index = self.calls.iter().rposition(is_peer).expect("a request is in flight");
                 let (peer, call) = self.calls.remove(index);
                 if command == "unreachable" {
                     return RaftEvent::Unreachable { call };
@@ -181,7 +181,7 @@ impl Bench {
                 RaftEffect::Sync { token } => self.sync = Some(*token),
                 _ => {}
             }
-            writeln!(out, "  {}", shown(&effect)).expect("a string");
+            writeln!(out, "  {}", format_effect(&effect)).expect("a string");
         }
     }
 }
@@ -197,7 +197,7 @@ fn start(words: &Words<'_>, now: Now, fx: &mut RaftEffects) -> Raft {
         config = config.with_static_voters(&voters);
     }
     config.bootstrap_servers.extend(words.number("bootstrap").map(|port| ("seed".to_owned(), port as u16)));
-    let mut found = Recovery::new(&config);
+    let mut recovery = Recovery::new(&config);
     let election = quorum_state::Election {
         epoch: words.epoch(),
         leader: words.number("leader").map(|id| BrokerId(id as i32)),
@@ -205,7 +205,7 @@ fn start(words: &Words<'_>, now: Now, fx: &mut RaftEffects) -> Raft {
     };
     if words.get("epoch").is_some() {
         let text = quorum_state::write(&election, 0, &VoterSet::EMPTY);
-        found.quorum_state(text.as_bytes()).expect("just written");
+        recovery.quorum_state(text.as_bytes()).expect("just written");
     }
     if words.has("dynamic") {
         let voter = |id| Voter {
@@ -217,17 +217,19 @@ fn start(words: &Words<'_>, now: Now, fx: &mut RaftEffects) -> Raft {
         let set = VoterSet::new((1..=words.int("voters", 1)).map(voter).collect());
         let writer = snapshot::Writer::new(SnapshotId::BOOTSTRAP, now.wall, 1, Some(set), 1 << 20, now);
         let content = writer.finish(now);
-        found.newest_snapshot(SnapshotId::BOOTSTRAP, content.len() as u64, &content).expect("just written");
+        recovery
+            .newest_snapshot(SnapshotId::BOOTSTRAP, content.len() as u64, &content)
+            .expect("just written");
     }
     let mut first = Offset::ZERO;
     for part in words.get("log").into_iter().flat_map(|log| log.split(',')) {
         let (epoch, end) = part.split_once(':').expect("epoch:end");
         let end = Offset(end.parse().expect("an end"));
         let batch = batch(first, LeaderEpoch(epoch.parse().expect("an epoch")), end.0 - first.0);
-        found.batches(&batch).expect("just written");
+        recovery.batches(&batch).expect("just written");
         first = end;
     }
-    Raft::start(config, Rng::new(1), found, now, fx)
+    Raft::start(config, Rng::new(1), recovery, now, fx)
 }
 
 fn batch(first: Offset, epoch: LeaderEpoch, count: i64) -> Vec<u8> {
@@ -303,7 +305,7 @@ fn request(command: &str, words: &Words<'_>) -> Option<Request> {
 
 fn response(command: &str, words: &Words<'_>, peer: BrokerId) -> Response {
     let default_leader = if command == "fetched" { peer.0 } else { -1 };
-    let standing = Standing {
+    let status = Standing {
         error: words.int("error", 0) as i16,
         leader: BrokerId(words.int("leader", default_leader)),
         epoch: words.epoch(),
@@ -312,14 +314,14 @@ fn response(command: &str, words: &Words<'_>, peer: BrokerId) -> Response {
             .map_or(Endpoints::EMPTY, |port| at(port as u16, words.int("leader", default_leader))),
     };
     match command {
-        "voted" => Response::Vote { at: standing, granted: words.has("granted") },
+        "voted" => Response::Vote { at: status, granted: words.has("granted") },
         "unsupported" => Response::Refused(code::UNSUPPORTED_VERSION),
         "versions" => Response::ApiVersions {
             error: code::NONE,
             kraft_versions: Some((words.int("min", 0) as i16, words.int("max", 0) as i16)),
         },
         "fetched" => Response::Fetch(Fetched {
-            at: standing,
+            at: status,
             high_watermark: Offset(words.number("hw").unwrap_or(-1)),
             log_start: Offset::ZERO,
             diverging: words.position("diverging"),
@@ -334,7 +336,7 @@ fn response(command: &str, words: &Words<'_>, peer: BrokerId) -> Response {
     }
 }
 
-fn shown(effect: &RaftEffect) -> String {
+fn format_effect(effect: &RaftEffect) -> String {
     match effect {
         RaftEffect::WriteQuorumState { text } => {
             let election = quorum_state::read(text.as_bytes()).expect("just written");
@@ -361,10 +363,10 @@ fn shown(effect: &RaftEffect) -> String {
             format!("append at {offset}:{what}")
         }
         RaftEffect::Send { to, request, .. } if to.port != 9093 => {
-            format!("send {} at port {} {}", to.id, to.port, asked(request))
+            format!("send {} at port {} {}", to.id, to.port, format_request(request))
         }
-        RaftEffect::Send { to, request, .. } => format!("send {} {}", to.id, asked(request)),
-        RaftEffect::Reply { token, response } => format!("reply {} {}", token.0, answered(response)),
+        RaftEffect::Send { to, request, .. } => format!("send {} {}", to.id, format_request(request)),
+        RaftEffect::Reply { token, response } => format!("reply {} {}", token.0, format_response(response)),
         RaftEffect::Committed { end } => format!("committed to {end}"),
         RaftEffect::LeaderChanged(now) => {
             format!(
@@ -379,49 +381,51 @@ fn shown(effect: &RaftEffect) -> String {
     }
 }
 
-fn place(position: LogPosition) -> String {
+fn format_position(position: LogPosition) -> String {
     format!("{}:{}", position.epoch, position.end)
 }
 
-fn asked(request: &Request) -> String {
+fn format_request(request: &Request) -> String {
     match request {
-        Request::Vote(x) if x.pre_vote => format!("pre-vote epoch {} last {}", x.epoch, place(x.last)),
-        Request::Vote(x) => format!("vote epoch {} last {}", x.epoch, place(x.last)),
+        Request::Vote(x) if x.pre_vote => {
+            format!("pre-vote epoch {} last {}", x.epoch, format_position(x.last))
+        }
+        Request::Vote(x) => format!("vote epoch {} last {}", x.epoch, format_position(x.last)),
         Request::BeginQuorumEpoch(x) => format!("begin epoch {}", x.epoch),
         Request::EndQuorumEpoch(x) => {
             let ids: Vec<_> = x.successors.iter().map(|key| key.id).collect();
             format!("end epoch {} successors {ids:?}", x.epoch)
         }
         Request::Fetch(x) => {
-            format!("fetch epoch {} at {} hw {}", x.epoch, place(x.position), x.high_watermark)
+            format!("fetch epoch {} at {} hw {}", x.epoch, format_position(x.position), x.high_watermark)
         }
         other => format!("{other:?}"),
     }
 }
 
-fn answered(response: &Response) -> String {
-    let standing = |at: &Standing| {
+fn format_response(response: &Response) -> String {
+    let status = |at: &Standing| {
         let error = if at.error == 0 { String::new() } else { format!("error {} ", at.error) };
         format!("{error}epoch {} leader {}", at.epoch, at.leader)
     };
     match response {
         Response::Refused(error) => format!("refused {error}"),
         Response::Vote { at, granted } => {
-            format!("{} {}", if *granted { "granted" } else { "rejected" }, standing(at))
+            format!("{} {}", if *granted { "granted" } else { "rejected" }, status(at))
         }
         Response::BeginQuorumEpoch(at) | Response::EndQuorumEpoch(at) | Response::UpdateVoter(at) => {
-            standing(at)
+            status(at)
         }
         Response::Fetch(x) => {
-            let mut line = format!("{} hw {}", standing(&x.at), x.high_watermark);
+            let mut line = format!("{} hw {}", status(&x.at), x.high_watermark);
             if let Records::Read(read) = x.records {
                 write!(line, " records {}..{}", read.from, read.end).expect("a string");
             }
             if let Some(position) = x.diverging {
-                write!(line, " diverging {}", place(position)).expect("a string");
+                write!(line, " diverging {}", format_position(position)).expect("a string");
             }
             if let Some(position) = x.snapshot {
-                write!(line, " snapshot {}", place(position)).expect("a string");
+                write!(line, " snapshot {}", format_position(position)).expect("a string");
             }
             line
         }

@@ -80,7 +80,7 @@ impl Disk {
     }
 
     /// The second oldest snapshot, if there are three or more.
-    pub fn oldest_but_one(&self) -> Option<LogPosition> {
+    pub fn second_oldest_snapshot(&self) -> Option<LogPosition> {
         let (&(end, epoch), _) = self.snapshots.iter().nth(1)?;
         (self.snapshots.len() > 2).then_some(LogPosition { epoch, end })
     }
@@ -94,24 +94,24 @@ impl Disk {
     }
 
     pub fn recover(&mut self, config: &RaftConfig) -> Recovery {
-        let mut found = Recovery::new(config);
+        let mut recovery = Recovery::new(config);
         if let Some(text) = &self.quorum_state {
-            found.quorum_state(text.as_bytes()).expect("written by a node");
+            recovery.quorum_state(text.as_bytes()).expect("written by a node");
         }
         let newest = self.snapshots.last_key_value().map(|(&key, _)| key);
         for (&(end, epoch), content) in &self.snapshots {
             let id = LogPosition { epoch, end };
             if Some((end, epoch)) == newest {
-                found.newest_snapshot(id, content.len() as u64, content).expect("written by a node");
+                recovery.newest_snapshot(id, content.len() as u64, content).expect("written by a node");
             } else {
-                found.older_snapshot(id, content.len() as u64);
+                recovery.older_snapshot(id, content.len() as u64);
             }
         }
-        found.log_start(self.start).expect("a snapshot covers the deleted prefix");
+        recovery.log_start(self.start).expect("a snapshot covers the deleted prefix");
         for batch in &self.batches {
-            found.batches(&batch.bytes).expect("written by a node");
+            recovery.batches(&batch.bytes).expect("written by a node");
         }
-        found
+        recovery
     }
 
     pub fn read(&self, from: Offset, end: Offset) -> Bytes {

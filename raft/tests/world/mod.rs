@@ -20,7 +20,7 @@ const ADMIN: u64 = 1 << 60;
 
 /// Fault rates, each as one in N. Zero disables the fault.
 #[derive(Clone, Copy, Debug)]
-pub struct Trouble {
+pub struct FaultProfile {
     /// Messages lost.
     loss: u64,
     /// Crashes, before any effect.
@@ -41,7 +41,7 @@ pub struct Trouble {
     reconfigure: u64,
 }
 
-impl Trouble {
+impl FaultProfile {
     pub const NONE: Self = Self {
         loss: 0,
         crash: 0,
@@ -98,15 +98,15 @@ fn over_the_wire(rng: &mut Rng, old_too: bool, request: &Request) -> Option<(i16
 
 /// The node and incarnation that sent a request.
 #[derive(Clone, Copy, Debug)]
-struct Asker {
+struct Requester {
     node: usize,
-    life: u64,
+    incarnation: u64,
 }
 
 #[derive(Debug)]
 enum Arrival {
     Request {
-        from: Asker,
+        from: Requester,
         call: CallToken,
         version: i16,
         request: Request,
@@ -134,11 +134,11 @@ struct Replica {
     disk: Disk,
     raft: Option<Raft>,
     /// Counts restarts. Messages in flight to an earlier incarnation are dropped.
-    life: u64,
+    incarnation: u64,
     applied: Offset,
-    cut_until: u64,
+    isolated_until: u64,
     /// The sender, call token and API of each pending request.
-    asked: BTreeMap<u64, (Asker, CallToken, (ApiKey, i16))>,
+    pending: BTreeMap<u64, (Requester, CallToken, (ApiKey, i16))>,
     leads: Option<LeaderEpoch>,
     /// The next tick queued.
     tick_at: u64,
@@ -147,7 +147,7 @@ struct Replica {
 pub struct World {
     seed: u64,
     rng: Rng,
-    trouble: Trouble,
+    faults: FaultProfile,
     now: u64,
     nodes: Vec<Replica>,
     voters: usize,
@@ -163,11 +163,11 @@ pub struct World {
 }
 
 impl World {
-    pub fn new(seed: u64, voters: i32, observers: i32, trouble: Trouble) -> Self {
+    pub fn new(seed: u64, voters: i32, observers: i32, faults: FaultProfile) -> Self {
         let mut rng = Rng::new(seed);
         let names: Vec<_> = (1..=voters).map(|id| (id, format!("n{id}"))).collect();
         let list: Vec<_> = names.iter().map(|(id, host)| (*id, host.as_str(), 9093)).collect();
-        let dynamic = trouble.reconfigure > 0;
+        let dynamic = faults.reconfigure > 0;
         let servers: Vec<_> = (1..=voters + observers).map(|id| (format!("n{id}"), 9093)).collect();
         let mut nodes: Vec<Replica> = Vec::new();
         for id in 1..=voters + observers {
@@ -181,10 +181,10 @@ impl World {
                 config: RaftConfig { controller, bootstrap_servers, ..config },
                 disk: Disk::default(),
                 raft: None,
-                life: 0,
+                incarnation: 0,
                 applied: Offset::ZERO,
-                cut_until: 0,
-                asked: BTreeMap::new(),
+                isolated_until: 0,
+                pending: BTreeMap::new(),
                 leads: None,
                 tick_at: u64::MAX,
             });
@@ -192,7 +192,7 @@ impl World {
         let mut world = Self {
             seed,
             rng,
-            trouble,
+            faults,
             now: 1_000 * MS,
             nodes,
             voters: voters as usize,
@@ -257,31 +257,31 @@ impl World {
     fn send(&mut self, node: usize, after: u64, arrival: Arrival) {
         let number = self.next;
         self.next += 1;
-        let life = self.nodes[node].life;
-        self.queue.push(Reverse((self.now + after, number, node, life)));
+        let incarnation = self.nodes[node].incarnation;
+        self.queue.push(Reverse((self.now + after, number, node, incarnation)));
         self.arrivals.insert(number, arrival);
     }
 
-    fn answer(&mut self, to: Asker, after: u64, arrival: Arrival) {
-        if to.life == self.nodes[to.node].life {
+    fn respond(&mut self, to: Requester, after: u64, arrival: Arrival) {
+        if to.incarnation == self.nodes[to.node].incarnation {
             self.send(to.node, after, arrival);
         }
     }
 
     pub fn run_for_ms(&mut self, ms: u64) {
         let end = self.now + ms * MS;
-        while let Some(Reverse((at, number, node, life))) = self.queue.peek().copied() {
+        while let Some(Reverse((at, number, node, incarnation))) = self.queue.peek().copied() {
             if at > end {
                 break;
             }
             self.queue.pop();
             self.now = self.now.max(at);
             let arrival = self.arrivals.remove(&number).expect("queued with it");
-            let lives_on = matches!(arrival, Arrival::Step | Arrival::Propose | Arrival::Restart);
-            if lives_on || life == self.nodes[node].life {
+            let survives_restart = matches!(arrival, Arrival::Step | Arrival::Propose | Arrival::Restart);
+            if survives_restart || incarnation == self.nodes[node].incarnation {
                 self.arrive(node, arrival);
             } else if let Arrival::Request { from, call, .. } = arrival {
-                self.answer(from, MS, Arrival::Failed { call });
+                self.respond(from, MS, Arrival::Failed { call });
             }
         }
         self.now = end;
@@ -296,7 +296,7 @@ impl World {
                 let token = self.next;
                 self.next += 1;
                 let api = (wire::key_and_version(&request).0, version);
-                self.nodes[node].asked.insert(token, (from, call, api));
+                self.nodes[node].pending.insert(token, (from, call, api));
                 RaftEvent::Request { token: RequestToken(token), request }
             }
             Arrival::Response { call, response } => RaftEvent::Response { call, response },
@@ -346,9 +346,9 @@ impl World {
         let down_ms = if self.rng.one_in(4) { 3000 } else { 5 + self.rng.below(300) };
         let it = &mut self.nodes[node];
         it.disk.lose_unsynced(keep);
-        it.asked.clear();
+        it.pending.clear();
         it.leads = None;
-        it.life += 1;
+        it.incarnation += 1;
         it.tick_at = u64::MAX;
         self.send(node, down_ms * MS, Arrival::Restart);
     }
@@ -357,10 +357,10 @@ impl World {
     fn perform(&mut self, node: usize, mut fx: RaftEffects) {
         let effects: Vec<_> = fx.drain().collect();
         for effect in effects {
-            if happens(&mut self.rng, self.trouble.crash) {
+            if happens(&mut self.rng, self.faults.crash) {
                 return self.crash(node);
             }
-            let full = happens(&mut self.rng, self.trouble.full);
+            let full = happens(&mut self.rng, self.faults.full);
             let Replica { disk, config, .. } = &mut self.nodes[node];
             match effect {
                 RaftEffect::Append { .. } if full => {
@@ -397,8 +397,8 @@ impl World {
                     let me = config.node_id.0 as usize - 1;
                     let target = (to.host[1..].parse::<usize>().expect("a host name of ours")) - 1;
                     assert_ne!(target, me, "a node never sends to itself");
-                    let from = Asker { node, life: self.nodes[node].life };
-                    match over_the_wire(&mut self.rng, self.trouble.reconfigure == 0, &request) {
+                    let from = Requester { node, incarnation: self.nodes[node].incarnation };
+                    match over_the_wire(&mut self.rng, self.faults.reconfigure == 0, &request) {
                         Some((version, request)) => {
                             self.transmit(node, target, Arrival::Request { from, call, version, request });
                         }
@@ -415,7 +415,7 @@ impl World {
                 }
                 RaftEffect::Reply { token, response } => {
                     let response = disk.fill(response);
-                    let Some((from, call, (key, version))) = self.nodes[node].asked.remove(&token.0) else {
+                    let Some((from, call, (key, version))) = self.nodes[node].pending.remove(&token.0) else {
                         panic!("seed {}: duplicate response", self.seed)
                     };
                     let mut body = Vec::new();
@@ -425,7 +425,7 @@ impl World {
                         .expect("an API of the quorum")
                         .expect("well encoded");
                     // A connection does not outlive the process that opened it.
-                    if from.life == self.nodes[from.node].life {
+                    if from.incarnation == self.nodes[from.node].incarnation {
                         self.transmit(node, from.node, Arrival::Response { call, response });
                     }
                 }
@@ -451,8 +451,9 @@ impl World {
 
     fn transmit(&mut self, from: usize, to: usize, arrival: Arrival) {
         let now = self.now;
-        let is_cut = self.nodes[from].cut_until > now || self.nodes[to].cut_until > now;
-        let is_lost = is_cut || self.nodes[to].raft.is_none() || happens(&mut self.rng, self.trouble.loss);
+        let is_isolated = self.nodes[from].isolated_until > now || self.nodes[to].isolated_until > now;
+        let is_lost =
+            is_isolated || self.nodes[to].raft.is_none() || happens(&mut self.rng, self.faults.loss);
         let after = (1 + self.rng.below(10)) * MS / 2;
         if is_lost {
             if let (Arrival::Request { call, .. }, true) = (&arrival, self.rng.one_in(2)) {
@@ -461,7 +462,7 @@ impl World {
             }
             return;
         }
-        if happens(&mut self.rng, self.trouble.twice) {
+        if happens(&mut self.rng, self.faults.twice) {
             let copy = match &arrival {
                 Arrival::Request { from, call, version, request } => {
                     let request = request.clone();
@@ -540,28 +541,28 @@ impl World {
     }
 
     fn step(&mut self) {
-        let trouble = self.trouble;
+        let faults = self.faults;
         for node in 0..self.nodes.len() {
-            if happens(&mut self.rng, trouble.snapshot) {
+            if happens(&mut self.rng, faults.snapshot) {
                 self.snapshot(node);
             }
-            if happens(&mut self.rng, trouble.resign)
+            if happens(&mut self.rng, faults.resign)
                 && let Some(epoch) = self.nodes[node].leads
             {
                 self.handle(node, RaftEvent::Resign { epoch });
             }
-            if happens(&mut self.rng, trouble.cut) {
-                self.nodes[node].cut_until = self.now + self.rng.below(5000) * MS;
+            if happens(&mut self.rng, faults.cut) {
+                self.nodes[node].isolated_until = self.now + self.rng.below(5000) * MS;
             }
         }
-        if happens(&mut self.rng, trouble.blackout) {
+        if happens(&mut self.rng, faults.blackout) {
             for node in 0..self.nodes.len() {
                 if !self.rng.one_in(3) {
                     self.crash(node);
                 }
             }
         }
-        if happens(&mut self.rng, trouble.reconfigure) {
+        if happens(&mut self.rng, faults.reconfigure) {
             self.reconfigure();
         }
         if self.rng.one_in(4) {
@@ -585,7 +586,7 @@ impl World {
         let content = writer.finish(now);
         let size = content.len() as u64;
         disk.snapshots.insert((id.end, id.epoch), content);
-        let oldest = disk.oldest_but_one();
+        let oldest = disk.second_oldest_snapshot();
         self.handle(node, RaftEvent::SnapshotFrozen { id, size });
         if let Some(id) = oldest {
             self.handle(node, RaftEvent::DeleteBefore { id });
@@ -610,9 +611,9 @@ impl World {
 
     /// Disables all faults and starts every node.
     pub fn heal(&mut self) {
-        self.trouble = Trouble::NONE;
+        self.faults = FaultProfile::NONE;
         for node in 0..self.nodes.len() {
-            self.nodes[node].cut_until = 0;
+            self.nodes[node].isolated_until = 0;
             self.restart(node);
         }
     }
