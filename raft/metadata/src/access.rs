@@ -1,7 +1,6 @@
-//! Who may do what, as whom, and how much: access control entries, SCRAM credentials, delegation tokens and the
-//! entities of client quotas, as values of the metadata image.
+//! ACLs, SCRAM credentials, delegation tokens and client quota entities, as stored in the metadata image.
 //!
-//! Decides nothing: the authorizer and the quotas of the broker read these.
+//! The authorizer and the broker's quota code enforce them.
 
 use crate::image::Image;
 use protocol::Timestamp;
@@ -9,7 +8,7 @@ use protocol::enums::{AclOperation, ResourceType};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-/// One access control entry; enums are their numbers on the wire.
+/// One ACL. Enum fields hold their wire codes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Acl {
     /// `ResourceType`.
@@ -28,18 +27,17 @@ pub struct Acl {
     pub permission: i8,
 }
 
-/// Which entries a request means: `None`, and "any" as a number, match everything.
+/// The ACL filter of a request. `None` and the ANY code match everything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AclFilter<'a> {
     /// `ResourceType`; 1 any.
     pub resource_type: i8,
     /// The resource's name; what it matches depends on the pattern type.
     pub resource_name: Option<&'a str>,
-    /// `PatternType`; 1 any, 2 whatever entry would apply to the name.
+    /// `PatternType`: 1 ANY, 2 MATCH (every ACL that applies to the name).
     pub pattern_type: i8,
     /// `Type:name`.
     pub principal: Option<&'a str>,
-    /// A host.
     pub host: Option<&'a str>,
     /// `AclOperation`; 1 any.
     pub operation: i8,
@@ -56,7 +54,8 @@ const MATCH: i8 = 2;
 /// The pattern type of an entry for one name.
 const LITERAL: i8 = 3;
 
-/// Whether nothing in an entry or a filter is "unknown" by its number: Kafka ends the connection over a request where something is.
+/// Whether no enum code of an ACL or filter is UNKNOWN. Kafka closes the connection if a request has such a
+/// code.
 #[must_use]
 pub fn are_known(numbers: [i8; 4]) -> bool {
     numbers.iter().all(|number| *number != UNKNOWN)
@@ -83,7 +82,6 @@ pub fn operations_of(resource: ResourceType) -> &'static [AclOperation] {
 }
 
 impl AclFilter<'_> {
-    /// Whether the filter means this entry.
     #[must_use]
     pub fn matches(&self, acl: &Acl) -> bool {
         let same = |wanted: i8, found: i8| wanted == ANY || wanted == found;
@@ -111,11 +109,10 @@ impl AclFilter<'_> {
 /// A user's SCRAM credential for one mechanism.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScramCredential {
-    /// Random.
     pub salt: Vec<u8>,
-    /// What a client's proof is checked with.
+    /// Verifies the client's proof.
     pub stored_key: Vec<u8>,
-    /// What the server proves itself with.
+    /// Computes the server's signature.
     pub server_key: Vec<u8>,
     /// Rounds of the key derivation.
     pub iterations: i32,
@@ -132,7 +129,6 @@ impl std::fmt::Debug for ScramCredential {
 pub struct ScramKey {
     /// 1 SCRAM-SHA-256, 2 SCRAM-SHA-512.
     pub mechanism: i8,
-    /// The user.
     pub user: String,
 }
 
@@ -145,13 +141,12 @@ pub struct DelegationToken {
     pub requester: String,
     /// Each `Type:name`.
     pub renewers: Vec<String>,
-    /// When it was made.
     pub issued: Timestamp,
-    /// The latest time it can be renewed to.
+    /// The latest expiry time that a renewal can set.
     pub max: Timestamp,
-    /// When it runs out unless renewed.
+    /// The token expires at this time unless it is renewed.
     pub expires: Timestamp,
-    /// Random.
+    /// A random token id.
     pub id: String,
 }
 
@@ -172,7 +167,7 @@ impl DelegationToken {
 pub struct QuotaEntity(Vec<(String, Option<String>)>);
 
 impl QuotaEntity {
-    /// From pairs in any order; of one type named twice the last stands, as in Kafka's map.
+    /// Accepts pairs in any order. If a type is repeated, the last value wins, as in Kafka.
     #[must_use]
     pub fn new(parts: impl IntoIterator<Item = (String, Option<String>)>) -> Self {
         let sorted: std::collections::BTreeMap<_, _> = parts.into_iter().collect();
@@ -192,17 +187,16 @@ impl QuotaEntity {
     }
 }
 
-/// Whose usage of a quota counts together: a user's, a client id's, or a user's under one client id. Who does not count is empty.
+/// Identifies the clients that share a quota: a user, a client id, or both. An unused part is empty.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
 pub struct Payer {
-    /// The user, without its type.
+    /// The principal's name without its type.
     pub user: Arc<str>,
-    /// The client id.
     pub client_id: Arc<str>,
 }
 
-/// The quota that a client has to keep to, if there is one, and who shares it: a user's client goes before a user, both before a
-/// client id, a name before the default.
+/// Returns the quota that applies to a client, if any, and the key under which it is shared. Precedence is
+/// user with client id, then user, then client id. A name takes precedence over the default.
 #[must_use]
 pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option<(Payer, f64)> {
     let (one, any) = (|name: &str| Some(Some(name.to_owned())), Some(None));
@@ -216,7 +210,7 @@ pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option
         (None, one(client_id)),
         (None, any),
     ];
-    // Who gives no client id has no quota by client id.
+    // Client id quotas do not apply to an empty client id.
     let places = places.into_iter().filter(|(_, of_client)| of_client.is_none() || !client_id.is_empty());
     places.into_iter().find_map(|(of_user, of_client)| {
         let payer = Payer {
@@ -229,7 +223,7 @@ pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option
     })
 }
 
-/// A client chooses its id, of up to 32 KiB: a long name is remembered by its hash.
+/// Replaces a long name by its hash, because a client can choose an id of up to 32 KiB.
 fn shortened(name: &str) -> Arc<str> {
     match name.len() {
         ..=128 => name.into(),
@@ -242,7 +236,7 @@ mod tests {
     use super::*;
     use crate::records::Record;
 
-    /// An entity's types and names, and who shares its quota.
+    /// An entity's types and names, and the expected sharing key.
     type Place<'a> = (&'a [(&'a str, Option<&'a str>)], &'a str);
 
     #[test]
@@ -272,7 +266,7 @@ mod tests {
         assert_eq!(quota_of(&image, "other", "u", "c"), None);
         let nobody =
             quota_of(&image, "k", "u", "").map(|(payer, value)| (payer.client_id.to_string(), value));
-        assert_eq!(nobody, Some((String::new(), 2.0)), "who gives no client id has none of these");
+        assert_eq!(nobody, Some((String::new(), 2.0)), "client id quotas skip an empty client id");
     }
 
     #[test]

@@ -1,23 +1,23 @@
-//! What format leaves for an empty metadata log: the levels a fresh directory starts at.
+//! The bootstrap records that formatting writes: the initial feature levels.
 //!
-//! metadata.version first, the other features by name, those at level 0 left out; kraft.version belongs to the quorum. The
-//! controller that first leads writes these records to the log (see [`crate::controller`]).
+//! metadata.version comes first, then the other features by name. Features at level 0 are omitted, and
+//! kraft.version belongs to the quorum. The first active controller writes these records to the log (see
+//! [`crate::controller`]).
 
 use crate::features::{FEATURES, KRAFT_VERSION, METADATA_VERSION, MetadataVersion, feature};
 use crate::image::{ApplyError, Image};
 use crate::records::Record;
 use std::collections::BTreeMap;
 
-/// Why a directory cannot start at these levels.
+/// An invalid combination of initial feature levels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FormatError {
     /// No feature of that name.
     UnknownFeature(String),
     /// The feature has no such level.
     UnsupportedLevel {
-        /// The feature.
         name: String,
-        /// What was asked.
+        /// The requested level.
         level: i16,
         /// The lowest level.
         min: i16,
@@ -26,19 +26,18 @@ pub enum FormatError {
     },
     /// The level needs a higher metadata.version.
     NeedsMetadataVersion {
-        /// The feature.
         name: String,
-        /// What was asked.
+        /// The requested level.
         level: i16,
-        /// What it needs.
         needed: MetadataVersion,
     },
 }
 
-/// The levels of a fresh directory: the defaults of `version`, but what `overrides` says. kraft.version is among them.
+/// Returns the initial feature levels, including kraft.version: the defaults of `version` with `overrides`
+/// applied.
 ///
 /// # Errors
-/// An override that is not known or does not go with the rest.
+/// An override is unknown or incompatible with the other levels.
 pub fn levels(
     version: MetadataVersion,
     overrides: &BTreeMap<String, i16>,
@@ -62,7 +61,7 @@ pub fn levels(
     Ok(levels)
 }
 
-/// The records of these levels.
+/// Builds the FeatureLevelRecords for `levels`.
 #[must_use]
 pub fn records(levels: &BTreeMap<&'static str, i16>) -> Vec<Record> {
     let level = |name: &str, level: i16| Record::FeatureLevel { name: name.to_owned(), level };
@@ -72,10 +71,10 @@ pub fn records(levels: &BTreeMap<&'static str, i16>) -> Vec<Record> {
     first.into_iter().chain(others.map(|(name, l)| level(name, *l))).collect()
 }
 
-/// Whether records read from a directory can begin a log: they fit each other, and name a level this release runs.
+/// Checks that bootstrap records are consistent and use levels that this release supports.
 ///
 /// # Errors
-/// The first record that does not fit.
+/// The first record that cannot be applied.
 pub fn check(records: &[Record]) -> Result<(), ApplyError> {
     let mut image = Image::empty();
     records.iter().try_for_each(|record| image.apply(record))

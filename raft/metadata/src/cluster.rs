@@ -1,6 +1,6 @@
-//! The nodes of the cluster: brokers and controllers as they registered, and how a registration changes.
+//! Broker and controller registrations, and changes to them.
 //!
-//! Knows nothing of sessions or heartbeats; those live in the controller.
+//! Sessions and heartbeats are handled by the controller.
 
 use std::collections::BTreeSet;
 
@@ -35,25 +35,25 @@ pub struct SupportedFeature {
 pub struct Broker {
     /// `node.id`.
     pub id: BrokerId,
-    /// The offset of the record that registered this incarnation; what the broker shows as `brokerEpoch`.
+    /// The offset of the record that registered this incarnation, which the broker sends as `brokerEpoch`.
     pub epoch: BrokerEpoch,
-    /// Drawn by the broker at each start.
+    /// A random id that the broker generates at each start.
     pub incarnation: Uuid,
-    /// In the order the broker gave.
+    /// In the order of the registration request.
     pub endpoints: Vec<Endpoint>,
-    /// In the order the broker gave.
+    /// In the order of the registration request.
     pub features: Vec<SupportedFeature>,
     /// `broker.rack`.
     pub rack: Option<String>,
     /// Fenced brokers lead nothing and are not shown to clients.
     pub fenced: bool,
-    /// Set while the broker has asked to go and its leaderships move away.
+    /// Set after the broker requests shutdown, while its leaderships move away.
     pub in_controlled_shutdown: bool,
-    /// The ids of its online log dirs (KIP-858).
+    /// The ids of the broker's online log dirs (KIP-858).
     pub log_dirs: Vec<Uuid>,
-    /// The log dirs that take no new replicas; `None` until the broker has said so (KIP-1066).
+    /// The log dirs that take no new replicas; `None` until the broker has reported them (KIP-1066).
     pub cordoned: Option<Vec<Uuid>>,
-    /// A leftover of the move from ZooKeeper; never true in what we write.
+    /// Used by the ZooKeeper migration. Corelog always writes false.
     pub migrating_zk: bool,
 }
 
@@ -64,34 +64,33 @@ impl Broker {
         !self.fenced && !self.in_controlled_shutdown
     }
 
-    /// Its online log dirs that take new replicas.
+    /// Returns the online log dirs that are not cordoned.
     pub fn open_dirs(&self) -> impl Iterator<Item = Uuid> {
-        // Both lists are as long as whoever registers makes them.
+        // Use a set, because the broker's requests can make both lists arbitrarily long.
         let cordoned: BTreeSet<Uuid> = self.cordoned.iter().flatten().copied().collect();
         self.log_dirs.iter().copied().filter(move |dir| !cordoned.contains(dir))
     }
 
-    /// Whether none of its log dirs takes new replicas.
+    /// Whether all of the broker's log dirs are cordoned.
     #[must_use]
     pub fn is_cordoned(&self) -> bool {
         let count = self.cordoned.as_ref().map_or(0, Vec::len);
         (1..=count).contains(&self.log_dirs.len()) && self.open_dirs().next().is_none()
     }
 
-    /// Its address on that listener.
     #[must_use]
     pub fn endpoint(&self, listener: &str) -> Option<&Endpoint> {
         self.endpoints.iter().find(|e| e.listener == listener)
     }
 
-    /// The range of `feature` it can run.
+    /// Returns the range of levels that the broker supports for a feature.
     #[must_use]
     pub fn feature(&self, name: &str) -> Option<&SupportedFeature> {
         self.features.iter().find(|f| f.name == name)
     }
 
-    /// Whether a replica in `dir` is online on this broker: the ids that name no particular dir count as online,
-    /// except `LOST`, and so does every dir of a broker that told none.
+    /// Whether a replica in `dir` is online on this broker. `UNASSIGNED` and `MIGRATING` count as online, and
+    /// so does any dir if the broker registered none. `LOST` never does.
     #[must_use]
     pub fn has_online_dir(&self, dir: Uuid) -> bool {
         use crate::topics::directory::{LOST, MIGRATING, UNASSIGNED};
@@ -122,16 +121,13 @@ impl Broker {
     }
 }
 
-/// What a `BrokerRegistrationChangeRecord` changes; `None` leaves a field as it is.
+/// The fields of a `BrokerRegistrationChangeRecord`. `None` leaves a field as it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerChange {
-    /// The broker.
     pub id: BrokerId,
-    /// Its epoch; a change for another epoch is refused.
+    /// A change for a different broker epoch is rejected.
     pub epoch: BrokerEpoch,
-    /// The new fencing.
     pub fenced: Option<bool>,
-    /// The new state of controlled shutdown.
     pub in_controlled_shutdown: Option<bool>,
     /// The log dirs that are online from here on; never empty in a record that changes them.
     pub log_dirs: Option<Vec<Uuid>>,
@@ -140,7 +136,7 @@ pub struct BrokerChange {
 }
 
 impl BrokerChange {
-    /// A change that changes nothing yet.
+    /// Returns an empty change.
     #[must_use]
     pub fn of(id: BrokerId, epoch: BrokerEpoch) -> Self {
         Self { id, epoch, fenced: None, in_controlled_shutdown: None, log_dirs: None, cordoned: None }
@@ -152,18 +148,18 @@ impl BrokerChange {
 pub struct Controller {
     /// `node.id`.
     pub id: BrokerId,
-    /// Drawn by the controller at each start.
+    /// A random id that the controller generates at each start.
     pub incarnation: Uuid,
-    /// A leftover of the move from ZooKeeper.
+    /// Used only by the ZooKeeper migration.
     pub zk_migration_ready: bool,
-    /// In the order the controller gave.
+    /// In the order of the registration request.
     pub endpoints: Vec<Endpoint>,
-    /// In the order the controller gave.
+    /// In the order of the registration request.
     pub features: Vec<SupportedFeature>,
 }
 
 impl Controller {
-    /// The range of `feature` it can run.
+    /// Returns the range of levels that the controller supports for a feature.
     #[must_use]
     pub fn feature(&self, name: &str) -> Option<&SupportedFeature> {
         self.features.iter().find(|f| f.name == name)
@@ -174,7 +170,7 @@ impl Controller {
 mod tests {
     use super::*;
 
-    // Each of them held against each other one takes a core a minute.
+    // A quadratic comparison of these lists would take a minute of CPU time.
     #[test]
     fn a_broker_may_cordon_as_many_log_dirs_as_a_request_can_name() {
         let dirs: Vec<Uuid> = (0..200_000_u128).map(|n| Uuid(n.to_be_bytes())).collect();

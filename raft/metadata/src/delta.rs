@@ -1,9 +1,10 @@
-//! What changed between two images, in the form shards act on.
+//! The difference between two images, in the form shards act on.
 //!
-//! A delta is found by comparing, never by listening to records: the two images share what did not change, so the cost
-//! follows the change. Loading a snapshot gives a delta like any batch. Shards apply deltas in the order of their offsets.
+//! A delta is found by comparing, never by listening to records: the two images share what did not change, so
+//! the cost follows the change. Loading a snapshot gives a delta like any batch. Shards apply deltas in the
+//! order of their offsets.
 //!
-//! Knows nothing of who leads or hosts what; each shard looks for itself in `before` and `after`.
+//! Each shard derives leadership and replica changes from `before` and `after`.
 
 use crate::access::{Acl, QuotaEntity, ScramKey};
 use crate::cluster::{Broker, Controller};
@@ -13,70 +14,64 @@ use crate::topics::{Partition, Topic};
 use protocol::{BrokerId, PartitionIndex, Uuid};
 use std::sync::Arc;
 
-/// See the module's comment.
+/// The changes between two images.
 #[derive(Clone, Debug)]
 pub struct Delta {
-    /// Where the older image ends.
+    /// The log position of the older image.
     pub from: Provenance,
-    /// Where the newer image ends.
+    /// The log position of the newer image.
     pub to: Provenance,
     /// A finalised level changed.
     pub features: bool,
-    /// Topics gone, then topics new or changed, each by topic id.
+    /// Deleted topics, then created or changed topics, each sorted by topic id.
     pub topics: Vec<TopicDelta>,
-    /// Brokers that came, went or changed.
+    /// Brokers that were added, removed or changed.
     pub brokers: Vec<Change<BrokerId, Arc<Broker>>>,
-    /// Controllers that came, went or changed.
+    /// Controllers that were added, removed or changed.
     pub controllers: Vec<Change<BrokerId, Arc<Controller>>>,
-    /// Resources with other configs than before; those of a topic that is gone among them.
+    /// Resources whose configs changed, including deleted topics.
     pub configs: Vec<Resource>,
-    /// Entities with other quotas than before.
+    /// Entities whose quotas changed.
     pub quotas: Vec<QuotaEntity>,
-    /// Producer ids were given out.
+    /// Producer ids were allocated.
     pub producer_ids: bool,
-    /// Access control entries that came or went.
+    /// ACLs that were added or removed.
     pub acls: Vec<Change<Uuid, Arc<Acl>>>,
-    /// SCRAM credentials that came, went or changed.
+    /// SCRAM credentials that were added, removed or changed.
     pub scram: Vec<ScramKey>,
-    /// Delegation tokens that came, went or changed.
+    /// Delegation tokens that were added, removed or changed.
     pub tokens: Vec<String>,
 }
 
 /// One value in the older and the newer image; `None` where it is not there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change<K, V> {
-    /// Which.
     pub key: K,
-    /// In the older image.
     pub before: Option<V>,
-    /// In the newer image.
     pub after: Option<V>,
 }
 
-/// What happened to a topic.
+/// The changes to one topic.
 #[derive(Clone, Debug)]
 pub struct TopicDelta {
-    /// The topic; as it was when it is gone, as it is otherwise.
+    /// The topic's new state, or its last state if it was deleted.
     pub topic: Arc<Topic>,
-    /// Came, went or changed.
     pub kind: TopicChange,
-    /// The partitions that came, went or changed; all of them when the topic came or went.
+    /// The added, removed or changed partitions. A created or deleted topic lists all of its partitions.
     pub partitions: Vec<Change<PartitionIndex, Arc<Partition>>>,
 }
 
-/// Whether a topic came, went, or has other partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TopicChange {
-    /// New.
     Created,
-    /// Gone; a topic of the same name may come in the same delta, under another id.
+    /// The same delta may create a topic with this name and a different id.
     Deleted,
     /// Partitions were added or changed.
     Changed,
 }
 
 impl Delta {
-    /// What leads from `before` to `after`.
+    /// Computes the changes from `before` to `after`.
     #[must_use]
     pub fn between(before: &Image, after: &Image) -> Self {
         let mut delta = Self {

@@ -1,7 +1,7 @@
-//! Feature levels: what each can be, what it needs, and what metadata.version switches on.
+//! Feature levels: their ranges, their dependencies, and the capabilities of each metadata.version.
 //!
-//! A table of facts about Kafka 4.4, and the levels a directory has finalised. No level is ever raised here; that is a
-//! client's request to the controller.
+//! A table of facts about Kafka 4.4, and the levels a directory has finalised. No level is ever raised here;
+//! that is a client's request to the controller.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,7 +12,7 @@ pub struct MetadataVersion(pub i16);
 
 /// The feature's name in records and on the wire.
 pub const METADATA_VERSION: &str = "metadata.version";
-/// The level of the quorum's own records; kept by the quorum, not by the metadata log.
+/// The version of the Raft control records. Raft stores it, so it has no FeatureLevelRecord.
 pub const KRAFT_VERSION: &str = "kraft.version";
 /// KIP-890.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
@@ -26,14 +26,14 @@ pub const SHARE_VERSION: &str = "share.version";
 pub const STREAMS_VERSION: &str = "streams.version";
 
 impl MetadataVersion {
-    /// The lowest level Kafka 4 knows, 3.3-IV3; what a log without a level is read as.
+    /// The lowest level Kafka 4 knows, 3.3-IV3. A log without a level defaults to it.
     pub const MIN: Self = Self(7);
     /// The highest level Kafka 4.4 puts into production, 4.4-IV2.
     pub const LATEST: Self = Self(33);
     /// The highest level that Kafka 4.4 knows, 4.5-IV0: only with `unstable.feature.versions.enable`.
     pub const UNSTABLE: Self = Self(34);
 
-    /// The highest level that a node may run, with that setting or without.
+    /// The highest level that a node may run, depending on `unstable.feature.versions.enable`.
     #[must_use]
     pub fn highest(has_unstable: bool) -> Self {
         if has_unstable { Self::UNSTABLE } else { Self::LATEST }
@@ -55,7 +55,7 @@ impl MetadataVersion {
             .map(|(level, ..)| Self(*level))
     }
 
-    /// Whether going down from `self` to `lower` could lose records: some level in between changed them.
+    /// Whether a downgrade from `self` to `lower` could lose records: some level in between changed them.
     #[must_use]
     pub fn metadata_changed_since(self, lower: Self) -> bool {
         LEVELS.iter().any(|(level, _, changed)| *changed && *level > lower.0 && *level <= self.0)
@@ -192,13 +192,12 @@ const LEVELS: [(i16, &str, bool); 28] = [
 /// One feature as Kafka 4.4 supports it.
 #[derive(Clone, Copy, Debug)]
 pub struct Feature {
-    /// Its name.
     pub name: &'static str,
     /// The lowest level.
     pub min: i16,
     /// The highest level.
     pub max: i16,
-    /// From which metadata.version on which level is the default of a fresh directory, rising.
+    /// Pairs of the minimum metadata.version and the default level for a new cluster, in ascending order.
     pub defaults: &'static [(i16, i16)],
 }
 
@@ -213,7 +212,7 @@ pub const FEATURES: [Feature; 7] = [
     Feature { name: ELR_VERSION, min: 0, max: 1, defaults: &[(26, 1)] },
 ];
 
-/// The same, as a node advertises them with `unstable.feature.versions.enable` or without.
+/// Returns the features that a node advertises, depending on `unstable.feature.versions.enable`.
 pub fn supported(has_unstable: bool) -> impl Iterator<Item = Feature> {
     FEATURES.into_iter().map(move |feature| match feature.name {
         METADATA_VERSION => Feature { max: MetadataVersion::highest(has_unstable).0, ..feature },
@@ -221,7 +220,6 @@ pub fn supported(has_unstable: bool) -> impl Iterator<Item = Feature> {
     })
 }
 
-/// The feature of that name.
 #[must_use]
 pub fn feature(name: &str) -> Option<&'static Feature> {
     FEATURES.iter().find(|f| f.name == name)
@@ -244,14 +242,14 @@ impl Feature {
     }
 }
 
-/// What a directory has finalised.
+/// The cluster's finalised feature levels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Features {
     /// The level, [`MetadataVersion::MIN`] until a record says otherwise.
     pub metadata_version: MetadataVersion,
     /// All other features at a level above 0, by name.
     pub levels: BTreeMap<String, i16>,
-    /// `ZkMigrationStateRecord`: 0 none, 4 after the move; what lies between never reaches Kafka 4.
+    /// `ZkMigrationStateRecord`: 0 for none, 4 after the migration. Intermediate states never reach Kafka 4.
     pub zk_migration_state: i8,
 }
 

@@ -1,9 +1,10 @@
 //! The cluster's metadata at one offset: immutable, cheap to copy, sharing structure with its predecessors.
 //!
-//! Records are applied one by one with [`Image::apply`]; whoever publishes copies the image first and compares the two
-//! (see [`crate::delta`]). Transactions of the log are none of its business (see [`crate::replay`]).
+//! Records are applied one by one with [`Image::apply`]; the publisher copies the image first and compares
+//! the two (see [`crate::delta`]). Metadata transactions are handled elsewhere (see [`crate::replay`]).
 //!
-//! Invariants: `topic_ids` and `topics` hold the same topics. A record that cannot be applied leaves the image as it was.
+//! Invariants: `topic_ids` and `topics` hold the same topics. A record that cannot be applied leaves the
+//! image as it was.
 
 use crate::access::{Acl, DelegationToken, QuotaEntity, ScramCredential, ScramKey};
 use crate::authorizer::AclIndex;
@@ -22,14 +23,15 @@ pub type ConfigMap = BTreeMap<String, String>;
 /// The quotas of one entity, by key.
 pub type QuotaMap = BTreeMap<String, f64>;
 
-/// See the module's comment.
+/// The cluster metadata as of one log offset.
 #[derive(Clone, Debug)]
 pub struct Image {
-    /// Up to where the log is in here.
+    /// The log position that this image reflects.
     pub provenance: Provenance,
     /// Finalised levels.
     pub features: Arc<Features>,
-    /// The finalised level of kraft.version, which the quorum's control records hold; snapshots do not write it.
+    /// The finalised level of kraft.version, which the quorum's control records hold; snapshots do not write
+    /// it.
     pub kraft_version: i16,
     /// Registered brokers.
     pub brokers: SharedMap<BrokerId, Arc<Broker>>,
@@ -38,11 +40,11 @@ pub struct Image {
     topics: SharedMap<Uuid, Arc<Topic>>,
     topic_ids: SharedMap<Arc<str>, Uuid>,
     topic_configs: SharedMap<Box<str>, Arc<ConfigMap>>,
-    /// Everything configured but topics.
+    /// The configs of all resources other than topics.
     other_configs: SharedMap<Resource, Arc<ConfigMap>>,
     /// Client quotas.
     pub quotas: SharedMap<QuotaEntity, Arc<QuotaMap>>,
-    /// The first producer id not given out; -1 while none was.
+    /// The first unallocated producer id, or -1 before the first allocation.
     pub next_producer_id: ProducerId,
     /// Access control entries by id.
     pub acls: SharedMap<Uuid, Arc<Acl>>,
@@ -54,10 +56,10 @@ pub struct Image {
     pub tokens: SharedMap<String, Arc<DelegationToken>>,
 }
 
-/// Where an image ends in the log.
+/// The log position of an image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Provenance {
-    /// The last offset that is in it, -1 for none. Inclusive.
+    /// The last offset included in the image, or -1.
     pub last: Offset,
     /// The leader epoch of that offset.
     pub epoch: LeaderEpoch,
@@ -71,10 +73,10 @@ impl Default for Provenance {
     }
 }
 
-/// A record that does not fit the image it meets.
+/// The reason why a record cannot be applied to an image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ApplyError {
-    /// A topic of that name is there.
+    /// A topic of that name already exists.
     DuplicateTopic(Arc<str>),
     /// No topic has that id.
     UnknownTopic(Uuid),
@@ -90,7 +92,7 @@ pub enum ApplyError {
     UnknownAcl(Uuid),
     /// A level this release cannot run.
     UnsupportedFeature(String, i16),
-    /// A transaction record where none can stand.
+    /// A transaction marker is out of sequence.
     Transaction(&'static str),
 }
 
@@ -149,19 +151,17 @@ impl Image {
         &self.topics
     }
 
-    /// The id of every topic by name, rising.
+    /// The id of every topic by name, in ascending order.
     #[must_use]
     pub fn topic_ids(&self) -> &SharedMap<Arc<str>, Uuid> {
         &self.topic_ids
     }
 
-    /// The topic with that id.
     #[must_use]
     pub fn topic(&self, id: Uuid) -> Option<&Arc<Topic>> {
         self.topics.get(&id)
     }
 
-    /// The topic with that name.
     #[must_use]
     pub fn topic_named(&self, name: &str) -> Option<&Arc<Topic>> {
         self.topics.get(self.topic_ids.get(name)?)
@@ -172,7 +172,6 @@ impl Image {
         self.topic_ids.range_from(name).filter_map(|(_, id)| self.topics.get(id))
     }
 
-    /// One partition.
     #[must_use]
     pub fn partition(&self, topic: Uuid, index: PartitionIndex) -> Option<&Arc<Partition>> {
         self.topics.get(&topic)?.partitions.get(&index)
@@ -256,10 +255,10 @@ impl Image {
 
     // Records.
 
-    /// Applies one record. Transaction records are refused: [`crate::replay::Replay`] keeps them away.
+    /// Applies one record. Transaction records are rejected: [`crate::replay::Replay`] handles them.
     ///
     /// # Errors
-    /// The record does not fit; nothing was changed.
+    /// The record conflicts with the image; nothing was changed.
     pub fn apply(&mut self, record: &Record) -> Result<(), ApplyError> {
         match record {
             Record::RegisterBroker(broker) => {
@@ -345,7 +344,7 @@ impl Image {
 
     fn change_partition(&mut self, change: &PartitionChange) -> Result<(), ApplyError> {
         let unknown = ApplyError::UnknownPartition(change.topic, change.partition);
-        // Looked up first, so that a refused change copies nothing.
+        // Looked up first, so that a rejected change copies nothing.
         let topic = self.topics.get(&change.topic).ok_or(ApplyError::UnknownTopic(change.topic))?;
         let next = topic.partitions.get(&change.partition).ok_or(unknown)?.merge(change);
         self.topic_mut(change.topic)?.partitions.insert(change.partition, Arc::new(next));
@@ -407,7 +406,7 @@ impl Image {
     }
 
     fn set_feature(&mut self, name: &str, level: i16) -> Result<(), ApplyError> {
-        // Who may not run it says so when the broker registers.
+        // Unstable levels are accepted here. Broker registration checks whether a node supports them.
         if let Some(feature) = crate::features::supported(true).find(|feature| feature.name == name)
             && !(feature.min..=feature.max).contains(&level)
         {
@@ -425,7 +424,7 @@ impl Image {
     }
 }
 
-/// Sets or removes one key in a map of maps; a map left empty goes.
+/// Sets or removes one key in a map of maps; a map left empty is removed.
 fn set_in<K, Q, V>(
     all: &mut SharedMap<K, Arc<BTreeMap<String, V>>>,
     at: &Q,
@@ -460,7 +459,7 @@ fn set_in<K, Q, V>(
 }
 
 impl PartialEq for Image {
-    /// Whether both describe the same cluster, wherever they came from.
+    /// Compares the metadata and ignores the provenance.
     fn eq(&self, other: &Self) -> bool {
         self.features == other.features
             && self.brokers == other.brokers

@@ -1,4 +1,5 @@
-//! Cluster metadata: records to image and delta, controller requests to records, and the registry of every config key.
+//! Cluster metadata: records to image and delta, controller requests to records, and the registry of every
+//! config key.
 
 #![forbid(unsafe_code)]
 

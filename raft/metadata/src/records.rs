@@ -1,7 +1,7 @@
 //! The records of the metadata log as owned values, and the version each is written in.
 //!
-//! The version follows from the finalised metadata.version and, for a broker's change, from what it changes; all versions can
-//! be read. Knows nothing of batches or offsets; the bytes are made in [`crate::wire`].
+//! The version follows from the finalised metadata.version and, for a broker's change, from what it changes;
+//! all versions can be read. Serialization is in [`crate::wire`].
 
 use crate::access::{Acl, DelegationToken, QuotaEntity, ScramCredential, ScramKey};
 use crate::cluster::{Broker, BrokerChange, Controller};
@@ -14,154 +14,76 @@ use std::sync::Arc;
 /// One record of `__cluster_metadata`, control records aside.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Record {
-    /// A broker registered, anew or with changes.
+    /// Registers a broker or updates its registration.
     RegisterBroker(Arc<Broker>),
-    /// A broker is gone for good.
-    UnregisterBroker {
-        /// The broker.
-        id: BrokerId,
-        /// Its epoch.
-        epoch: BrokerEpoch,
-    },
-    /// A topic, its partitions to follow.
-    Topic {
-        /// The name.
-        name: Arc<str>,
-        /// The id.
-        id: Uuid,
-    },
+    /// Removes a broker's registration.
+    UnregisterBroker { id: BrokerId, epoch: BrokerEpoch },
+    /// Creates a topic. Its partition records follow.
+    Topic { name: Arc<str>, id: Uuid },
     /// A partition, new or as a snapshot holds it.
-    Partition {
-        /// The topic.
-        topic: Uuid,
-        /// The number.
-        index: PartitionIndex,
-        /// Everything about it.
-        partition: Arc<Partition>,
-    },
+    Partition { topic: Uuid, index: PartitionIndex, partition: Arc<Partition> },
     /// A dynamic config set, or deleted when `value` is `None`.
-    Config {
-        /// On what.
-        resource: Resource,
-        /// The key.
-        key: String,
-        /// The value.
-        value: Option<String>,
-    },
+    Config { resource: Resource, key: String, value: Option<String> },
     /// A partition changed.
     PartitionChange(Box<PartitionChange>),
-    /// The form of old versions.
-    FenceBroker {
-        /// The broker.
-        id: BrokerId,
-        /// Its epoch.
-        epoch: BrokerEpoch,
-    },
-    /// The form of old versions.
-    UnfenceBroker {
-        /// The broker.
-        id: BrokerId,
-        /// Its epoch.
-        epoch: BrokerEpoch,
-    },
-    /// A topic is gone with its partitions and configs.
-    RemoveTopic {
-        /// The id.
-        id: Uuid,
-    },
-    /// A delegation token made or renewed.
+    /// A legacy record, superseded by `BrokerChange`.
+    FenceBroker { id: BrokerId, epoch: BrokerEpoch },
+    /// A legacy record, superseded by `BrokerChange`.
+    UnfenceBroker { id: BrokerId, epoch: BrokerEpoch },
+    /// Deletes a topic with its partitions and configs.
+    RemoveTopic { id: Uuid },
+    /// Creates or renews a delegation token.
     DelegationToken(Arc<DelegationToken>),
-    /// A SCRAM credential set.
-    ScramCredential {
-        /// Whose.
-        key: ScramKey,
-        /// What.
-        credential: Arc<ScramCredential>,
-    },
-    /// A feature finalised at a level; 0 means not at all.
-    FeatureLevel {
-        /// The feature.
-        name: String,
-        /// The level.
-        level: i16,
-    },
+    /// Sets a SCRAM credential.
+    ScramCredential { key: ScramKey, credential: Arc<ScramCredential> },
+    /// Finalises a feature level. Level 0 disables the feature.
+    FeatureLevel { name: String, level: i16 },
     /// A client quota set, or removed when `value` is `None`.
-    ClientQuota {
-        /// Whose.
-        entity: QuotaEntity,
-        /// Which.
-        key: String,
-        /// How much.
-        value: Option<f64>,
-    },
-    /// Producer ids below `next` are given out.
+    ClientQuota { entity: QuotaEntity, key: String, value: Option<f64> },
+    /// Producer ids below `next` are allocated.
     ProducerIds {
-        /// To whom the block went; -1 in a snapshot.
+        /// The broker that received the block, or -1 in a snapshot.
         broker: BrokerId,
-        /// Its epoch.
         epoch: BrokerEpoch,
-        /// The first id not given out.
+        /// The first unallocated id.
         next: ProducerId,
     },
     /// A broker's registration changed.
     BrokerChange(Box<BrokerChange>),
     /// An access control entry.
-    Acl {
-        /// Its id.
-        id: Uuid,
-        /// The entry.
-        acl: Arc<Acl>,
-    },
-    /// An access control entry is gone.
-    RemoveAcl {
-        /// Its id.
-        id: Uuid,
-    },
-    /// Nothing; moves the committed offset and its timestamp.
+    Acl { id: Uuid, acl: Arc<Acl> },
+    /// Deletes an ACL.
+    RemoveAcl { id: Uuid },
+    /// Only advances the committed offset and its timestamp.
     NoOp,
-    /// A leftover of the move from ZooKeeper.
+    /// The state of the ZooKeeper migration.
     ZkMigrationState {
-        /// 0 none, 4 after the move.
+        /// 0 none, 4 after the migration.
         state: i8,
     },
-    /// A SCRAM credential is gone.
-    RemoveScram {
-        /// Whose.
-        key: ScramKey,
-    },
-    /// What follows counts only once the transaction has ended.
-    BeginTransaction {
-        /// What it is for.
-        name: Option<String>,
-    },
-    /// Everything since the begin counts.
+    /// Deletes a SCRAM credential.
+    RemoveScram { key: ScramKey },
+    /// Starts a metadata transaction. Its records take effect at `EndTransaction`.
+    BeginTransaction { name: Option<String> },
+    /// Commits the open transaction.
     EndTransaction,
-    /// Nothing since the begin counts.
-    AbortTransaction {
-        /// Why.
-        reason: Option<String>,
-    },
-    /// A delegation token is gone.
-    RemoveDelegationToken {
-        /// Its id.
-        id: String,
-    },
+    /// Discards the open transaction.
+    AbortTransaction { reason: Option<String> },
+    /// Deletes a delegation token.
+    RemoveDelegationToken { id: String },
     /// A controller registered.
     RegisterController(Arc<Controller>),
-    /// The eligible leader replicas of a topic, or of all when the name is empty, count no more.
+    /// Clears the ELR of one topic, or of all topics if the name is empty.
     ClearElr {
         /// The topic's name.
         topic: String,
     },
-    /// A controller is gone for good.
-    UnregisterController {
-        /// The controller.
-        id: BrokerId,
-    },
+    /// Removes a controller's registration.
+    UnregisterController { id: BrokerId },
 }
 
 impl Record {
-    /// The number of its type on disk.
+    /// Returns the record's type id on disk.
     #[must_use]
     pub fn kind(&self) -> u32 {
         match self {
@@ -195,7 +117,7 @@ impl Record {
         }
     }
 
-    /// The version it is written in at `level`.
+    /// Returns the record version to write at the metadata.version `level`.
     #[must_use]
     pub fn version(&self, level: MetadataVersion) -> i16 {
         match self {
@@ -213,10 +135,9 @@ impl Record {
     }
 }
 
-/// What a dynamic config is set on.
+/// A config resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Resource {
-    /// The kind.
     pub kind: ResourceKind,
     /// The name; empty for the default of all brokers.
     pub name: String,
@@ -227,7 +148,6 @@ pub struct Resource {
 pub struct ResourceKind(pub i8);
 
 impl ResourceKind {
-    /// A topic.
     pub const TOPIC: Self = Self(2);
     /// A broker, or all of them.
     pub const BROKER: Self = Self(4);
@@ -235,7 +155,6 @@ impl ResourceKind {
     pub const BROKER_LOGGER: Self = Self(8);
     /// A client metrics subscription.
     pub const CLIENT_METRICS: Self = Self(16);
-    /// A group.
     pub const GROUP: Self = Self(32);
 
     /// Kafka's name, `None` for a number it does not know.

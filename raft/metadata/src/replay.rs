@@ -1,7 +1,8 @@
-//! The committed log as a row of images: applies records in offset order and keeps transactions apart until they end.
+//! Replays the committed log into images: applies records in offset order and keeps transactions apart until
+//! they end.
 //!
-//! What lies between a `BeginTransactionRecord` and its end is applied to a copy; readers see it only when the end record
-//! comes, and never after an abort (KIP-868). Knows nothing of batches' bytes.
+//! Everything between a `BeginTransactionRecord` and its end is applied to a copy; readers see it only when
+//! the end record comes, and never after an abort (KIP-868).
 //!
 //! Invariant: [`Replay::image`] never shows part of a transaction.
 
@@ -9,7 +10,7 @@ use crate::delta::Delta;
 use crate::image::{ApplyError, Image, Provenance};
 use crate::records::Record;
 
-/// See the module's comment.
+/// The current image, the open transaction and the last published image.
 #[derive(Clone, Debug)]
 pub struct Replay {
     image: Image,
@@ -25,7 +26,7 @@ impl Default for Replay {
 }
 
 impl Replay {
-    /// Goes on from `image`, which counts as published.
+    /// Starts from `image`, which counts as published.
     #[must_use]
     pub fn new(image: Image) -> Self {
         Self { published: image.clone(), image, transaction: None }
@@ -46,7 +47,8 @@ impl Replay {
     /// Applies one record.
     ///
     /// # Errors
-    /// The record does not fit and was left out. Kafka's broker stops at one while it starts and goes on without it later.
+    /// The record cannot be applied and was skipped. A Kafka broker treats that as fatal during startup and
+    /// skips the record afterwards.
     pub fn apply(&mut self, record: &Record) -> Result<(), ApplyError> {
         match record {
             Record::BeginTransaction { .. } => {
@@ -71,13 +73,12 @@ impl Replay {
         }
     }
 
-    /// Notes that everything up to `provenance` was applied; called once behind each batch.
+    /// Notes that everything up to `provenance` was applied; called once after each batch.
     pub fn advance(&mut self, provenance: Provenance) {
         self.transaction.as_mut().unwrap_or(&mut self.image).provenance = provenance;
     }
 
-    /// Puts the image of a snapshot in place of everything. What leads there from the image published last is the
-    /// next delta.
+    /// Replaces the state with a snapshot. The next delta is relative to the last published image.
     pub fn load(&mut self, mut snapshot: Image) {
         self.transaction = None;
         snapshot.kraft_version = self.image.kraft_version;
@@ -92,7 +93,7 @@ impl Replay {
         }
     }
 
-    /// The image and what changed since this was last called; `None` when the log did not move.
+    /// Returns the image and the delta since the last call, or `None` if the log has not advanced.
     pub fn publish(&mut self) -> Option<(Image, Delta)> {
         let moved = self.image.provenance != self.published.provenance
             || self.image.kraft_version != self.published.kraft_version;

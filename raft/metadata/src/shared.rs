@@ -1,11 +1,11 @@
 //! A sorted map whose copies share structure: the maps of the metadata image.
 //!
-//! Entries lie in chunks of at most 64, each behind an `Arc`; a copy of the map is one pointer, and a change after a
-//! copy clones one chunk and the list of chunk pointers, never the other entries. With 10,000 topics that is about 160
-//! pointers and 64 entries, so an image per metadata batch costs microseconds. Two versions are compared by walking
-//! both and skipping the chunks they share, which is how a delta is found.
+//! Entries are stored in chunks of at most 64, each behind an `Arc`; a copy of the map is one pointer, and a
+//! change after a copy clones one chunk and the list of chunk pointers, never the other entries. With 10,000
+//! topics that is about 160 pointers and 64 entries, so an image per metadata batch costs microseconds. Two
+//! versions are compared by walking both and skipping the chunks they share, which is how a delta is found.
 //!
-//! Knows nothing of metadata. Invariants: keys rise strictly within and across chunks; no chunk is empty.
+//! Invariants: keys increase strictly within and across chunks; no chunk is empty.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 type Chunk<K, V> = Arc<Vec<(K, V)>>;
 
-/// See the module's comment.
+/// A sorted copy-on-write map.
 pub struct SharedMap<K, V> {
     chunks: Arc<Vec<Chunk<K, V>>>,
     len: usize,
@@ -23,30 +23,26 @@ pub struct SharedMap<K, V> {
 /// One key whose value differs between two maps.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Difference<'a, K, V> {
-    /// The key.
     pub key: &'a K,
-    /// Its value in the older map, if it was there.
+    /// The value in the older map, if it was there.
     pub before: Option<&'a V>,
-    /// Its value in the newer map, if it is there.
+    /// The value in the newer map, if it is there.
     pub after: Option<&'a V>,
 }
 
 const CHUNK_ENTRIES_MAX: usize = 64;
 
 impl<K, V> SharedMap<K, V> {
-    /// An empty map.
     #[must_use]
     pub fn new() -> Self {
         Self { chunks: Arc::new(Vec::new()), len: 0 }
     }
 
-    /// The number of entries.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there is no entry.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
@@ -57,7 +53,7 @@ impl<K, V> SharedMap<K, V> {
         self.chunks.iter().flat_map(|chunk| chunk.iter().map(|(k, v)| (k, v)))
     }
 
-    /// All keys, rising.
+    /// All keys, in ascending order.
     pub fn keys(&self) -> impl DoubleEndedIterator<Item = &K> + Clone {
         self.iter().map(|(k, _)| k)
     }
@@ -75,7 +71,7 @@ impl<K, V> SharedMap<K, V> {
 }
 
 impl<K: Ord, V> SharedMap<K, V> {
-    /// The chunk that holds `key` or would, and the place in it.
+    /// Returns the chunk for `key` and the key's index or insertion point in it.
     fn locate<Q: Ord + ?Sized>(&self, key: &Q) -> (usize, Result<usize, usize>)
     where
         K: Borrow<Q>,
@@ -88,7 +84,6 @@ impl<K: Ord, V> SharedMap<K, V> {
         (chunk, place)
     }
 
-    /// The value at `key`.
     #[must_use]
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
@@ -98,7 +93,6 @@ impl<K: Ord, V> SharedMap<K, V> {
         place.ok().map(|i| &self.chunks[chunk][i].1)
     }
 
-    /// Whether `key` is there.
     #[must_use]
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
@@ -120,7 +114,7 @@ impl<K: Ord, V> SharedMap<K, V> {
             .skip(skip)
     }
 
-    /// Every key whose value is not `same` in both, rising. Shared chunks are skipped without a look inside.
+    /// Reports each key whose values are not `same`, in ascending order. Shared chunks are skipped.
     pub fn differences<'a>(
         &'a self,
         newer: &'a Self,
@@ -188,7 +182,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         Some(&mut Arc::make_mut(&mut Arc::make_mut(&mut self.chunks)[chunk])[entry].1)
     }
 
-    /// Puts `value` at `key` and returns what was there.
+    /// Returns the previous value, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         let (chunk, place) = self.locate(&key);
         let chunks = Arc::make_mut(&mut self.chunks);
@@ -204,7 +198,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
                 entries.insert(i, (key, value));
                 self.len += 1;
                 if entries.len() > CHUNK_ENTRIES_MAX {
-                    // A run of rising keys, as snapshots bring them, leaves full chunks behind.
+                    // Split at the end for ascending inserts, as from a snapshot, so that chunks stay full.
                     let at = if i + 1 == entries.len() { entries.len() - 1 } else { entries.len() / 2 };
                     let tail = entries.split_off(at);
                     chunks.insert(chunk + 1, Arc::new(tail));
@@ -214,7 +208,6 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         }
     }
 
-    /// Takes `key` out and returns its value.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,

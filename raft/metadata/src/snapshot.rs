@@ -1,9 +1,9 @@
-//! An image as the records of a snapshot, in Kafka's order: features, cluster, topics, configs, client quotas,
-//! producer ids, access control entries, SCRAM credentials, delegation tokens.
+//! An image as the records of a snapshot, in Kafka's order: features, cluster, topics, configs, client
+//! quotas, producer ids, access control entries, SCRAM credentials, delegation tokens.
 //!
-//! metadata.version comes first, for it says how to read what follows. What a level cannot hold is left out, as Kafka does
-//! for a level it has not reached; an image replayed from records of that level holds nothing of the kind. The header and footer
-//! control records and kraft.version are the quorum's.
+//! metadata.version comes first, because it determines how later records are read. As in Kafka, data that the
+//! level does not support is omitted; an image replayed from records of that level holds nothing of the kind.
+//! The header and footer control records and kraft.version are written by the `raft` crate.
 
 use crate::features::METADATA_VERSION;
 use crate::image::Image;
@@ -12,7 +12,7 @@ use protocol::{BrokerEpoch, BrokerId, ProducerId};
 use std::sync::Arc;
 
 impl Image {
-    /// The records that make this image out of an empty one.
+    /// Returns the records that rebuild this image from an empty one.
     #[must_use]
     pub fn to_records(&self) -> Vec<Record> {
         let level = self.metadata_version();

@@ -1,8 +1,8 @@
-//! Topics and their partitions as the metadata log describes them, and how one partition moves from record to record.
+//! Topics and their partitions as the metadata log describes them, and how changes apply to a partition.
 //!
-//! Knows nothing of brokers, elections or the log. Invariants of a partition that came through the controller: `leader`
-//! is a replica or none, every member of `isr` is a replica, `isr` and `elr` are disjoint, `directories` is as long as
-//! `replicas`. They are not asserted here, for the log may have been written by anyone.
+//! Invariants of a partition that came through the controller: `leader` is a replica or none, every member of
+//! `isr` is a replica, `isr` and `elr` are disjoint, `directories` is as long as `replicas`. They are not
+//! asserted here, because another implementation may have written the log.
 
 use crate::shared::SharedMap;
 use protocol::{BrokerId, LeaderEpoch, PartitionIndex, Uuid};
@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// One topic: its name, its id, and all its partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topic {
-    /// Never changes; a topic deleted and made again has another id.
+    /// Never changes; a topic deleted and recreated has another id.
     pub name: Arc<str>,
     /// Never changes.
     pub id: Uuid,
@@ -26,24 +26,24 @@ pub struct Partition {
     pub replicas: Vec<BrokerId>,
     /// The log dir of each replica, in the order of `replicas`; see [`directory`].
     pub directories: Vec<Uuid>,
-    /// In-sync replicas; may be empty while eligible leader replicas hold the place (KIP-966).
+    /// In-sync replicas; may be empty while ELR is enabled (KIP-966).
     pub isr: Vec<BrokerId>,
-    /// Replicas on their way out of a reassignment.
+    /// The replicas that a reassignment is removing.
     pub removing: Vec<BrokerId>,
-    /// Replicas on their way in of a reassignment.
+    /// The replicas that a reassignment is adding.
     pub adding: Vec<BrokerId>,
-    /// Eligible leader replicas: left the ISR while it was below `min.insync.replicas`, known to hold everything
-    /// below the high watermark (KIP-966).
+    /// Eligible leader replicas: left the ISR while it was below `min.insync.replicas`, known to hold
+    /// everything below the high watermark (KIP-966).
     pub elr: Vec<BrokerId>,
-    /// The leader at the time the partition lost its last one, or empty (KIP-966).
+    /// The last leader before the partition went offline, or empty (KIP-966).
     pub last_known_elr: Vec<BrokerId>,
-    /// [`BrokerId::NONE`] while there is none.
+    /// [`BrokerId::NONE`] while there is no leader.
     pub leader: BrokerId,
-    /// Rises with every record that names a leader.
+    /// Increases with every record that names a leader.
     pub leader_epoch: LeaderEpoch,
-    /// Rises with every record about this partition; never slower than `leader_epoch`.
+    /// Increases with every record about this partition; never slower than `leader_epoch`.
     pub partition_epoch: i32,
-    /// Whether the leader was elected uncleanly and has not yet said that it recovered (KIP-704).
+    /// Whether the leader was elected uncleanly and has not yet reported that it recovered (KIP-704).
     pub recovery: LeaderRecovery,
 }
 
@@ -58,7 +58,6 @@ pub enum LeaderRecovery {
 }
 
 impl LeaderRecovery {
-    /// The state with that number on the wire.
     #[must_use]
     pub fn from_wire(value: i8) -> Option<Self> {
         match value {
@@ -68,7 +67,6 @@ impl LeaderRecovery {
         }
     }
 
-    /// Its number on the wire.
     #[must_use]
     pub fn to_wire(self) -> i8 {
         match self {
@@ -82,11 +80,11 @@ impl LeaderRecovery {
 pub mod directory {
     use protocol::Uuid;
 
-    /// The broker has not told its log dirs (before metadata.version 3.7-IV2).
+    /// The broker has not reported its log dirs (before metadata.version 3.7-IV2).
     pub const MIGRATING: Uuid = Uuid::ZERO;
     /// The broker has not yet chosen a log dir for the replica.
     pub const UNASSIGNED: Uuid = Uuid(1u128.to_be_bytes());
-    /// A log dir that is offline, which one is not known.
+    /// An unidentified offline log dir.
     pub const LOST: Uuid = Uuid(2u128.to_be_bytes());
 
     /// Ids below 100 are never given to a log dir.
@@ -96,16 +94,14 @@ pub mod directory {
     }
 }
 
-/// What a `PartitionChangeRecord` changes; `None` leaves a field as it is.
+/// The fields of a `PartitionChangeRecord`. `None` leaves a field as it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionChange {
-    /// The topic.
     pub topic: Uuid,
-    /// The partition.
     pub partition: PartitionIndex,
     /// The new in-sync replicas.
     pub isr: Option<Vec<BrokerId>>,
-    /// The leader from here on, [`BrokerId::NONE`] for no leader; being named bumps the leader epoch.
+    /// The new leader, or [`BrokerId::NONE`]. Setting this field bumps the leader epoch.
     pub leader: Option<BrokerId>,
     /// The new replicas.
     pub replicas: Option<Vec<BrokerId>>,
@@ -124,7 +120,7 @@ pub struct PartitionChange {
 }
 
 impl PartitionChange {
-    /// A change that changes nothing yet.
+    /// Returns an empty change.
     #[must_use]
     pub fn of(topic: Uuid, partition: PartitionIndex) -> Self {
         Self {
@@ -159,7 +155,7 @@ impl Partition {
         let directories = match &change.directories {
             Some(directories) if directories.is_empty() => vec![directory::MIGRATING; replicas.len()],
             Some(directories) => directories.clone(),
-            // Below the level that knows log dirs a reassignment names none.
+            // Before metadata.version supports directory assignment, a reassignment lists no log dirs.
             None if self.directories.iter().all(|dir| *dir == directory::MIGRATING) => {
                 vec![directory::MIGRATING; replicas.len()]
             }
@@ -209,7 +205,7 @@ impl Partition {
     }
 }
 
-/// The name of the log of the quorum, which is no topic.
+/// The name of the metadata log, which is not a regular topic.
 pub const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// The topic that lists the remote segments of tiered topics (KIP-405).
@@ -221,7 +217,7 @@ pub fn is_internal(name: &str) -> bool {
     matches!(name, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
 }
 
-/// Why `name` cannot be a topic's name, in Kafka's words after "Topic name is invalid: ".
+/// Returns the reason if `name` is invalid, as Kafka words it after "Topic name is invalid: ".
 pub fn name_error(name: &str) -> Option<String> {
     if name.is_empty() {
         return Some("the empty string is not allowed".to_owned());

@@ -1,7 +1,7 @@
-//! Records of the metadata log to bytes and back: the frame, and `protocol`'s generated record inside it.
+//! Encodes and decodes metadata records: the frame, and `protocol`'s generated record inside it.
 //!
-//! What a level's version cannot carry is left out on writing (log dirs, cordoned dirs, eligible leader replicas of
-//! partitions and brokers), as Kafka does. Reading takes every version. Knows nothing of batches.
+//! Fields that the record version lacks are omitted on writing (log dirs, cordoned dirs, eligible leader
+//! replicas of partitions and brokers), as Kafka does. Reading takes every version.
 
 use crate::access::{Acl, DelegationToken, QuotaEntity, ScramCredential, ScramKey};
 use crate::cluster::{Broker, BrokerChange, Controller, Endpoint, SupportedFeature};
@@ -17,12 +17,12 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
-/// Why bytes are not a record.
+/// The reason why a record cannot be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordError {
     /// The bytes do not decode.
     Decode(DecodeError),
-    /// A field holds a number that means nothing.
+    /// A field has an undefined enum value.
     Field(&'static str),
 }
 
@@ -44,7 +44,7 @@ impl From<DecodeError> for RecordError {
 }
 
 impl Record {
-    /// Reads a record's value as it lies in a batch, frame and all.
+    /// Decodes a framed record value from a batch.
     ///
     /// # Errors
     /// The bytes are not one whole record that this release knows.
@@ -53,10 +53,10 @@ impl Record {
         from_wire(record)
     }
 
-    /// Appends the record as the value of a record of a batch, frame and all, in the version of `level`.
+    /// Appends the framed record value in the version of `level`.
     ///
     /// # Errors
-    /// A string of more than 32,767 bytes. What was appended is to be cut off.
+    /// A string exceeds 32,767 bytes. The caller must discard the partial output.
     pub fn encode(&self, level: MetadataVersion, out: &mut Vec<u8>) -> Result<(), EncodeError> {
         let version = self.version(level);
         to_wire(self, version).encode_framed(out, version)
@@ -483,7 +483,7 @@ fn partition_record(
     }
 }
 
-/// What `PartitionChangeRecord.Leader` holds when the leader stays.
+/// The value of `PartitionChangeRecord.Leader` for no change.
 const LEADER_UNCHANGED: i32 = -2;
-/// What `PartitionChangeRecord.LeaderRecoveryState` holds when the state stays.
+/// The value of `PartitionChangeRecord.LeaderRecoveryState` for no change.
 const RECOVERY_UNCHANGED: i8 = -1;

@@ -1,4 +1,4 @@
-//! Changes of configs against what Kafka 4.4.0 itself made of them: the error code and the message, or the records.
+//! Compares config changes with Kafka 4.4.0's results: the error code and message, or the records.
 
 use metadata::config::Props;
 use metadata::config::alter::{self, Change, Changes, Op, Writes};
@@ -176,7 +176,7 @@ fn what_is_refused_in_the_file_is_refused_at_run_time_and_pools_move_by_half_and
                    listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL";
     assert!(alter(secured).is_ok());
     assert!(alter("num.io.threads=16").is_ok());
-    // As a running broker answered them.
+    // These messages come from a running Kafka broker.
     for (change, reason) in [
         (
             "num.io.threads=17",
@@ -291,7 +291,7 @@ fn the_configs_of_a_new_topic_are_listed_with_their_layers() {
     assert_eq!(find("flush.ms"), (Some("9223372036854775807"), 5));
     assert_eq!(listed.len(), 37, "the internal key is not listed");
     let internal = created_configs(&file, &layers, &props("internal.segment.bytes=1000"));
-    assert_eq!(internal.len(), 38, "but where it is set");
+    assert_eq!(internal.len(), 38, "the internal key is listed once set");
     assert!(listed.is_sorted_by_key(|(name, _, _)| *name));
 }
 
@@ -377,7 +377,7 @@ fn hostile_changes_are_refused_or_taken_but_never_a_panic() {
     }
 }
 
-/// Listeners were set at run time, and later the file got another one.
+/// `listeners` was set dynamically, and `server.properties` gained another listener later.
 #[test]
 fn a_listener_that_the_file_has_got_since_is_not_closed_by_what_was_set_before() {
     let map = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTRA:PLAINTEXT,E2:PLAINTEXT";

@@ -1,5 +1,6 @@
-//! DescribeConfigs as Kafka 4.4.0 answered it, every field of every entry and the order of all: an untouched broker, the
-//! cluster's default, a topic, a group, a client metrics subscription, and the same after changes on every level.
+//! DescribeConfigs as Kafka 4.4.0 returned it, every field of every entry and the order of all: an untouched
+//! broker, the cluster's default, a topic, a group, a client metrics subscription, and the same after changes
+//! on every level.
 
 use metadata::config::Props;
 use metadata::config::describe::{self, Described, Source};
@@ -88,7 +89,7 @@ fn text(described: &Described) -> String {
     .join("\t")
 }
 
-/// What a layer must have held, by the synonyms that name it.
+/// Reconstructs a config layer from the synonyms with that source.
 fn layer(rows: &[Row], kind: &str, source: &str) -> Props {
     rows.iter()
         .filter(|row| row.kind == kind)
@@ -117,7 +118,7 @@ fn check(described: &[Described], rows: &[Row], kind: &str, resource: &str) {
 
 fn load(rows: &[Row]) -> StaticConfig {
     let mut file = layer(rows, "4", "static-broker");
-    // The file names one of the two; the other follows.
+    // The file sets only `node.id`, from which `broker.id` is derived.
     file.remove("broker.id");
     StaticConfig::load(file).unwrap().0
 }
@@ -248,12 +249,12 @@ fn what_is_stored_but_cannot_hold_is_left_out() {
         assert!(layers.cluster.is_empty() && layers.broker.is_empty(), "{layers:?}");
         assert_eq!(&layers.settings, file.settings());
     }
-    // Valid by itself, impossible with the rest: it is described as set, and has no effect.
+    // A valid value that conflicts with other keys is described as set but has no effect.
     let layers = Layers::resolve(&file, &set("num.io.threads", "9"), &set("log.retention.ms", "0"));
     assert!(layers.ignored.is_some());
     assert_eq!(layers.settings.read::<i32>("num.io.threads"), 9);
     assert_eq!(layers.settings.read::<Option<i64>>("log.retention.ms"), None);
-    // Nor does it take the rest of its layer along.
+    // The other keys of its layer still apply.
     let both = set("log.retention.ms", "-1").into_iter().chain(set("max.connections.per.ip", "0")).collect();
     let layers = Layers::resolve(&file, &both, &Props::new());
     assert!(layers.ignored.is_some());

@@ -1,4 +1,4 @@
-//! Files against what Kafka 4.4.0 itself made of them: the listeners that follow, or the message it refused with.
+//! Compares static config loading with Kafka 4.4.0's results: the derived listeners or the error message.
 
 use metadata::config::listener::Endpoint;
 use metadata::config::static_config::StaticConfig;

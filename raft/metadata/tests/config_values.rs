@@ -1,4 +1,4 @@
-//! Every key against what Kafka 4.4.0 itself made of some twenty texts: the value it read, or the message it refused with.
+//! Compares about twenty inputs per key with Kafka 4.4.0's results: the parsed value or the error message.
 
 use std::io::Read;
 

@@ -1,5 +1,5 @@
-//! Metadata logs and snapshots that Kafka 4.4, 4.0 and 3.9 wrote, replayed: what comes out is what Kafka's own tools
-//! reported of those nodes.
+//! Metadata logs and snapshots that Kafka 4.4, 4.0 and 3.9 wrote, replayed: the result must match the output
+//! of Kafka's tools for those nodes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -34,7 +34,7 @@ fn table(node: &str, name: &str) -> Option<Vec<Vec<String>>> {
     Some(text.lines().skip(1).map(|line| line.split('\t').map(str::to_owned).collect()).collect())
 }
 
-/// Every data batch: where it ends, and its records as bytes.
+/// Returns each batch's end position and its data records.
 fn batches(bytes: &[u8]) -> Vec<(Provenance, Vec<Vec<u8>>)> {
     let mut found = Vec::new();
     for batch in Batches::new(bytes) {
@@ -58,7 +58,7 @@ fn log(node: &str) -> Vec<(Provenance, Vec<Vec<u8>>)> {
     batches(&unpack(&folder(node).join("00000000000000000000.log.gz")))
 }
 
-/// The snapshots by the offset they end before.
+/// Returns the snapshots by their exclusive end offset.
 fn snapshots(node: &str) -> BTreeMap<i64, Image> {
     let mut found = BTreeMap::new();
     for entry in fs::read_dir(folder(node)).unwrap() {
@@ -77,7 +77,8 @@ fn snapshots(node: &str) -> BTreeMap<i64, Image> {
     found
 }
 
-/// Kafka keeps the features of a node in a hash map and writes them into a snapshot in another order than they came.
+/// Kafka keeps the features of a node in a hash map and writes them into a snapshot in another order than
+/// they came.
 fn in_one_order(image: &Image) -> Image {
     let mut sorted = image.clone();
     for broker in image.brokers.values() {
@@ -113,7 +114,8 @@ fn every_record_is_written_again_byte_for_byte() {
             for value in values {
                 let record = Record::decode(&value).unwrap();
                 replay.apply(&record).unwrap();
-                // A level counts from its record on, inside the bootstrap transaction too; all of that is version 0.
+                // A level applies from its record on, even inside the bootstrap transaction, whose records
+                // are all version 0.
                 let mut bytes = Vec::new();
                 record.encode(replay.image().metadata_version(), &mut bytes).unwrap();
                 assert_eq!(bytes, value, "{node}: {record:?}");
@@ -228,7 +230,7 @@ fn deltas_in_order_tell_everything_there_is_to_know_of_partitions_and_brokers() 
     }
 }
 
-/// The image the tables were taken from: just before the nodes were told to stop for the last time.
+/// The image the tables were taken from: just before the nodes shut down for the last time.
 fn described(node: &str) -> Image {
     let log = log(node);
     let stops = |values: &[Vec<u8>]| {
@@ -333,7 +335,7 @@ fn features_configs_quotas_credentials_and_acls_are_what_kafka_described() {
             found.sort();
             assert_eq!(found, expected, "{node}");
         }
-        // Kafka 4.0 told only one mechanism of a user who has two.
+        // Kafka 4.0 reported only one mechanism of a user who has two.
         if let Some(expected) = table(node, "scram.tsv").filter(|_| node != "kafka-4.0-clean") {
             let found: Vec<Vec<String>> = (image.scram.iter())
                 .map(|(key, c)| {

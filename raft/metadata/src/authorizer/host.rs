@@ -1,6 +1,7 @@
 //! The host of an ACL: `*`, one address, or a CIDR range (KIP-1276).
 //!
-//! Kafka compares a single host as text with Java's form of the client's address. So `::1` and host names match no client.
+//! Kafka compares a single host as text with Java's form of the client's address. So `::1` and host names
+//! match no client.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -35,7 +36,8 @@ impl Mask {
         Some(aligned & !u128::MAX.checked_shr(self.bits.into()).unwrap_or(0))
     }
 
-    /// The range of this size that contains a client. A dual-stack socket reports IPv4 clients as IPv4-mapped addresses.
+    /// The range of this size that contains a client. A dual-stack socket reports IPv4 clients as IPv4-mapped
+    /// addresses.
     pub(super) fn around(self, client: IpAddr) -> Option<Host> {
         Some(Host::Range { mask: self, network: self.apply(client.to_canonical())? })
     }
@@ -79,7 +81,8 @@ pub fn java_text(address: IpAddr) -> String {
     }
 }
 
-/// Unlike the standard library, this accepts leading zeros, so that such a DENY written by Kafka is not ignored.
+/// Unlike the standard library, this accepts leading zeros, so that such a DENY written by Kafka is not
+/// ignored.
 fn v4(text: &str) -> Option<Ipv4Addr> {
     let octets: Vec<u8> = text.split('.').map(decimal).collect::<Option<_>>()?;
     <[u8; 4]>::try_from(octets).ok().map(Ipv4Addr::from)

@@ -1,8 +1,10 @@
-//! The ACLs of an image, hashed for authorization. The image updates it record by record, and copies share structure.
+//! The ACLs of an image, hashed for authorization. The image updates it record by record, and copies share
+//! structure.
 //!
-//! An ACL is filed under its principal, pattern and host. Its *shape* says how to compute that key from a request: literal,
-//! wildcard or a prefix of some length, and any host or a mask of some length. A check makes one lookup for each distinct shape
-//! of the client's principal and of `User:*`, however many ACLs have that shape or belong to others.
+//! An ACL is filed under its principal, pattern and host. Its *shape* says how to compute that key from a
+//! request: literal, wildcard or a prefix of some length, and any host or a mask of some length. A check
+//! makes one lookup for each distinct shape of the client's principal and of `User:*`, however many ACLs have
+//! that shape or belong to others.
 //!
 //! Invariants:
 //! - every count is the number of ACLs that its entry stands for, and no count is zero;
@@ -105,7 +107,8 @@ impl AclIndex {
         })
     }
 
-    /// An ACL that lets the action's client write to a topic and that no DENY covers in full. The action's name is ignored.
+    /// An ACL that lets the action's client write to a topic and that no DENY covers in full. The action's
+    /// name is ignored.
     pub(super) fn find_topic_write(&self, action: &Action<'_>) -> Option<&Arc<Acl>> {
         let candidates = [action.principal, ANY_USER].into_iter().flat_map(|principal| {
             let key = hash(0, principal.as_bytes());

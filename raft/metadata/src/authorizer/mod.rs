@@ -1,7 +1,8 @@
-//! Kafka's `StandardAuthorizer` (KIP-801): decides one action from the node's settings and the ACLs of an image.
+//! Kafka's `StandardAuthorizer` (KIP-801): decides one action from the node's settings and the ACLs of an
+//! image.
 //!
-//! The order is Kafka's: super users, whether the ACLs are loaded, a matching DENY, a matching ALLOW, the default. Logging and
-//! counting are the caller's job.
+//! The order is Kafka's: super users, whether the ACLs are loaded, a matching DENY, a matching ALLOW, the
+//! default. Logging and counting are the caller's job.
 //!
 //! Invariant: a decision allocates nothing.
 
@@ -33,7 +34,7 @@ pub struct Authorizer {
     allows_everyone: bool,
 }
 
-/// What a client wants to do.
+/// An operation on a resource that needs authorization.
 #[derive(Clone, Copy, Debug)]
 pub struct Action<'a> {
     /// `Type:name`.
@@ -65,7 +66,8 @@ impl Decision<'_> {
 }
 
 impl Authorizer {
-    /// `None` if `class` is empty. Any other class than [`CLASS`] is rejected by the key table; it never means "no authorizer".
+    /// `None` if `class` is empty. Any other class than [`CLASS`] is rejected by the key table; it never
+    /// means "no authorizer".
     ///
     /// # Errors
     /// A super user is not of the form `Type:name`.

@@ -1,11 +1,9 @@
-//! Changes to configs: what a request may change, and which records the change becomes.
+//! Validates AlterConfigs and IncrementalAlterConfigs changes and turns them into config writes.
 //!
-//! A change is worked out over what the resource holds now, checked as a whole, and becomes writes: a value per key, or
-//! none to take the key away. One wrong key refuses the resource. Whether the resource exists, whether the caller may
-//! change it, and which node must be asked are not known here.
+//! A change is applied to the resource's current configs, and the result is validated as a whole. One invalid
+//! key fails the resource. The caller handles existence checks, authorization and routing.
 //!
-//! The order of the checks is Kafka's, whose broker looks first (names, nulls, a broker's own config) and whose
-//! controller looks again.
+//! The checks run in Kafka's order: first the broker's (names, nulls, its own config), then the controller's.
 
 use super::Props;
 use super::dynamic::{
@@ -21,7 +19,7 @@ use super::value::Value;
 use super::{client_metrics, group, reconfigure, topic};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What to do with a key; the number is the one on the wire.
+/// An IncrementalAlterConfigs operation. The discriminant is its wire code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(i8)]
 pub enum Op {
@@ -37,11 +35,11 @@ impl Op {
     }
 }
 
-/// One element of IncrementalAlterConfigs, as it came.
+/// One element of IncrementalAlterConfigs, not yet validated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Change<'a> {
     pub key: &'a str,
-    /// See [`Op`]; any number may come.
+    /// The wire code of an [`Op`], possibly invalid.
     pub op: i8,
     pub value: Option<&'a str>,
 }
@@ -52,15 +50,15 @@ impl<'a> Change<'a> {
     }
 }
 
-/// What to write to the metadata log: a value per key, none where the key goes.
+/// The configs to write to the metadata log. `None` deletes the key.
 pub type Writes = Vec<(String, Option<String>)>;
 
 /// How a request changes a resource.
 #[derive(Clone, Copy, Debug)]
 pub enum Changes<'a> {
-    /// Only the keys named.
+    /// IncrementalAlterConfigs changes only the listed keys.
     Incremental(&'a [Change<'a>]),
-    /// Everything: what is not named goes. (The older AlterConfigs.)
+    /// AlterConfigs replaces all configs and deletes the unlisted keys.
     Replace(&'a [(&'a str, Option<&'a str>)]),
 }
 
@@ -68,7 +66,7 @@ impl Changes<'_> {
     /// Whether no key is named twice and no value is missing.
     ///
     /// # Errors
-    /// One of the two.
+    /// A key is duplicated or a value is null.
     pub fn check_form(self) -> Result<(), ConfigError> {
         let named: Vec<(&str, bool)> = match self {
             Changes::Incremental(changes) => changes
@@ -92,12 +90,11 @@ impl Changes<'_> {
     }
 }
 
-/// Changes a topic.
 pub fn alter_topic(layers: &Layers, existing: &Props, changes: Changes<'_>) -> Result<Writes, ConfigError> {
     alter(&keys::TOPIC, existing, changes, |after| topic::check(layers, existing, after))
 }
 
-/// The configs of a topic to be made. Of a key that is given twice the later one holds.
+/// Validates the configs of a new topic. If a key is repeated, the last value wins.
 pub fn create_topic(layers: &Layers, configs: &[(&str, Option<&str>)]) -> Result<Props, ConfigError> {
     let nulls: Vec<&str> = configs.iter().filter(|(_, value)| value.is_none()).map(|(key, _)| *key).collect();
     if !nulls.is_empty() {
@@ -112,7 +109,6 @@ pub fn create_topic(layers: &Layers, configs: &[(&str, Option<&str>)]) -> Result
     Ok(props)
 }
 
-/// Changes a group.
 pub fn alter_group(
     layers: &Layers,
     name: &str,
@@ -127,7 +123,6 @@ pub fn alter_group(
     })
 }
 
-/// Changes a client metrics subscription.
 pub fn alter_client_metrics(
     name: &str,
     existing: &Props,
@@ -148,8 +143,8 @@ fn alter(
     Ok(writes)
 }
 
-/// Changes one broker's own config, or the default of all. `layers` is what holds now, `existing` what the altered
-/// resource holds in the metadata log.
+/// Alters a per-broker config or the cluster default. `layers` is the config in effect, and `existing` is the
+/// resource's config in the metadata log.
 pub fn alter_broker(
     file: &StaticConfig,
     layers: &Layers,
@@ -168,7 +163,8 @@ pub fn alter_broker(
             check_broker_op(change)?;
         }
     }
-    // What is stored and wrong by itself is not judged again. What only does not fit the rest is: a change could bring it into force.
+    // A stored value that is invalid on its own is not validated again. A value that only conflicts with
+    // other keys is, because this change could put it into effect.
     let new = match changes {
         Changes::Incremental(_) => after(current, &writes(&keys::BROKER, current, changes)?),
         Changes::Replace(values) => values
@@ -180,9 +176,9 @@ pub fn alter_broker(
     alter_other_broker(elr, scope, existing, changes)
 }
 
-/// The same on a controller that does not have the broker's file, and so cannot judge the values: the broker does, and does not
-/// take what is wrong. While eligible leader replicas are on (`elr`), the number of replicas in sync that the cluster asks for is
-/// the cluster's alone, and stays.
+/// Like [`alter_broker`], for a controller that lacks the broker's static config and so cannot validate the
+/// values. The broker validates them and ignores invalid ones. With ELR enabled, `min.insync.replicas` can be
+/// set only at cluster level and cannot be removed.
 pub fn alter_other_broker(
     elr: bool,
     scope: Scope,
@@ -238,7 +234,7 @@ fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props)
     )?;
     for (name, text) in new {
         let Some(key) = dynamic_key(name) else { continue };
-        // In a file, and of a topic, they are dropped.
+        // Static configs and topic configs drop duplicates instead.
         if matches!(key.rule, Rule::List { .. }) && has_duplicates(split_list(text)) {
             let why = format!("Configuration '{}' values must not be duplicated.", key.name);
             return Err(ConfigError::invalid_config(why));
@@ -266,7 +262,7 @@ fn has_duplicates(mut elements: Vec<String>) -> bool {
     elements.len() < count
 }
 
-/// What is refused by name in the file is refused here too.
+/// Rejects the unsupported values that are also rejected in `server.properties`.
 fn refuse_unbuilt(new: &Props, node: &NodeConfig, file: &NodeConfig) -> Result<(), ConfigError> {
     for (name, text) in new {
         let Some(key) = dynamic_key(name) else { continue };
@@ -287,9 +283,9 @@ fn refuse_unbuilt(new: &Props, node: &NodeConfig, file: &NodeConfig) -> Result<(
 /// The longest string that a record holds. A list may grow beyond it element by element.
 const VALUE_SIZE_MAX: usize = i16::MAX as usize;
 
-/// The keys that change.
+/// Computes the writes for the keys that change.
 fn writes(table: &'static Table, existing: &Props, changes: Changes<'_>) -> Result<Writes, ConfigError> {
-    // A broker's key is written even when it stays the same: that makes brokers read their stores of keys again.
+    // A broker's key is written even when it stays the same: that makes brokers reload their keystores.
     let is_broker = std::ptr::eq(table, &keys::BROKER);
     let mut writes = Writes::new();
     let mut write = |key: &str, new: Option<String>| {
@@ -351,7 +347,7 @@ fn new_value(
         let mut present: BTreeSet<&str> = elements.iter().copied().collect();
         elements.extend(parts.into_iter().filter(|part| present.insert(part)));
     } else {
-        // Each part takes one element away, the first that is like it.
+        // Each subtracted value removes its first occurrence.
         let mut surplus: BTreeMap<&str, usize> = BTreeMap::new();
         parts.into_iter().for_each(|part| *surplus.entry(part).or_default() += 1);
         elements.retain(|element| match surplus.get_mut(element) {
@@ -365,7 +361,7 @@ fn new_value(
     Ok(Some(elements.join(",")))
 }
 
-/// What is in the list now; the key's own default where nothing was set.
+/// Returns the list's current elements, or the key's default if it is not set.
 fn elements<'a>(key: &Key, current: Option<&'a str>) -> Vec<&'a str> {
     let preset = match key.preset {
         Preset::Text(text) => text,
@@ -384,7 +380,7 @@ fn java_split(text: &str) -> Vec<&str> {
     parts
 }
 
-/// What a resource holds after the writes.
+/// Returns the resource's configs with `writes` applied.
 #[must_use]
 pub fn after(existing: &Props, writes: &Writes) -> Props {
     let mut after = existing.clone();

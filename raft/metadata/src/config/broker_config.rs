@@ -1,7 +1,7 @@
-//! The values of a broker that change at run time, as plain numbers.
+//! Typed values of the dynamic broker configs.
 //!
-//! Read anew from the layers whenever one of them changes. What only tunes is not among them, nor what a topic resolves
-//! for itself.
+//! They are re-read whenever a config layer changes. Tuning keys without effect and per-topic values are not
+//! included.
 
 use super::Props;
 use super::dynamic::Layers;
@@ -10,7 +10,6 @@ use super::settings::{Settings, typed_settings};
 use super::value::Value;
 
 typed_settings! {
-    /// See the module's comment.
     DynamicValues {
         errors_deadletterqueue_auto_create_topics_enable: bool = "errors.deadletterqueue.auto.create.topics.enable",
         errors_deadletterqueue_topic_name_prefix: String = "errors.deadletterqueue.topic.name.prefix",
@@ -27,13 +26,13 @@ typed_settings! {
     }
 }
 
-/// What a broker works with until the next change.
+/// The broker config in effect until the next dynamic change.
 #[derive(Clone, PartialEq, Debug)]
 pub struct BrokerConfig {
     pub values: DynamicValues,
     /// The limits of each listener, in the order of the file.
     pub listeners: Vec<ListenerLimits>,
-    /// Most connections from an address or host that has a limit of its own.
+    /// `max.connections.per.ip.overrides`.
     pub connections_per_ip_max: Vec<(String, i32)>,
     /// Bytes a second of replication traffic; `i64::MAX` for no limit.
     pub leader_replication_throttled_rate: i64,
@@ -77,7 +76,8 @@ impl BrokerConfig {
     }
 }
 
-/// A limit of one listener. The plain key limits the broker as a whole, and each listener that has no limit of its own.
+/// A limit of one listener. The plain key limits the broker as a whole, and each listener that has no limit
+/// of its own.
 pub(super) fn of_listener(originals: &Props, settings: &Settings, listener: &str, key: &str) -> i32 {
     let name = format!("listener.name.{}.{key}", listener.to_lowercase());
     let text = originals.get(&name);
@@ -87,7 +87,7 @@ pub(super) fn of_listener(originals: &Props, settings: &Settings, listener: &str
     }
 }
 
-/// A key that exists at run time only: of this broker, or else of all.
+/// Reads a dynamic-only throttle rate from the per-broker config, or else from the cluster default.
 fn rate(layers: &Layers, name: &str) -> i64 {
     let Some(key) = keys::DYNAMIC_ONLY.get(name) else { return i64::MAX };
     let set = |props: &Props| match props.get(name).map(|text| Value::parse(key, text)) {

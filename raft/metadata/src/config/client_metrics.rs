@@ -1,6 +1,6 @@
 //! Configs of a client metrics subscription: which clients push which metrics, and how often.
 //!
-//! Patterns are regular expressions; only their form is looked at here.
+//! Patterns are regular expressions; only their syntax is checked here.
 
 use super::Props;
 use super::error::ConfigError;
@@ -8,7 +8,7 @@ use super::java::trim;
 use super::keys;
 use super::settings::{Settings, typed_settings};
 
-/// What a subscription may be matched by.
+/// The client attributes that a subscription can match.
 const MATCHABLE: [&str; 6] = [
     "client_id",
     "client_instance_id",
@@ -19,7 +19,7 @@ const MATCHABLE: [&str; 6] = [
 ];
 
 typed_settings! {
-    /// What a subscription asks for.
+    /// The typed configs of a subscription.
     ClientMetricsConfig {
         /// Prefixes of metric names; `*` for all.
         metrics: Vec<String> = "metrics",
@@ -30,14 +30,14 @@ typed_settings! {
 }
 
 impl ClientMetricsConfig {
-    /// What a subscription with these configs asks for; `None` where they mean nothing.
+    /// Returns `None` if the configs are invalid.
     #[must_use]
     pub fn of(props: &Props) -> Option<Self> {
         Settings::parse(&keys::CLIENT_METRICS, props).ok().map(|settings| Self::read(&settings))
     }
 }
 
-/// Whether `after` may be a subscription's configs as a whole.
+/// Validates the complete configs of a subscription.
 pub(super) fn check(name: &str, after: &Props) -> Result<(), ConfigError> {
     if name.is_empty() {
         return Err(ConfigError::invalid_request("Subscription name can't be empty"));
@@ -68,8 +68,8 @@ fn is_pattern(text: &str) -> bool {
         && is_balanced(trim(pattern))
 }
 
-/// Whether every bracket of a regular expression is closed. Refuses the mistakes people make; a pattern that is wrong in
-/// another way is found when it is compiled.
+/// Whether every bracket of a regular expression is closed. This catches common mistakes; a pattern that is
+/// wrong in another way is found when it is compiled.
 fn is_balanced(pattern: &str) -> bool {
     let (mut open, mut in_class) = (0u32, 0u32);
     let mut chars = pattern.chars();

@@ -1,8 +1,7 @@
-//! What DescribeConfigs answers about a resource: every key, its value, where it comes from and what lies below it.
+//! Builds the DescribeConfigs entries of a resource: each key with its value, source and synonyms.
 //!
-//! The order of the entries, and of the synonyms within one, is Kafka's: it walks hash maps, and what only a file names
-//! comes first. Documentation texts are not answered. Whether the resource exists, and may be asked about, is not known
-//! here.
+//! Entries and synonyms are in Kafka's order, which is hash map order with unknown and internal keys first.
+//! Documentation is not returned. The caller checks existence and authorization.
 
 use super::Props;
 use super::dynamic::Layers;
@@ -14,7 +13,7 @@ use super::settings::Settings;
 use super::static_config::StaticConfig;
 use super::value::Value;
 
-/// Where a value comes from; the number is the one on the wire.
+/// A config source. The discriminant is its wire code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(i8)]
 pub enum Source {
@@ -28,7 +27,7 @@ pub enum Source {
     Group = 8,
 }
 
-/// One entry of an answer.
+/// One entry of a DescribeConfigs response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Described {
     pub name: String,
@@ -37,7 +36,7 @@ pub struct Described {
     pub read_only: bool,
     pub source: Source,
     pub is_sensitive: bool,
-    /// From the winning layer downwards.
+    /// In order of precedence, highest first.
     pub synonyms: Vec<Synonym>,
     /// Absent for a key of unknown type.
     pub kind: Option<Kind>,
@@ -57,7 +56,7 @@ impl Described {
     }
 }
 
-/// A broker as a whole: what it was started with and what holds at run time.
+/// Describes a broker's static and dynamic configs.
 pub fn describe_broker(file: &StaticConfig, layers: &Layers) -> Vec<Described> {
     let extra: Vec<(&str, &str)> = extra(&keys::BROKER, &layers.originals);
     let mut described = Vec::new();
@@ -70,7 +69,7 @@ pub fn describe_broker(file: &StaticConfig, layers: &Layers) -> Vec<Described> {
     described
 }
 
-/// The default of all brokers: only what was set at run time.
+/// Describes the cluster default, which has only dynamic configs.
 pub fn describe_cluster_default(file: &StaticConfig, layers: &Layers) -> Vec<Described> {
     let mut set: Vec<(&String, &String)> = layers.cluster.iter().collect();
     sort_as_hash_map(&mut set, buckets_grown_to(layers.cluster.len()), |(name, _)| name);
@@ -83,7 +82,7 @@ pub fn describe_cluster_default(file: &StaticConfig, layers: &Layers) -> Vec<Des
     entries.collect()
 }
 
-/// A topic: its own configs over the broker's.
+/// Describes a topic. Its configs override the broker's.
 pub fn describe_topic(file: &StaticConfig, layers: &Layers, topic: &Props) -> Vec<Described> {
     let settings = topic_settings(layers, topic);
     describe_resource(&keys::TOPIC, &settings, topic, |name, own, value| {
@@ -91,8 +90,8 @@ pub fn describe_topic(file: &StaticConfig, layers: &Layers, topic: &Props) -> Ve
     })
 }
 
-/// The entries in which a topic differs from one that nothing is set on, at a cost by what is set. `None` where something is
-/// set that is not valid, or not among the keys that are always described: then the whole has to be described.
+/// Describes only the topic's overrides, at a cost proportional to their number. Returns `None` if an
+/// override is invalid, unknown or internal. The caller must then use [`describe_topic`].
 pub fn describe_topic_changes(file: &StaticConfig, layers: &Layers, topic: &Props) -> Option<Vec<Described>> {
     let changes = topic.iter().map(|(name, text)| {
         let key = keys::TOPIC.get(name).filter(|key| !key.internal)?;
@@ -115,7 +114,7 @@ fn topic_synonyms(
     own.into_iter().chain(broker.into_iter().flatten()).collect()
 }
 
-/// A group: its own configs over the broker's.
+/// Describes a group. Its configs override the broker's.
 pub fn describe_group(file: &StaticConfig, layers: &Layers, group: &Props) -> Vec<Described> {
     let settings = group_settings(layers, group);
     describe_resource(&keys::GROUP, &settings, group, |name, own, value| {
@@ -131,7 +130,6 @@ pub fn describe_group(file: &StaticConfig, layers: &Layers, group: &Props) -> Ve
     })
 }
 
-/// A client metrics subscription.
 pub fn describe_client_metrics(subscription: &Props) -> Vec<Described> {
     let settings = over(Settings::presets(&keys::CLIENT_METRICS), &keys::CLIENT_METRICS, subscription);
     describe_resource(&keys::CLIENT_METRICS, &settings, subscription, |name, own, value| {
@@ -217,7 +215,7 @@ fn describe_resource(
     entries.collect()
 }
 
-/// Of what is no broker's.
+/// Builds an entry for a resource other than a broker.
 fn entry(name: &str, kind: Option<Kind>, value: Option<String>, synonyms: Vec<Synonym>) -> Described {
     Described {
         name: name.to_string(),
@@ -234,7 +232,7 @@ fn is_sensitive(kind: Option<Kind>) -> bool {
     kind.is_none_or(|kind| kind == Kind::Password)
 }
 
-/// What is set but not among the keys that are always described: unknown and internal ones.
+/// Returns the unknown and internal keys that are set. They are described only in that case.
 fn extra<'a>(table: &Table, originals: &'a Props) -> Vec<(&'a str, &'a str)> {
     let mut extra: Vec<(&str, &str)> = originals
         .iter()
@@ -245,7 +243,7 @@ fn extra<'a>(table: &Table, originals: &'a Props) -> Vec<(&'a str, &'a str)> {
     extra
 }
 
-/// Every key that is not internal, in the order of the answer.
+/// Every key that is not internal, in response order.
 fn public(settings: &Settings) -> Vec<(&'static Key, Option<&Value>)> {
     let mut public: Vec<_> = settings.iter().filter(|(key, _)| !key.internal).collect();
     let buckets = buckets_grown_to(public.len());
@@ -276,8 +274,7 @@ fn synonym(name: &str, value: Option<String>, source: Source) -> Synonym {
     Synonym { name: name.to_string(), value, source }
 }
 
-/// Each layer in turn, and in each layer every name that stands for the key; from the first on that bears the key's own
-/// name.
+/// Lists every synonym of the key, layer by layer, starting at the first entry with the key's own name.
 fn broker_synonyms(file: &StaticConfig, layers: &Layers, name: &str, is_sensitive: bool) -> Vec<Synonym> {
     let names = keys::broker_synonyms_with_base(name);
     let mut synonyms = Vec::new();

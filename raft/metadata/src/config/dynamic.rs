@@ -1,9 +1,9 @@
-//! The layers of one broker's config: the file, the default of the cluster, and what was set for this broker.
+//! The layers of a broker's config: static, cluster default and per-broker.
 //!
-//! A stored value that cannot hold is left out, as Kafka leaves it out: the metadata log may hold keys that cannot change
-//! at run time, values of another version, and nonsense. Who wrote the layers, and when, is not known here.
+//! As in Kafka, a stored value that cannot be applied is ignored. The metadata log may hold read-only keys,
+//! values from another version, and malformed values.
 //!
-//! Invariant: `settings` always passes all relations, because a combination that does not is not taken over.
+//! Invariant: `settings` always passes the cross-key checks, because an invalid combination is never applied.
 
 use super::Props;
 use super::error::ConfigError;
@@ -14,7 +14,7 @@ use super::settings::Settings;
 use super::static_config::{Refused, StaticConfig};
 use super::value::Value;
 
-/// Keys that may change at run time only in their listener's form: the stores that TLS reads.
+/// The keystore and truststore keys, which can be updated dynamically only with a listener prefix.
 const LISTENER_FORM_ONLY: [&str; 10] = [
     "ssl.key.password",
     "ssl.keystore.certificate.chain",
@@ -31,23 +31,23 @@ const LISTENER_FORM_ONLY: [&str; 10] = [
 /// One broker's config, resolved.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Layers {
-    /// What holds of the cluster's default.
+    /// The applicable cluster default configs.
     pub cluster: Props,
-    /// What holds of this broker's own.
+    /// The applicable per-broker configs.
     pub broker: Props,
-    /// The text of everything that is set, the winning layer of each key.
+    /// The raw value of every key that is set, from the layer with the highest precedence.
     pub originals: Props,
     pub settings: Settings,
     pub node: NodeConfig,
-    /// Those of `node.listeners` that can be opened.
+    /// The entries of `node.listeners` that can be opened.
     pub listeners: Vec<super::listener::Endpoint>,
-    /// Why something that was set at run time was left out of `settings`, if it was.
+    /// The reason why a dynamic config was left out of `settings`, if any was.
     pub ignored: Option<ConfigError>,
 }
 
 impl Layers {
-    /// Resolves the layers. Keys that cannot be combined with the rest are left out, and no others: retention must not fall back to the
-    /// file's because a limit of connections is wrong.
+    /// Resolves the layers and ignores only the conflicting keys. For example, an invalid connection limit
+    /// must not reset retention to its static value.
     pub fn resolve(file: &StaticConfig, cluster: &Props, broker: &Props) -> Layers {
         let cluster = applicable(cluster, Scope::Cluster);
         let broker = applicable(broker, Scope::Broker);
@@ -82,7 +82,8 @@ impl Layers {
         self.variables().next().is_some()
     }
 
-    /// What was set at run time, by a Kafka that ran here before, and cannot be accepted: the caller must say so.
+    /// Returns the unsupported dynamic configs that an earlier Kafka broker stored. The caller must report
+    /// them.
     pub fn refused(&self) -> Vec<Refused> {
         let mut refused = Vec::new();
         for (name, text) in self.cluster.iter().chain(&self.broker) {
@@ -103,14 +104,14 @@ impl Layers {
     }
 }
 
-/// The whole layer if it fits, or else those of its keys that do. Keys outside the table, as those of listeners, are tried all at once:
-/// there may be any number.
+/// Returns the whole layer if it is valid, or else its valid keys. Keys outside the table, such as listener
+/// overrides, are tried together, because their number is unbounded.
 fn fitting(layer: &Props, fits: impl Fn(&Props) -> bool) -> Props {
     if fits(layer) {
         return layer.clone();
     }
     let mut part = Props::new();
-    // Twice, since a key may need one that comes behind it.
+    // Make two passes, since a key may depend on a later key.
     for (name, text) in layer.iter().chain(layer).filter(|(name, _)| keys::BROKER.get(name).is_some()) {
         if part.insert(name.clone(), text.clone()).is_none() && !fits(&part) {
             part.remove(name);
@@ -121,8 +122,8 @@ fn fitting(layer: &Props, fits: impl Fn(&Props) -> bool) -> Props {
     if fits(&with_others) { with_others } else { part }
 }
 
-/// A listener of which clients are told stays open. One that the file has since got would be missing among those that were set at run
-/// time before.
+/// Checks that every advertised listener stays open. An older dynamic `listeners` value would lack a listener
+/// that was added to `server.properties` later.
 fn keeps_advertised(file: &StaticConfig, node: &NodeConfig) -> Result<(), ConfigError> {
     let is_open = |name: &str| node.listeners.iter().any(|listener| listener.name == name);
     match file.node.advertised_broker.iter().find(|listener| !is_open(&listener.name)) {
@@ -135,7 +136,7 @@ fn keeps_advertised(file: &StaticConfig, node: &NodeConfig) -> Result<(), Config
     }
 }
 
-/// The file with both layers over it, checked.
+/// Applies both dynamic layers to the static config and validates the result.
 pub(super) fn combine(
     file: &StaticConfig,
     cluster: &Props,
@@ -149,7 +150,8 @@ pub(super) fn combine(
     Ok((originals, settings, node))
 }
 
-/// A key takes its synonyms away from the layer below, so that the upper layer wins even by the lesser name.
+/// Each key removes its synonyms from the lower layer, so that the upper layer wins even with a
+/// lower-priority synonym.
 fn lay_over(below: &mut Props, layer: &Props) {
     for (name, value) in layer {
         for synonym in keys::broker_synonyms(name) {
@@ -159,7 +161,7 @@ fn lay_over(below: &mut Props, layer: &Props) {
     }
 }
 
-/// Whose config is altered or applied.
+/// The level of a dynamic broker config.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Scope {
     /// One broker.
@@ -192,8 +194,8 @@ pub(super) fn needs_one_broker(name: &str) -> bool {
     }
 }
 
-/// The key whose type and rule a value set at run time must pass, if there is one. Keys that need a restart have none:
-/// in the form of a listener anything goes for them.
+/// Returns the definition against which a dynamic value is validated. Read-only keys have none, so with a
+/// listener prefix they accept any value.
 pub(super) fn dynamic_key(name: &str) -> Option<&'static Key> {
     let name = keys::listener_base(name).unwrap_or(name);
     let key = keys::BROKER.get(name).filter(|key| key.update != Update::ReadOnly);

@@ -1,22 +1,21 @@
-//! Why a config was not accepted: the error code to answer with, and the text that clients and tools show.
+//! Config validation errors: the response's error code, and the message that clients and tools show.
 
-/// One refusal.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ConfigError {
     pub code: Code,
-    /// Empty where Kafka answers none. In Kafka's shape, because Kafka's tools show it to people and scripts look at it.
+    /// Matches Kafka's message, because tools show it and scripts parse it. Empty where Kafka returns none.
     pub message: String,
 }
 
-/// The error code of an answer.
+/// The error code of the response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(i16)]
 pub enum Code {
-    /// Nothing foreseen: what an unexpected exception becomes in Kafka.
+    /// Kafka returns this code for an unexpected exception.
     UnknownServerError = -1,
     /// The value, or the key, is not valid.
     InvalidConfig = 40,
-    /// The request makes no sense, or the key cannot be changed this way.
+    /// The request is malformed, or the key cannot be changed this way.
     InvalidRequest = 42,
 }
 
@@ -29,12 +28,11 @@ impl ConfigError {
         ConfigError { code: Code::InvalidRequest, message: message.into() }
     }
 
-    /// The one shape of all messages about a value.
+    /// Builds Kafka's standard message for an invalid value.
     pub fn invalid_value(name: &str, value: &str, reason: &str) -> ConfigError {
         ConfigError::invalid_config(format!("Invalid value {value} for configuration {name}: {reason}"))
     }
 
-    /// The same refusal under another code.
     pub fn with_code(self, code: Code) -> ConfigError {
         ConfigError { code, ..self }
     }

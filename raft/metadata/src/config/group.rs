@@ -1,6 +1,4 @@
-//! Configs of a group: what they may be beside the broker's own bounds, and the values a coordinator works with.
-//!
-//! Knows no group.
+//! Group configs: validation against the broker's bounds, and the typed values that coordinators use.
 
 use super::Props;
 use super::describe::group_settings;
@@ -12,7 +10,7 @@ use super::relations::assignor_names;
 use super::settings::{Settings, typed_settings};
 
 typed_settings! {
-    /// What holds for a group. Values outside the broker's bounds are drawn to the nearest bound.
+    /// The effective configs of a group, clamped to the broker's bounds.
     GroupConfig {
         consumer_assignment_interval_ms: i32 = "consumer.assignment.interval.ms",
         consumer_heartbeat_interval_ms: i32 = "consumer.heartbeat.interval.ms",
@@ -123,7 +121,7 @@ const BOUNDS: [Bound; 15] = [
 ];
 
 impl GroupConfig {
-    /// The values a coordinator works with. A stored value that the broker's bounds have left behind counts as the bound.
+    /// Resolves the group's configs. A stored value outside the broker's current bounds is clamped.
     pub fn resolve(layers: &Layers, group: &Props) -> GroupConfig {
         let mut settings = group_settings(layers, group);
         for bound in &BOUNDS {
@@ -137,7 +135,7 @@ impl GroupConfig {
     }
 }
 
-/// Whether `after` may be a group's configs as a whole.
+/// Validates the complete configs of a group.
 pub(super) fn check(layers: &Layers, after: &Props) -> Result<(), ConfigError> {
     if let Some(unknown) = after.keys().find(|name| keys::GROUP.get(name).is_none()) {
         return Err(ConfigError::invalid_config(format!("Unknown group config name: {unknown}")));

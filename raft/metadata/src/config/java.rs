@@ -1,7 +1,7 @@
-//! The few habits of Java's library that show through Kafka's config answers.
+//! Java library behaviour that is visible in Kafka's config responses.
 //!
-//! How text is trimmed and lists are split, how numbers are read and printed, and in which order a hash map of strings
-//! is walked: DescribeConfigs answers in that order, and tools print it. Knows nothing of configs.
+//! This covers trimming, list splitting, number parsing and formatting, and hash map iteration order.
+//! DescribeConfigs returns entries in that order, and tools print it.
 
 /// Drops leading and trailing characters up to and including the space, as `String.trim` does.
 pub fn trim(text: &str) -> &str {
@@ -12,8 +12,8 @@ fn is_regex_space(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\n' | '\u{b}' | '\u{c}' | '\r')
 }
 
-/// The elements of a list: split at commas, white space around the commas dropped. Empty text is no element; empty
-/// elements stay.
+/// The elements of a list: split at commas, white space around the commas dropped. Empty text is no element;
+/// empty elements stay.
 pub fn split_list(text: &str) -> Vec<String> {
     let text = trim(text);
     if text.is_empty() {
@@ -44,8 +44,8 @@ pub fn parse_long(text: &str) -> Option<i64> {
     text.parse().ok()
 }
 
-/// A double as Java reads it: NaN and Infinity by these names only, an optional type letter at the end. Java's
-/// hexadecimal form is not read.
+/// A double as Java reads it: NaN and Infinity by these names only, an optional type letter at the end.
+/// Java's hexadecimal form is not read.
 pub fn parse_double(text: &str) -> Option<f64> {
     let text = trim(text);
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
@@ -66,7 +66,7 @@ pub fn parse_double(text: &str) -> Option<f64> {
     Some(if negative { -value } else { value })
 }
 
-/// A double as Java prints it: plain between a thousandth and ten million, otherwise in computer notation.
+/// A double as Java prints it: plain between a thousandth and ten million, otherwise in scientific notation.
 pub fn double_text(value: f64) -> String {
     if value.is_nan() {
         return "NaN".to_string();
@@ -109,16 +109,16 @@ pub fn buckets_copied_from(count: usize) -> usize {
     wanted.next_power_of_two()
 }
 
-/// Sorts into the order in which a hash map of `buckets` buckets is walked. Names of one bucket keep their order, as in
-/// a map they were put into in that order.
+/// Sorts into the iteration order of a Java hash map with `buckets` buckets. Names in one bucket keep their
+/// insertion order.
 pub fn sort_as_hash_map<T>(entries: &mut [T], buckets: usize, name: impl Fn(&T) -> &str) {
     let mask = u32::try_from(buckets.max(1) - 1).unwrap_or(u32::MAX);
     // Names may be long, and a sort looks at each of them often.
     entries.sort_by_cached_key(|entry| hash(name(entry)) & mask);
 }
 
-/// Sorts into the order in which an immutable hash map of Scala is walked, whatever was put in first: a trie of the hashes'
-/// five bits at a time, where the entries of a node come before its branches.
+/// Sorts into the order in which an immutable hash map of Scala is walked, whatever was put in first: a trie
+/// of the hashes' five bits at a time, where the entries of a node come before its branches.
 pub fn sort_as_scala_map<T>(entries: &mut Vec<T>, name: impl Fn(&T) -> &str) {
     let hashed = entries.drain(..).map(|entry| (improve(hash_code(name(&entry))), entry));
     let mut hashed: Vec<(u32, T)> = hashed.collect();
@@ -140,7 +140,7 @@ fn sort_as_trie<T>(entries: &mut [(u32, T)], shift: u32) {
     }
 }
 
-/// What Scala makes of a hash before it uses it.
+/// Scala's hash mixing function.
 fn improve(code: u32) -> u32 {
     let code = code.wrapping_add(!(code << 9));
     let code = code ^ (code >> 14);
@@ -152,7 +152,7 @@ fn improve(code: u32) -> u32 {
 mod tests {
     use super::*;
 
-    // As Kafka 4.4.0 answered a ListOffsets for them.
+    // The expected order comes from a ListOffsets response of Kafka 4.4.0.
     #[test]
     fn a_scala_map_is_walked_as_a_trie() {
         let sorted = |names: &[&str]| {

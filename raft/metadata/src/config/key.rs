@@ -1,14 +1,16 @@
-//! What one config key is: name, type, default, validity, when it may change, and how Corelog treats it.
+//! The definition of a config key: name, type, default, validity, when it may change, and how Corelog treats
+//! it.
 //!
-//! A key is plain constant data written with the small builder below, one line per key, in the tables of `keys`.
-//! This file knows no key by name and no value.
+//! A key is plain constant data written with the small builder below, one line per key, in the tables of
+//! `keys`. This file declares no keys itself.
 //!
-//! Invariants, each held by a test over all tables:
+//! Invariants, each checked by a test over all tables:
 //! - the default of every key parses and passes the key's own rule;
 //! - a table holds each name once;
 //! - a password is the only secret type.
 
-/// The type of a value, as Kafka's own definitions name it. The discriminant is the number DescribeConfigs answers with.
+/// The type of a value, as Kafka's own definitions name it. The discriminant is the number DescribeConfigs
+/// returns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum Kind {
@@ -24,7 +26,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The type's name as it stands in Kafka's error messages.
+    /// The type's name as it appears in Kafka's error messages.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Boolean => "BOOLEAN",
@@ -40,7 +42,7 @@ impl Kind {
     }
 }
 
-/// What holds when nobody set the key.
+/// The default of a key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Preset {
     /// There is no default: the key must be given.
@@ -63,7 +65,8 @@ pub enum Rule {
     NonEmpty,
     /// -1, or 1 to 9.
     GzipLevel,
-    /// A list without duplicates (they are dropped) and without empty elements; of `one_of` only, unless that is empty.
+    /// A list without duplicates (they are dropped) and without empty elements; of `one_of` only, unless that
+    /// is empty.
     List {
         one_of: &'static [&'static str],
         may_be_empty: bool,
@@ -99,26 +102,26 @@ pub enum Listener {
     Dynamic,
     /// At run time for one broker or for the cluster.
     Cluster,
-    /// In the file, also as `listener.name.NAME.MECHANISM.KEY`; at run time where the key's own `Update` says so.
+    /// In the file, also as `listener.name.NAME.MECHANISM.KEY`; at run time where the key's own `Update` says
+    /// so.
     Mechanism,
 }
 
 /// How Corelog treats a key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Class {
-    /// Does what it does in Kafka. A test of the repository looks whether something reads it.
+    /// The key works as in Kafka. A repository test checks that some code reads it.
     Honoured,
     /// Tunes something that has no counterpart here. Validated, described, alterable; no effect.
     Tuning,
-    /// Belongs to what is not built yet. Validated, described, alterable; named at the start where it is set. Nothing reads it:
-    /// whoever builds that makes the key honoured.
+    /// The key's feature is not implemented. The key is validated, described, alterable, and logged at
+    /// startup if set. No code reads it until the feature exists and the key becomes `Honoured`.
     Unbuilt,
-    /// A value other than the default, or than one of `unless`, is not accepted, because ignoring it would change data,
-    /// durability, security or an answer.
+    /// A value other than the default, or than one of `unless`, is rejected, because ignoring it would change
+    /// data, durability, security or a response.
     Refused { unless: &'static [&'static str], why: &'static str },
 }
 
-/// One key.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Key {
     pub name: &'static str,
@@ -284,7 +287,7 @@ impl Table {
         self.position(name).map(|at| &self.keys[at])
     }
 
-    /// Where the key stands in definition order.
+    /// Returns the key's index in definition order.
     pub fn position(&self, name: &str) -> Option<usize> {
         let found = self.sorted.binary_search_by(|at| self.keys[usize::from(*at)].name.cmp(name)).ok()?;
         Some(usize::from(self.sorted[found]))
@@ -308,7 +311,8 @@ pub(crate) const fn join<const N: usize>(parts: &[&[Key]]) -> [Key; N] {
     all
 }
 
-/// The positions of `keys` sorted by name, at compile time: a binary insertion sort, so few names are compared.
+/// The positions of `keys` sorted by name, at compile time: a binary insertion sort, so few names are
+/// compared.
 pub(crate) const fn sorted<const N: usize>(keys: &[Key; N]) -> [u16; N] {
     let mut order = [0u16; N];
     let mut filled = 0;

@@ -1,8 +1,8 @@
 //! The tables of all keys: each key of Kafka 4.4 is declared here once, and nowhere else.
 //!
-//! `BROKER` is what `server.properties` may hold. The other tables belong to the resources that can be altered at run
-//! time. The order within a table is Kafka's own order of definition: it decides which of two wrong values is reported,
-//! and, where two names fall into one hash bucket, which DescribeConfigs answers first.
+//! `BROKER` has the keys of `server.properties`. The other tables belong to the resources that can be altered
+//! at run time. The order within a table is Kafka's own order of definition: it decides which of two wrong
+//! values is reported, and, where two names fall into one hash bucket, which DescribeConfigs returns first.
 
 mod coordinators;
 mod log;
@@ -54,11 +54,11 @@ pub static GROUP: Table = Table::new(&GROUP_KEYS, &sorted(&GROUP_KEYS));
 pub static CLIENT_METRICS: Table = Table::new(&CLIENT_METRICS_KEYS, &sorted(&CLIENT_METRICS_KEYS));
 /// Quotas of users and client ids.
 pub static CLIENT_QUOTA: Table = Table::new(&CLIENT_QUOTA_KEYS, &sorted(&CLIENT_QUOTA_KEYS));
-/// What Strimzi's quota plugin reads of `server.properties`.
+/// The keys of Strimzi's quota plugin in `server.properties`.
 pub static STATIC_QUOTA: Table = Table::new(&STATIC_QUOTA_KEYS, &sorted(&STATIC_QUOTA_KEYS));
 /// Quotas of addresses.
 pub static IP_QUOTA: Table = Table::new(&IP_QUOTA_KEYS, &sorted(&IP_QUOTA_KEYS));
-/// What the metadata manager of tiered storage reads under its prefix.
+/// The keys of the remote log metadata manager, without their prefix.
 pub static REMOTE_LOG_METADATA: Table =
     Table::new(&REMOTE_LOG_METADATA_KEYS, &sorted(&REMOTE_LOG_METADATA_KEYS));
 
@@ -75,7 +75,7 @@ pub fn group_synonym(group_key: &str) -> Option<&'static str> {
     resources::GROUP_SYNONYMS.iter().find(|(group, _)| *group == group_key).map(|(_, broker)| *broker)
 }
 
-/// The keys whose values stand for one another, in the order in which they are looked up. The first that is set wins.
+/// Returns the key's synonyms in order of precedence. The first that is set wins.
 pub fn broker_synonyms(name: &str) -> Vec<&str> {
     match name {
         "log.roll.ms" | "log.roll.hours" => vec!["log.roll.ms", "log.roll.hours"],
@@ -96,13 +96,14 @@ pub fn broker_synonyms_with_base(name: &str) -> Vec<&str> {
     vec![name, mechanism.map_or(base, |k| k.name)]
 }
 
-/// The part of `listener.name.NAME.REST` behind the listener's name. A listener's name holds no dot in this form.
+/// The part of `listener.name.NAME.REST` after the listener's name. A listener's name holds no dot in this
+/// form.
 pub fn listener_base(name: &str) -> Option<&str> {
     let (_, base) = name.strip_prefix("listener.name.")?.split_once('.')?;
     Some(base)
 }
 
-/// A broker key by its name, whether it is one of the file, of run time only, or overrides one for a listener.
+/// Looks up a static, dynamic-only or listener-prefixed broker key.
 pub fn broker_key(name: &str) -> Option<&'static Key> {
     BROKER.get(name).or_else(|| DYNAMIC_ONLY.get(name)).or_else(|| {
         let base = *broker_synonyms_with_base(name).get(1)?;
@@ -128,7 +129,7 @@ pub fn is_known(name: &str) -> bool {
         || name.starts_with("config.providers.")
 }
 
-/// Whether a value, in Kafka's text form, is one that Corelog cannot accept at run time; with the reason.
+/// Returns the reason if Corelog does not support this value, given in Kafka's text form.
 pub fn refusal(key: &Key, text: &str) -> Option<&'static str> {
     let (unless, why): (&[&str], _) = match key.class {
         Class::Refused { unless, why } => (unless, why),

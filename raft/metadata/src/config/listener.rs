@@ -1,13 +1,15 @@
-//! Listeners: endpoints as `listeners` and `advertised.listeners` write them, and the protocol each name stands for.
+//! Listeners: endpoints as `listeners` and `advertised.listeners` write them, and the protocol each name
+//! stands for.
 //!
-//! Opens nothing and resolves nothing: an empty host stays empty, because only the edge knows the machine's name.
+//! Opens nothing and resolves nothing: an empty host stays empty, because only the I/O layer knows the
+//! machine's name.
 
 use super::error::ConfigError;
 use super::java;
 use super::value::is_host_char;
 use std::net::IpAddr;
 
-/// What is spoken on a listener. The number is the one on the wire.
+/// A listener's security protocol. The discriminant is its wire code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(i16)]
 pub enum SecurityProtocol {
@@ -69,7 +71,7 @@ pub fn protocol_of(map: &ProtocolMap, name: &str) -> Option<SecurityProtocol> {
     map.iter().find(|(known, _)| known == name).map(|(_, protocol)| *protocol)
 }
 
-/// Reads `NAME:PROTOCOL,...`. Of a name that stands twice the later one holds.
+/// Reads `NAME:PROTOCOL,...`. If a name is repeated, the last entry wins.
 pub fn parse_protocol_map(text: &str) -> Result<ProtocolMap, ConfigError> {
     const KEY: &str = "listener.security.protocol.map";
     let mut map = ProtocolMap::new();
@@ -89,7 +91,7 @@ pub fn parse_protocol_map(text: &str) -> Result<ProtocolMap, ConfigError> {
 /// Reads `KEY:VALUE,...`, split at the last colon of each element, as an IPv6 address holds colons too.
 pub(super) fn parse_pairs(key: &str, text: &str) -> Result<Vec<(String, String)>, ConfigError> {
     let mut elements = java::split_list(text);
-    // As Java splits: commas at the end say nothing.
+    // Ignore trailing commas, as Java's `split` does.
     while elements.pop_if(|last| last.is_empty()).is_some() {}
     let pairs = elements.iter().map(|element| match element.rsplit_once(':') {
         Some((name, value)) => Ok((java::trim(name).to_string(), java::trim(value).to_string())),
@@ -108,8 +110,8 @@ pub fn listener_name(text: &str) -> Result<String, ConfigError> {
     }
 }
 
-/// Reads a list of `NAME://HOST:PORT`. Two listeners share a port only where that was not asked to be `distinct_ports`,
-/// or where one has an IPv4 and the other an IPv6 address.
+/// Reads a list of `NAME://HOST:PORT`. With `distinct_ports`, two listeners may share a port only if one has
+/// an IPv4 and the other an IPv6 address.
 pub fn parse_endpoints(
     texts: &[String],
     protocols: &ProtocolMap,
@@ -136,7 +138,7 @@ fn parse_endpoint(text: &str, protocols: &ProtocolMap) -> Result<Endpoint, Strin
         return Err(unreadable());
     }
     let name = name.to_uppercase();
-    // Both go into requests and records, as strings of the protocol.
+    // The name and host must fit protocol strings in requests and records.
     if name.len().max(host.len()) > i16::MAX as usize {
         return Err(unreadable());
     }

@@ -1,13 +1,15 @@
-//! Every config key of Kafka 4.4: what it is, what its values mean, how layers of values combine, and what is answered.
+//! Every config key of Kafka 4.4: definitions, parsing, layering and the config APIs.
 //!
-//! Pure data and pure functions: no file is read here, no environment, no clock. The edge hands in the text of
-//! `server.properties` and the machine's name; the metadata log hands in what was set at run time.
+//! Pure data and pure functions: no file is read here, no environment, no clock. The I/O layer supplies the
+//! text of `server.properties` and the machine's name; the metadata log supplies the dynamic configs.
 //!
-//! - `key`, `keys`: what a key is, and the tables. A key is declared once.
-//! - `properties`: the grammar of `server.properties`; `value`: text to typed value and back; `settings`: all keys of a table.
-//! - `static_config`, `listener`, `relations`: a file, what it says of the node, and what must hold between keys.
-//! - `dynamic`: the layers of a broker; `broker_config`, `topic`, `group`, `client_metrics`: plain values resolved from them.
-//! - `describe`, `alter`: what DescribeConfigs answers, and what the AlterConfigs requests may do.
+//! - `key`, `keys`: key definitions and their tables. A key is declared once.
+//! - `properties`: the grammar of `server.properties`; `value`: text to typed value and back; `settings`: all
+//!   keys of a table.
+//! - `static_config`, `listener`, `relations`: the static config, listeners and cross-key checks.
+//! - `dynamic`: the layers of a broker; `broker_config`, `topic`, `group`, `client_metrics`: plain values
+//!   resolved from them.
+//! - `describe`, `alter`: DescribeConfigs entries and AlterConfigs validation.
 
 pub mod alter;
 pub mod broker_config;
@@ -32,5 +34,5 @@ pub mod static_quotas;
 pub mod topic;
 pub mod value;
 
-/// Names and values as text, in the order of the names: what a file, or one resource of the metadata log, holds.
+/// Raw config values by name, from a file or from one resource in the metadata log.
 pub type Props = std::collections::BTreeMap<String, String>;

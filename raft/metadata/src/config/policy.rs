@@ -1,9 +1,10 @@
-//! Which topics may be made and altered: a public policy for Kafka, as plain settings.
+//! A built-in equivalent of an open-source topic policy plugin for Kafka.
 //!
-//! `create.topic.policy.class.name`, `alter.config.policy.class.name` or both name its class; `topic.policies` and `topic.policy.*` say
-//! the rest, with its names and defaults. A topic has to keep to the first policy, by their order, whose pattern its whole name matches.
+//! `create.topic.policy.class.name`, `alter.config.policy.class.name` or both name its class;
+//! `topic.policies` and `topic.policy.*` configure it, with the plugin's names and defaults. A topic must
+//! satisfy the first policy, by their order, whose pattern its whole name matches.
 //!
-//! Expressions are RE2's: one that only Java knows refuses the start.
+//! Patterns use RE2 syntax. A Java-only pattern fails startup.
 
 use super::Props;
 use super::error::ConfigError;
@@ -13,28 +14,28 @@ use std::ops::RangeInclusive;
 
 /// The policy's class.
 pub const CLASS: &str = "fr.syalioune.kafka.policy.TopicPolicyEvaluator";
-/// How its keys begin, but for the list of policies.
+/// The prefix of all the plugin's keys except the list of policies.
 pub const PREFIX: &str = "topic.policy.";
 /// The list of policies.
 pub const POLICIES: &str = "topic.policies";
-/// What a pattern may take in memory when it is compiled.
+/// The memory limit of a compiled pattern, in bytes.
 const PATTERN_SIZE_MAX: usize = 1 << 20;
 
-/// What is to be checked, and when.
+/// The configured topic policies.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct TopicPolicies {
     /// Whether new topics are checked, and whether changes to configs are.
     pub on_create: bool,
     pub on_alter: bool,
-    /// Names of topics that may be as they like.
+    /// Topics that match these patterns are exempt.
     excluded: Vec<Pattern>,
-    /// What every other name has to match.
+    /// The pattern that all other topic names must match.
     names: Option<Pattern>,
-    /// In their order.
+    /// Sorted by their `order` setting.
     policies: Vec<Policy>,
 }
 
-/// What is asked of a topic; counts are those that its maker has given, or the broker's defaults.
+/// The requested settings of a topic. Counts come from the request or from the broker's defaults.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Asked<'a> {
     pub partitions: Option<i64>,
@@ -78,7 +79,7 @@ impl Pattern {
 }
 
 impl TopicPolicies {
-    /// Reads them where one of the two keys names the policy's class.
+    /// Reads the policies if either policy class key names the plugin.
     pub fn read(on_create: bool, on_alter: bool, props: &Props) -> Result<TopicPolicies, ConfigError> {
         let get = |key: &str| props.get(key).map(|text| java::trim(text));
         let is_on = get("topic.policy.enable").is_some_and(|text| text.eq_ignore_ascii_case("true"));
@@ -126,10 +127,10 @@ impl TopicPolicies {
         })
     }
 
-    /// Whether a topic may be so.
+    /// Checks a topic against the policies.
     ///
     /// # Errors
-    /// Why not.
+    /// The message for POLICY_VIOLATION.
     pub fn check(&self, topic: &str, asked: Asked<'_>) -> Result<(), String> {
         if self.excluded.iter().any(|pattern| pattern.compiled.is_match(topic)) {
             return Ok(());

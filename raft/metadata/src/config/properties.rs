@@ -1,10 +1,11 @@
 //! The grammar of Java properties files, which `server.properties` and `meta.properties` follow.
 //!
-//! Reads comments (`#`, `!`), continuation lines, the separators `=`, `:` and white space, and escapes. Bytes are Latin-1,
-//! as Java reads such a file; other characters are written as `\uXXXX`. A UTF-8 byte order mark is skipped, where Java
-//! makes it part of the first key. UTF-16 and UTF-32, which Kafka cannot read, are rejected by name. Knows no key.
+//! Reads comments (`#`, `!`), continuation lines, the separators `=`, `:` and white space, and escapes. Bytes
+//! are Latin-1, as Java reads such a file; other characters are written as `\uXXXX`. A UTF-8 byte order mark
+//! is skipped, where Java makes it part of the first key. UTF-16 and UTF-32, which Kafka cannot read, are
+//! rejected by name.
 //!
-//! Invariants: any input is read or refused with the place of the fault. What `line` writes is read back as it was.
+//! Invariants: any input is parsed, or rejected with the error's position. The output of `line` round-trips.
 
 use super::Props;
 use std::fmt;
@@ -14,11 +15,11 @@ use std::fmt;
 pub struct Entry {
     pub key: String,
     pub value: String,
-    /// Of the key's first character; the first line is 1.
+    /// The line of the key's first character; the first line is 1.
     pub line: u32,
 }
 
-/// What cannot be read, and where. Lines and columns start at 1; a column counts bytes.
+/// A syntax error and its position. Lines and columns start at 1; a column counts bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ParseError {
     pub line: u32,
@@ -28,7 +29,7 @@ pub struct ParseError {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fault {
-    /// `\u` without four hexadecimal digits behind it.
+    /// `\u` without four hexadecimal digits after it.
     UnicodeEscape,
     Utf16,
     Utf32,
@@ -47,10 +48,10 @@ impl fmt::Display for ParseError {
 
 impl std::error::Error for ParseError {}
 
-/// What some editors put in front of a UTF-8 file.
+/// Some editors start a UTF-8 file with these bytes.
 pub const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// All assignments in the order of the file, a key that stands twice included.
+/// Returns all assignments in file order, including repeated keys.
 pub fn parse(text: &[u8]) -> Result<Vec<Entry>, ParseError> {
     if let Some(what) = wide_encoding(text) {
         return Err(ParseError { line: 1, column: 1, what });
@@ -65,7 +66,7 @@ pub fn parse(text: &[u8]) -> Result<Vec<Entry>, ParseError> {
     Ok(entries)
 }
 
-/// The assignments as a map: of a key that stands twice the later one holds.
+/// Collects the assignments into a map. If a key is repeated, the last value wins.
 pub fn into_props(entries: Vec<Entry>) -> Props {
     entries.into_iter().map(|entry| (entry.key, entry.value)).collect()
 }
@@ -80,7 +81,8 @@ pub fn line(key: &str, value: &str) -> String {
     out
 }
 
-/// Recognises UTF-16 and UTF-32 by their byte order mark, or by the zero bytes around the first ASCII characters.
+/// Recognises UTF-16 and UTF-32 by their byte order mark, or by the zero bytes around the first ASCII
+/// characters.
 fn wide_encoding(text: &[u8]) -> Option<Fault> {
     match text {
         [0xff, 0xfe, 0, 0, ..]
@@ -160,7 +162,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Takes the rest of this line. True when a backslash at its end asks for the next.
+    /// Consumes the rest of the line. Returns true if it ends with a continuation backslash.
     fn natural_line(&mut self, out: &mut Vec<Placed>) -> bool {
         let mut escaped = false;
         while let Some(&byte) = self.text.get(self.at) {
@@ -269,7 +271,7 @@ mod tests {
         assert_eq!(props, expected, "{text:?}");
     }
 
-    /// What Java's own reader made of these texts.
+    /// The expected values come from Java's own parser.
     #[test]
     fn files_are_read_as_java_reads_them() {
         check("a=b", &[("a", "b")]);

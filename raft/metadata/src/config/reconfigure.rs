@@ -1,7 +1,8 @@
-//! What a running broker refuses to change about itself, although the file could say it.
+//! Rejects dynamic changes that a running broker cannot apply, even if they are valid in `server.properties`.
 //!
-//! Kafka asks each of its parts, and wraps what the first one says; the wrapping shows through, so it is the same here. The
-//! thread pools have no counterpart, but an answer is an answer.
+//! Kafka validates with each reconfigurable component and wraps the first error. Clients see that wrapping,
+//! so it is reproduced here. The thread pools do not exist in Corelog, but their checks keep the responses
+//! the same.
 
 use super::Props;
 use super::broker_config::of_listener;
@@ -20,7 +21,7 @@ fn refuse(reason: &str) -> Result<(), ConfigError> {
     )))
 }
 
-/// Whether a broker that was started with the `file`'s assignments and runs with `now` may go over to the rest.
+/// Checks that a broker started with `file` and running with `now` can switch to the new config.
 pub(super) fn check(
     file: &Props,
     now: &Layers,
@@ -71,7 +72,8 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Listeners are opened and closed by name. One that clients are told of stays, and so does what is spoken on one that is open.
+/// Listeners are added and removed by name. An advertised listener cannot be removed, and an open listener
+/// keeps its security protocol.
 fn check_listeners(
     file: &Props,
     now: &Layers,
@@ -91,7 +93,7 @@ fn check_listeners(
         ));
     }
     for Endpoint { name, .. } in node.listeners.iter().filter(|e| is_named(&now.node.listeners, &e.name)) {
-        // What a listener was opened with stands in the file.
+        // The static config has the settings with which the listener was opened.
         if settled(originals, name) != settled(file, name) {
             return refuse(&format!(
                 "Configs cannot be updated dynamically for existing listener ListenerName({name}), restart broker or \
@@ -112,7 +114,7 @@ fn names(listeners: &[Endpoint]) -> String {
     format!("Set({})", names.join(", "))
 }
 
-/// What a listener has of its own and keeps while it is open.
+/// Returns the listener's overrides that cannot change while it is open.
 fn settled<'a>(props: &'a Props, listener: &str) -> Vec<(&'a str, &'a str)> {
     let prefix = format!("listener.name.{}.", listener.to_lowercase());
     let own = props.iter().filter_map(|(name, value)| Some((name.strip_prefix(&prefix)?, value.as_str())));
@@ -123,7 +125,7 @@ fn settled<'a>(props: &'a Props, listener: &str) -> Vec<(&'a str, &'a str)> {
     own.filter(|(name, _)| !may_change(name)).collect()
 }
 
-/// A pool of threads moves by at most half and double at a time.
+/// One update may at most halve or double a thread pool.
 fn check_pool(pool: &str, from: i32, to: i32) -> Result<(), ConfigError> {
     let bound = if from == to {
         return Ok(());

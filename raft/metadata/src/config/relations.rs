@@ -1,7 +1,8 @@
-//! What must hold between the keys of one node, beyond each value by itself; and what follows from them together.
+//! Cross-key validation of a node's config, and the values derived from several keys.
 //!
-//! Checked when the file is loaded, and again on every change at run time, over all layers. The messages have Kafka's
-//! shape, its `requirement failed` included, because they are what a client sees when it alters a broker's config.
+//! Checked when the file is loaded, and again on every change at run time, over all layers. The messages have
+//! Kafka's format, its `requirement failed` included, because they are what a client sees when it alters a
+//! broker's config.
 
 use super::Props;
 use super::error::ConfigError;
@@ -12,7 +13,7 @@ use super::listener::{
 use super::settings::Settings;
 use super::value::{Voter, is_host_char, parse_bootstrap_server, parse_voter};
 
-/// What this node is and where: everything that takes more than one key to know.
+/// The node's roles, listeners and directories, derived from several keys.
 #[derive(Clone, PartialEq, Debug)]
 pub struct NodeConfig {
     pub id: i32,
@@ -20,9 +21,9 @@ pub struct NodeConfig {
     pub is_controller: bool,
     /// Every listener to open, the controllers' among them, in the order of the file.
     pub listeners: Vec<Endpoint>,
-    /// Where clients reach this broker: no controller listener among them.
+    /// The broker's advertised listeners, without controller listeners.
     pub advertised_broker: Vec<Endpoint>,
-    /// Where this controller is reached; empty on a node that is none.
+    /// The controller's advertised listeners. Empty on a node that is not a controller.
     pub advertised_controller: Vec<Endpoint>,
     pub controller_listener_names: Vec<String>,
     pub inter_broker_listener: String,
@@ -33,7 +34,7 @@ pub struct NodeConfig {
     pub bootstrap_servers: Vec<(String, u16)>,
     pub log_dirs: Vec<String>,
     pub metadata_log_dir: String,
-    /// Most connections from an address or host, where it has a limit of its own.
+    /// `max.connections.per.ip.overrides`.
     pub connections_per_ip_max: Vec<(String, i32)>,
 }
 
@@ -43,15 +44,15 @@ impl NodeConfig {
         self.controller_listener_names.iter().any(|known| known == name)
     }
 
-    /// Whether a node that was started with this config can open a listener at run time. A listener name keeps the security
-    /// protocol that it has in the file.
+    /// Whether a node that was started with this config can open a listener at run time. A listener name
+    /// keeps the security protocol that it has in the file.
     pub fn can_open(&self, listener: &Endpoint) -> bool {
         let of_file = self.listeners.iter().find(|known| known.name == listener.name);
         of_file.is_none_or(|known| known.protocol == listener.protocol)
     }
 }
 
-/// Why [`NodeConfig::can_open`] says no.
+/// The error message when [`NodeConfig::can_open`] returns false.
 pub const PROTOCOL_OF_FILE: &str = "a listener of server.properties keeps its security protocol";
 
 fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), ConfigError> {
@@ -95,7 +96,7 @@ enum Relation {
 
 use Relation::{AtLeast, AtMost, Below};
 
-/// Bounds of the coordinators that are keys themselves.
+/// Coordinator configs that are bounded by other configs.
 const BOUNDS: &[(&str, Relation, &str)] = &[
     ("group.consumer.max.heartbeat.interval.ms", AtLeast, "group.consumer.min.heartbeat.interval.ms"),
     ("group.consumer.heartbeat.interval.ms", AtLeast, "group.consumer.min.heartbeat.interval.ms"),
@@ -139,7 +140,8 @@ const BOUNDS: &[(&str, Relation, &str)] = &[
     ("group.share.max.share.sessions", AtLeast, "group.share.max.size"),
 ];
 
-/// The assignors that can be named, by their names or by [`ASSIGNOR_CLASSES`]; any other is a Java class that cannot be loaded.
+/// The assignors that can be named, by their names or by [`ASSIGNOR_CLASSES`]; any other is a Java class that
+/// cannot be loaded.
 const ASSIGNORS: &[(&str, &[&str])] = &[
     ("group.consumer.assignors", &["uniform", "range"]),
     ("group.share.assignors", &["simple"]),
@@ -224,7 +226,7 @@ fn check_logs(settings: &Settings) -> Result<(), ConfigError> {
     })
 }
 
-/// The limits per address, and the other limits of connections.
+/// Validates the connection limits and returns the per-IP overrides.
 fn check_connections(settings: &Settings) -> Result<Vec<(String, i32)>, ConfigError> {
     const OVERRIDES: &str = "max.connections.per.ip.overrides";
     let text: String = settings.read(OVERRIDES);
@@ -267,7 +269,8 @@ fn check_connections(settings: &Settings) -> Result<Vec<(String, i32)>, ConfigEr
     Ok(overrides)
 }
 
-/// The protocol map, with plain text for the controllers' listeners where nobody wrote a map and nothing is secured.
+/// Returns the security protocol map. Controller listeners default to PLAINTEXT if no map is configured and
+/// no listener is secured.
 fn protocol_map(
     originals: &Props,
     settings: &Settings,
@@ -292,7 +295,7 @@ fn protocol_map(
     Ok(map)
 }
 
-/// Which listener the brokers use among themselves.
+/// Returns the inter-broker listener and its security protocol.
 fn inter_broker(
     originals: &Props,
     settings: &Settings,
@@ -448,7 +451,7 @@ fn check_listeners(node: &NodeConfig, listener_names: &[String]) -> Result<(), C
     })
 }
 
-/// Checks all relations and returns what follows.
+/// Runs all cross-key checks and returns the derived node config.
 pub fn check(originals: &Props, settings: &Settings) -> Result<NodeConfig, ConfigError> {
     check_coordinators(settings)?;
     let roles: Vec<String> = settings.read("process.roles");
@@ -504,7 +507,7 @@ pub fn check(originals: &Props, settings: &Settings) -> Result<NodeConfig, Confi
             own_voter,
         ),
         metadata_log_dir: metadata_log_dir.unwrap_or_else(|| {
-            log_dirs.first().cloned().expect("the rule of log.dirs refuses an empty list")
+            log_dirs.first().cloned().expect("the rule of log.dirs rejects an empty list")
         }),
         listeners,
         controller_listener_names: controller_names,

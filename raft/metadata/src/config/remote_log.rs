@@ -1,8 +1,8 @@
-//! The settings of tiered storage's metadata manager: the topic `__remote_log_metadata`, and how a broker connects to the brokers
-//! that lead its partitions. Those of the storage manager are read by the store.
+//! The settings of tiered storage's metadata manager: the topic `__remote_log_metadata`, and how a broker
+//! connects to the brokers that lead its partitions. Those of the storage manager are read by the store.
 //!
-//! Kafka has a producer, a consumer and an admin client for the topic. Here one identity does all three, and the most specific
-//! of their settings applies.
+//! Kafka has a producer, a consumer and an admin client for the topic. Here one identity does all three, and
+//! the most specific of their settings applies.
 
 use super::Props;
 use super::error::ConfigError;
@@ -14,11 +14,11 @@ use super::settings::{Settings, typed_settings};
 pub const CLASS_KEY: &str = "remote.log.metadata.manager.class.name";
 pub const TOPIC_BASED_CLASS: &str =
     "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager";
-/// Of Kafka's tests. It remembers no segment, so nothing is copied.
+/// Kafka's tests use this class. It stores no segment, so nothing is copied.
 pub const NO_OP_CLASS: &str = "org.apache.kafka.server.log.remote.storage.NoOpRemoteLogMetadataManager";
 
 const LISTENER_KEY: &str = "remote.log.metadata.manager.listener.name";
-/// A later one overrides an earlier one.
+/// Later prefixes override earlier ones.
 const CLIENT_PREFIXES: [&str; 4] = [
     "remote.log.metadata.common.client.",
     "remote.log.metadata.admin.",
@@ -29,13 +29,14 @@ const CLIENT_PREFIXES: [&str; 4] = [
 #[derive(Clone, PartialEq, Debug)]
 pub struct RemoteLogConfig {
     pub topic: MetadataTopicConfig,
-    /// The listener of other brokers that this one connects to: the one whose port `bootstrap.servers` has, else the configured one,
-    /// else the inter-broker listener.
+    /// The listener of other brokers that this one connects to: the one whose port `bootstrap.servers` has,
+    /// else the configured one, else the inter-broker listener.
     pub listener: String,
     pub protocol: SecurityProtocol,
     /// The client settings, without their prefixes.
     pub client: Props,
-    /// Their `bootstrap.servers`, unless one is this broker. Whether they are of this cluster cannot be told from the file.
+    /// The clients' `bootstrap.servers`, or empty if they include this broker. The config does not show
+    /// whether they belong to this cluster.
     pub other_servers: Vec<String>,
 }
 
@@ -78,7 +79,8 @@ impl RemoteLogConfig {
         // Kafka's clients accept a scheme before the host.
         let servers = servers.filter_map(|it| it.rsplit("://").next()).filter(|it| !it.is_empty());
         let mut other_servers: Vec<String> = servers.map(str::to_owned).collect();
-        // Kafka connects to the listener that those servers name, and the client settings are made for that one.
+        // Kafka connects to the listener that those servers name, and the client settings are made for that
+        // one.
         let wanted = client.get("security.protocol").map_or(protocol.name(), |name| name.trim());
         let named = broker_endpoints(node).find(|it| {
             it.protocol.name().eq_ignore_ascii_case(wanted)
@@ -109,7 +111,8 @@ pub fn is_enabled(settings: &Settings) -> bool {
     settings.read("remote.log.storage.system.enable")
 }
 
-/// Whether `name` configures the storage manager or the metadata manager, and if so, whether it has an effect.
+/// Whether `name` configures the storage manager or the metadata manager, and if so, whether it has an
+/// effect.
 pub(super) fn has_effect(settings: &Settings, name: &str) -> Option<bool> {
     let is_used = if let Some(key) = name.strip_prefix(&metadata_prefix(settings)) {
         let of_client = CLIENT_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix));

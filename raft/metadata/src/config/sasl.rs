@@ -1,4 +1,5 @@
-//! The SASL settings of a node: what each of its SASL listeners accepts, and how it authenticates to other nodes.
+//! The SASL settings of a node: what each of its SASL listeners accepts, and how it authenticates to other
+//! nodes.
 //!
 //! The keys are read by `security::sasl::settings`; this file decides which listeners need them.
 
@@ -20,9 +21,10 @@ pub struct SaslConfig {
     pub listeners: Vec<(String, Arc<Listener>)>,
     /// `None` if that listener has no SASL, or its JAAS entry no credentials.
     pub inter_broker: Option<Method>,
-    /// The same for the first of `controller.listener.names`, which a broker needs although it does not listen there.
+    /// The login for the first of `controller.listener.names`, which a broker needs although it does not
+    /// listen there.
     pub controller: Option<Method>,
-    /// The same for reading and writing `__remote_log_metadata`.
+    /// The login for reading and writing `__remote_log_metadata`.
     pub remote_log: Option<Method>,
 }
 
@@ -77,7 +79,8 @@ impl SaslConfig {
         Ok(())
     }
 
-    /// Replaces the settings of a broker listener that is opened at run time. After a failure it accepts no client.
+    /// Replaces the settings of a broker listener that is opened at run time. After a failure it accepts no
+    /// client.
     pub fn open_listener(
         &mut self,
         props: &Props,
@@ -109,7 +112,8 @@ impl SaslConfig {
         Ok(())
     }
 
-    /// Adds the listeners of one role, and returns the login for a listener and the key that names its mechanism.
+    /// Adds the listeners of one role, and returns the login for a listener and the key that names its
+    /// mechanism.
     fn add(
         &mut self,
         (props, file): (&Props, Option<&jaas::File>),
@@ -134,7 +138,8 @@ impl NodeConfig {
     }
 }
 
-/// Fails if a dynamic JAAS entry under this prefix still has a provider's variable, whose text must not become a password.
+/// Fails if a dynamic JAAS entry under this prefix still has a provider's variable, whose text must not
+/// become a password.
 pub fn check_resolved(props: &Props, file: &Props, prefix: &str) -> Result<(), String> {
     let is_variable = |rest: &str| rest.split_once('}').is_some_and(|(name, _)| name.contains(':'));
     for (key, value) in props.iter().filter(|(key, _)| key.starts_with(prefix)) {

@@ -1,6 +1,6 @@
-//! The values of all keys of one table: what was set, and the default of everything else.
+//! The parsed values of all keys in one table, with defaults for unset keys.
 //!
-//! Knows nothing of where a value came from, nor of relations between keys.
+//! Config sources and cross-key checks are handled elsewhere.
 
 use super::Props;
 use super::error::ConfigError;
@@ -27,8 +27,8 @@ impl std::fmt::Debug for Settings {
 }
 
 impl Settings {
-    /// Reads `originals`; keys that the table does not hold are left alone. The first wrong value in definition order is
-    /// reported.
+    /// Reads `originals`; keys that the table does not hold are left alone. The first wrong value in
+    /// definition order is reported.
     pub fn parse(table: &'static Table, originals: &Props) -> Result<Settings, ConfigError> {
         let values = table.keys().iter().map(|key| match originals.get(key.name) {
             Some(text) => Value::parse(key, text).map(Some),
@@ -65,13 +65,14 @@ impl Settings {
         self.get(name).map(Value::to_text)
     }
 
-    /// The value of a key, in the type that the caller knows the key to have. The name is a constant of this program.
+    /// The value of a key, in the type that the caller knows the key to have. The name is a constant of this
+    /// program.
     pub fn read<T: FromValue>(&self, name: &str) -> T {
         T::from_value(self.get(name)).expect("the table declares the key with this type")
     }
 }
 
-/// A plain type that a value can be read as. `None` when the type is another.
+/// A plain type that a value can be read as. `None` when the type differs.
 pub trait FromValue: Sized {
     fn from_value(value: Option<&Value>) -> Option<Self>;
 }

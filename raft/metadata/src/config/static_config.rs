@@ -1,7 +1,9 @@
-//! The file's view of a node: `server.properties`, read, checked, and sorted by what Corelog does with each key.
+//! A node's static config: `server.properties`, parsed, validated and classified by how Corelog treats each
+//! key.
 //!
-//! What is not known is kept and reported, as Kafka keeps it; what has no effect is reported; what cannot be ignored is
-//! handed back by name, and the caller must not start. Text like `${file:...}` was resolved before, as far as it is.
+//! Unknown keys are kept, as in Kafka, and reported. So are keys without effect. Unsupported values that
+//! cannot be ignored are returned by name, and the caller must not start. The caller resolves variables such
+//! as `${file:...}` beforehand.
 
 use security::token::TokenKey;
 
@@ -17,14 +19,14 @@ use super::static_quotas::{self, StaticQuotas};
 use super::value::Value;
 use crate::authorizer::Authorizer;
 
-/// What requests may hold where `queued.max.request.bytes` says nothing: 32 MiB a shard, within an eighth of the memory, and
-/// 256 MiB at least. Kafka has no bound then.
+/// The request memory budget if `queued.max.request.bytes` is not set: 32 MiB a shard, within an eighth of
+/// the memory, and 256 MiB at least. Kafka has no bound then.
 #[must_use]
 pub fn queued_request_bytes_default(shards: u16, memory_bytes: u64) -> u64 {
     (u64::from(shards) * (32 << 20)).min(memory_bytes / 8).max(256 << 20)
 }
 
-/// The file of a node that may start, once `Notices::refused` is empty.
+/// A validated `server.properties`. The node may start only if `Notices::refused` is empty.
 #[derive(Clone, PartialEq, Debug)]
 pub struct StaticConfig {
     originals: Props,
@@ -33,7 +35,7 @@ pub struct StaticConfig {
     pub fixed: FixedConfig,
     /// Quotas of all clients together, in place of those of users and client ids.
     pub quotas: Option<StaticQuotas>,
-    /// Which topics may be made and altered.
+    /// The create-topic and alter-config policies.
     pub policies: TopicPolicies,
     /// `None` allows everything.
     pub authorizer: Option<Authorizer>,
@@ -47,14 +49,14 @@ pub struct StaticConfig {
     pub mechanisms: security::sasl::external::Mechanisms,
 }
 
-/// What the log should say about a file.
+/// Findings about the static config that are logged at startup.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Notices {
     /// Keys that nothing reads. Kafka keeps and describes them, and so do we.
     pub unknown: Vec<String>,
     /// Keys set to something other than the default that have no effect here.
     pub tuning: Vec<String>,
-    /// The same of keys that belong to what is not built yet.
+    /// Keys of unimplemented features that are set to a non-default value.
     pub unbuilt: Vec<String>,
     /// Keys with a value that cannot be accepted.
     pub refused: Vec<Refused>,
@@ -68,7 +70,7 @@ pub struct Refused {
 }
 
 impl StaticConfig {
-    /// Reads and checks the assignments of a file, overrides of the command line already among them.
+    /// Parses and validates the properties, which already include command-line overrides.
     pub fn load(props: Props) -> Result<(StaticConfig, Notices), ConfigError> {
         let originals = with_both_ids(props);
         let settings = Settings::parse(&keys::BROKER, &originals)?;
@@ -104,7 +106,7 @@ impl StaticConfig {
         ))
     }
 
-    /// The assignments as they stood in the file; `node.id` and `broker.id` stand for each other.
+    /// Returns the raw properties. `node.id` and `broker.id` default to each other.
     pub fn originals(&self) -> &Props {
         &self.originals
     }
@@ -143,7 +145,7 @@ fn notices(originals: &Props, settings: &Settings) -> Notices {
             }
             continue;
         };
-        // A value of an override for a listener may be one that the plain key's rule refuses; then it has no effect.
+        // A listener override may fail the base key's validation. It then has no effect.
         let text = match Value::parse(key, text) {
             Ok(Value::Password(secret)) => secret,
             Ok(value) => value.to_text(),
@@ -260,7 +262,7 @@ typed_settings! {
         socket_connection_setup_timeout_max_ms: i64 = "socket.connection.setup.timeout.max.ms",
         socket_connection_setup_timeout_ms: i64 = "socket.connection.setup.timeout.ms",
         socket_listen_backlog_size: i32 = "socket.listen.backlog.size",
-        /// -1 leaves it to the operating system; the same for sending.
+        /// For both socket buffer sizes, -1 uses the operating system's default.
         socket_receive_buffer_bytes: i32 = "socket.receive.buffer.bytes",
         socket_request_max_bytes: i32 = "socket.request.max.bytes",
         socket_send_buffer_bytes: i32 = "socket.send.buffer.bytes",
@@ -280,7 +282,7 @@ typed_settings! {
 }
 
 impl FixedConfig {
-    /// `queued.max.request.bytes`, where it is a bound.
+    /// Returns `queued.max.request.bytes` if it is positive.
     #[must_use]
     pub fn queued_request_bytes_max(&self) -> Option<u64> {
         u64::try_from(self.queued_max_request_bytes).ok().filter(|max| *max > 0)

@@ -1,8 +1,9 @@
-//! What Strimzi's quota plugin for Kafka does, as plain settings: one quota for all clients together, instead of those of users and
-//! client ids.
+//! A built-in equivalent of Strimzi's quota plugin: one quota for all clients together, instead of those of
+//! users and client ids.
 //!
-//! `client.quota.callback.class` names its class, and `client.quota.callback.static.*` says the rest, with its names, defaults and
-//! units. What it asks over a client of its own (`kafka.admin.*`) this broker knows by itself.
+//! `client.quota.callback.class` names its class, and `client.quota.callback.static.*` configures it, with
+//! the plugin's names, defaults and units. The broker already has the data that the plugin queries with an
+//! admin client (`kafka.admin.*`).
 
 use super::Props;
 use super::error::ConfigError;
@@ -11,36 +12,36 @@ use super::settings::Settings;
 
 /// The plugin's class.
 pub const CLASS: &str = "io.strimzi.kafka.quotas.StaticQuotaCallback";
-/// How the keys begin that only the plugin's own client needs.
+/// The prefix of the keys for the plugin's admin client.
 const OF_CLIENT: &str = "client.quota.callback.static.kafka.";
-/// Keys that say what holds while that client has no answer.
+/// The prefix of the fallback settings for when that admin client gets no response.
 const OF_FALLBACK: &str = "client.quota.callback.static.throttle.factor.";
 
 /// Quotas of all clients together.
 #[derive(Clone, PartialEq, Debug)]
 pub struct StaticQuotas {
-    /// Bytes a second; `f64::MAX` for any number, here and below.
+    /// Bytes per second. `f64::MAX` means unlimited for all three quotas.
     pub produce: f64,
     pub fetch: f64,
     /// Percents of a thread's time.
     pub request: f64,
     /// Users without any quota.
     pub excluded: Vec<String>,
-    /// When nothing is taken from producers any more.
+    /// The free space limit at which producers are blocked.
     pub least_free: Option<LeastFree>,
 }
 
-/// What has to be free where each log dir lies.
+/// The free space required on each log dir's volume.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum LeastFree {
-    /// More than so many bytes.
+    /// Free space must exceed this many bytes.
     Bytes(u64),
-    /// More than this part of all.
+    /// Free space must exceed this fraction of the volume.
     Part(f64),
 }
 
 impl StaticQuotas {
-    /// Reads them where `class` is the plugin's.
+    /// Reads the quotas if `class` names the plugin.
     pub fn read(class: Option<&str>, originals: &Props) -> Result<Option<StaticQuotas>, ConfigError> {
         if class != Some(CLASS) {
             return Ok(None);
@@ -81,7 +82,7 @@ impl StaticQuotas {
     }
 }
 
-/// Whether the key is one of the plugin's that has nothing to decide here.
+/// Whether this is a plugin key that has no effect in Corelog.
 pub fn is_idle(key: &str) -> bool {
     key.starts_with(OF_CLIENT) || key.starts_with(OF_FALLBACK)
 }

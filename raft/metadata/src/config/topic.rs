@@ -1,4 +1,4 @@
-//! Configs of a topic: what they may be as a whole, and the plain values a partition works with.
+//! Topic configs: cross-key validation, and the typed values that partitions use.
 
 use super::Props;
 use super::describe::topic_settings;
@@ -11,9 +11,9 @@ use protocol::compress::Codec;
 use protocol::records::TimestampType;
 
 typed_settings! {
-    /// All configs of a topic, resolved over every layer. Methods give what follows from several of them.
+    /// All configs of a topic, resolved over every layer. Methods derive values from several configs.
     TopicConfig {
-        /// Of `compact` and `delete`, any or none.
+        /// `compact`, `delete`, both or neither.
         cleanup_policy: Vec<String> = "cleanup.policy",
         compression_gzip_level: i32 = "compression.gzip.level",
         compression_lz4_level: i32 = "compression.lz4.level",
@@ -58,12 +58,12 @@ typed_settings! {
 }
 
 impl TopicConfig {
-    /// The topic's own configs over those of its broker.
+    /// Applies the topic's overrides to the broker's defaults.
     pub fn resolve(layers: &Layers, topic: &Props) -> TopicConfig {
         TopicConfig::read(&topic_settings(layers, topic))
     }
 
-    /// What a broker applies to the topic `name`. A change of a broker default is not validated against
+    /// The effective configs of the topic `name`. A change of a broker default is not validated against
     /// existing topics, so defaults that would lose remote records are left out here.
     pub fn effective(layers: &Layers, name: &str, topic: &Props) -> TopicConfig {
         let mut config = TopicConfig::resolve(layers, topic);
@@ -99,13 +99,13 @@ impl TopicConfig {
         self.cleanup_policy.iter().any(|policy| policy == "delete")
     }
 
-    /// The size at which a segment is rolled; tests of Kafka set the internal key to go below the least size.
+    /// The size at which a segment is rolled; tests of Kafka set the internal key to go below the minimum.
     pub fn segment_bytes(&self) -> i32 {
         self.internal_segment_bytes.unwrap_or(self.segment_bytes_configured)
     }
 
-    /// The age at which a segment is rolled: a compacted topic must not hold records back from the cleaner for longer than
-    /// its lag allows.
+    /// The age at which a segment is rolled: a compacted topic must not hold records back from the cleaner
+    /// for longer than its lag allows.
     pub fn segment_ms_max(&self) -> i64 {
         if self.is_compacted() && self.max_compaction_lag_ms > 0 {
             self.max_compaction_lag_ms.min(self.segment_ms)
@@ -114,7 +114,7 @@ impl TopicConfig {
         }
     }
 
-    /// What batches are compressed with on disk; absent where they stay as the producer sent them.
+    /// Returns the codec for stored batches, or `None` to keep the producer's.
     pub fn codec(&self) -> Option<Codec> {
         match self.compression_type.as_str() {
             "uncompressed" => Some(Codec::None),
@@ -145,13 +145,13 @@ impl TopicConfig {
     }
 }
 
-/// Whether a list of throttled replicas names this one.
+/// Whether a list of throttled replicas includes this replica.
 pub fn is_throttled(replicas: &[String], partition: i32, broker: i32) -> bool {
     debug_assert!(is_throttled_replica_list(replicas));
     replicas.iter().any(|entry| entry == "*" || *entry == format!("{partition}:{broker}"))
 }
 
-/// Whether `after` may be a topic's configs as a whole, where it was `before`.
+/// Validates a change of a topic's complete configs from `before` to `after`.
 pub(super) fn check(layers: &Layers, before: &Props, after: &Props) -> Result<(), ConfigError> {
     if let Some(unknown) = after.keys().find(|name| keys::TOPIC.get(name).is_none()) {
         return Err(ConfigError::invalid_config(format!("Unknown topic config name: {unknown}")));
@@ -227,8 +227,9 @@ fn check_remote_storage(layers: &Layers, config: &TopicConfig) -> Result<(), Con
     Ok(())
 }
 
-/// What the answer to CreateTopics says of each config of the new topic: value and source, sorted by name. Unlike
-/// DescribeConfigs it takes a broker's value under any of its names, converted, and calls its source by that name's layer.
+/// Returns each config's value and source for the CreateTopics response, sorted by name. Unlike
+/// DescribeConfigs, this accepts a broker value under any synonym, converts its unit, and reports that
+/// synonym's layer as the source.
 pub fn created_configs(
     file: &super::static_config::StaticConfig,
     layers: &Layers,

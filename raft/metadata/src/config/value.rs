@@ -1,7 +1,7 @@
-//! Values: text to typed value by a key's type and rule, and back, as Kafka's own definitions do it.
+//! Parses, validates and formats config values as Kafka's `ConfigDef` does.
 //!
-//! Knows the rules by their data in `key`, not which key has which. Nothing here depends on another value; relations
-//! between keys are checked where the whole set is known.
+//! The rules are data in `key`. Nothing here depends on another value; relations between keys are checked
+//! where the whole set is known.
 //!
 //! Invariant: text that parses is printed in a form that parses to the same value.
 
@@ -57,7 +57,8 @@ impl Value {
                 }
                 Value::List(elements)
             }
-            // There is no class to load. The name of Kafka's default is known, any other is as good as absent.
+            // Java classes cannot be loaded. Kafka's default class is recognized, and others count as not
+            // found.
             Kind::Class if key.preset == Preset::Text("") || key.preset == Preset::Null => {
                 Value::Class(trimmed.to_string())
             }
@@ -184,7 +185,8 @@ fn check_list(
     Ok(())
 }
 
-/// Whether a list names replicas to throttle: `*` alone, or `partition:broker` pairs, among which nothing may stand too.
+/// Whether a list names replicas to throttle: `*` alone, or `partition:broker` pairs. Empty elements are
+/// allowed.
 pub fn is_throttled_replica_list(elements: &[String]) -> bool {
     let is_pair = |element: &str| {
         let number = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());

@@ -1,7 +1,8 @@
-//! DeleteAcls, versions 1 to 3. Every filter is compared with every ACL, so a request is matched in slices, one a turn, and
-//! heartbeats are served in between.
+//! DeleteAcls, versions 1 to 3. Every filter is compared with every ACL, so a request is matched in slices,
+//! one a turn, and heartbeats are served in between.
 //!
-//! Invariant: a request matches the ACLs of one moment, and removes those that still exist with one batch, or none.
+//! Invariant: a request matches the ACLs of one moment, and removes those that still exist with one batch, or
+//! none.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,9 +31,9 @@ const ROWS_COUNT_MAX: usize = 10 * RECORDS_PER_REQUEST_MAX;
 pub(super) struct AclDeletion {
     request: DeleteAclsRequest<'static>,
     acls: SharedMap<Uuid, Arc<Acl>>,
-    /// Of the filters that are done.
+    /// The results of the completed filters.
     results: Vec<DeleteAclsFilterResult<'static>>,
-    /// Of the current filter, among the ids below `from`.
+    /// The current filter's matches among the ids below `from`.
     matching: Vec<DeleteAclsMatchingAcl<'static>>,
     from: Uuid,
     ids: BTreeSet<Uuid>,
@@ -41,7 +42,7 @@ pub(super) struct AclDeletion {
 }
 
 impl Turn<'_> {
-    /// If one slice is not enough, it sets `acl_deletion` and the outcome is void.
+    /// If one slice is not enough, sets `acl_deletion` and returns a placeholder outcome.
     pub(super) fn delete_acls(&mut self, request: &DeleteAclsRequest<'_>) -> Result<Outcome, Refusal> {
         self.check_authorizer()?;
         if self.active.acl_deletions.len() >= PENDING_COUNT_MAX {

@@ -1,8 +1,8 @@
-//! What a controller does first when it leads: fills an empty log, ends a transaction that was left open, starts sessions.
+//! Controller activation: bootstraps an empty log, aborts an open transaction and starts broker sessions.
 //!
-//! The bootstrap records go into one transaction where the level has them, so that nobody ever acts on half of them.
-//! A fresh log with eligible leader replicas also gets `min.insync.replicas` as a default of all brokers, so that the
-//! setting is the same for all of them.
+//! The bootstrap records go into one transaction if metadata.version allows, so that no node ever acts on
+//! half of them. A fresh log with eligible leader replicas also gets `min.insync.replicas` as a default of
+//! all brokers, so that the setting is the same for all of them.
 
 use super::brokers::Session;
 use super::configs::{self, MIN_INSYNC_REPLICAS};
@@ -24,7 +24,7 @@ impl Controller {
         in_transaction: bool,
         effects: &mut Vec<Effect>,
     ) {
-        // Elected again without a word between: what waits belongs to the epoch before.
+        // After a re-election without `Resigned`, pending responses belong to the previous epoch.
         self.resign(effects);
         let settings = &self.settings;
         let timer = |ms: Option<i64>| ms.map_or(Mono::NEVER, |ms| now.mono.after_ms(ms));
@@ -34,9 +34,9 @@ impl Controller {
             epoch,
             layers: Arc::new(configs::layers(settings, &state)),
             next: end,
-            // The log's end is committed once the leader's own control record is; until then answers wait.
+            // The log's end is committed once the leader's own control record is; until then responses wait.
             committed: Offset::ZERO,
-            // A fenced broker has none: it may register anew at once.
+            // A fenced broker gets no session, so it can register again immediately.
             sessions: (state.brokers.values().filter(|b| !b.fenced))
                 .map(|b| (b.id, Session::at(now.mono)))
                 .collect(),
@@ -65,7 +65,7 @@ impl Controller {
             if transaction {
                 records.push(Record::BeginTransaction { name: Some("Bootstrap records".to_owned()) });
             }
-            // A record that does not fit is the fault of the file it came from, which is checked at start.
+            // Skip records that cannot be applied. The bootstrap file is validated at startup.
             let mut fresh = active.state.clone();
             records.extend(settings.bootstrap.iter().filter(|r| fresh.apply(r).is_ok()).cloned());
             let elr = settings.bootstrap.iter().any(
@@ -98,7 +98,7 @@ fn bootstrap_level(records: &[Record]) -> MetadataVersion {
 }
 
 impl Image {
-    /// Whether no record was ever applied but perhaps the quorum's own.
+    /// Whether no records other than Raft control records have been applied.
     fn is_blank(&self) -> bool {
         *self == Self::empty()
     }

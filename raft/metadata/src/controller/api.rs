@@ -1,7 +1,7 @@
-//! The requests a controller answers, their answers, and what is known of who asks.
+//! The controller's requests, responses and request context.
 //!
-//! Requests are the protocol's own messages, borrowed; answers are owned, because they wait. Which version each is
-//! encoded in is the caller's affair, but for the few requests whose meaning changes with it.
+//! Requests are borrowed protocol messages. Responses are owned, because they wait for a commit. The caller
+//! handles API versions, except where the version changes a request's meaning.
 
 use super::{Outcome, Refusal, Turn};
 use crate::access::are_known;
@@ -10,28 +10,27 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::{ApiKey, ErrorCode, Message, Reader};
 use std::borrow::Cow;
 
-/// Who asks.
+/// The context of a request.
 pub struct Caller<'a> {
     /// The version of the request.
     pub version: i16,
     /// `Type:name`.
     pub principal: &'a str,
-    /// The caller's name for itself.
     pub client_id: &'a str,
-    /// How long the answer asks it to wait in any case.
+    /// The minimum throttle time of the response.
     pub throttle_ms: i32,
-    /// Whether the node of this controller asks for itself.
+    /// Whether the request comes from this controller's own node.
     pub is_own: bool,
-    /// Whether it comes through a broker, which has looked at it.
+    /// Whether a broker has validated and forwarded the request.
     pub is_forwarded: bool,
-    /// Whether it has authenticated, and not with a delegation token.
+    /// Whether the client authenticated by a means other than a delegation token.
     pub may_request_tokens: bool,
-    /// Whether the authorizer lets the caller do this to the resource of that name.
+    /// Whether the caller is authorized for an operation on the named resource.
     pub allows: &'a dyn Fn(AclOperation, ResourceType, &str) -> bool,
 }
 
 impl Caller<'_> {
-    /// Whether the caller may do this to the cluster itself.
+    /// Whether the caller is authorized for an operation on the cluster resource.
     pub(super) fn allows_cluster(&self, operation: AclOperation) -> bool {
         (self.allows)(operation, ResourceType::Cluster, "kafka-cluster")
     }
@@ -48,7 +47,7 @@ macro_rules! apis {
             )*
         }
 
-        /// The answer to one request.
+        /// The response to one request.
         #[derive(Clone, Debug, PartialEq)]
         pub enum Response {
             $(
@@ -58,8 +57,8 @@ macro_rules! apis {
         }
 
         impl Request<'_> {
-            /// Reads a body and hands the request on; false if it is none of these, not whole, or one that Kafka ends the connection
-            /// over.
+            /// Decodes a body and passes the request to the callback. Returns false for another API, a
+            /// malformed body, or a request on which Kafka closes the connection.
             pub fn decode(key: ApiKey, version: i16, body: &[u8], hand: impl FnOnce(Request<'_>)) -> bool {
                 let mut reader = Reader::new(body);
                 match key {
@@ -80,7 +79,8 @@ macro_rules! apis {
                 }
             }
 
-            /// What a caller must be allowed to do to the cluster for any answer but CLUSTER_AUTHORIZATION_FAILED.
+            /// Returns the cluster operation without which the request fails with
+            /// CLUSTER_AUTHORIZATION_FAILED.
             fn needs(&self) -> Option<AclOperation> {
                 match self {
                     $(Self::$name(_) => $operation,)*
@@ -89,14 +89,12 @@ macro_rules! apis {
         }
 
         impl Response {
-            /// Sets how long the client is to wait before it asks again.
             pub fn set_throttle_time_ms(&mut self, ms: i32) {
                 match self {
                     $(Self::$name(response) => response.set_throttle_time_ms(ms),)*
                 }
             }
 
-            /// The API that it answers.
             #[must_use]
             pub fn key(&self) -> ApiKey {
                 match self {
@@ -104,20 +102,20 @@ macro_rules! apis {
                 }
             }
 
-            /// Shows every error code that it has.
+            /// Visits every error code in the response.
             pub fn each_error_code(&self, see: &mut dyn FnMut(i16)) {
                 match self {
                     $(Self::$name(response) => response.each_error_code(see),)*
                 }
             }
 
-            /// Appends the answer's body in version `version` of its API.
+            /// Appends the response's body in version `version` of its API.
             ///
             /// # Errors
-            /// The version does not exist, or cannot hold the answer.
+            /// The version does not exist, or cannot hold the response.
             pub fn encode(&self, out: &mut Vec<u8>, version: i16) -> Result<(), protocol::EncodeError> {
                 match self {
-                    // Version 0 says it beside each partition alone.
+                    // Version 0 has only per-partition error codes.
                     Self::ElectLeaders(r) if version == 0 && r.error_code != 0 => {
                         let response = wire::elect_leaders::ElectLeadersResponse { error_code: 0, ..r.clone() };
                         response.encode(out, version)
@@ -162,7 +160,7 @@ apis! {
 }
 
 impl Turn<'_> {
-    /// Does what is asked.
+    /// Authorizes and dispatches a request.
     pub(super) fn request(&mut self, caller: &Caller<'_>, request: Request<'_>) -> Outcome {
         if let Some(operation) = request.needs()
             && !caller.allows_cluster(operation)
@@ -170,8 +168,8 @@ impl Turn<'_> {
             let text = format!("The request needs the operation {} on the cluster.", operation.name());
             return Outcome::read(request.refuse(&Refusal::new(ErrorCode::ClusterAuthorizationFailed, text)));
         }
-        // The broker beside this controller asks through the process. Whoever else takes its name could keep it out, fence it
-        // or send it away.
+        // The co-located broker sends its requests in-process. A remote client that used its id could block
+        // its registration, fence it or shut it down.
         if request.speaker() == Some(self.settings.node.0) && !caller.is_own {
             return Outcome::read(request.refuse(&Refusal::bare(ErrorCode::ClusterAuthorizationFailed)));
         }
@@ -208,7 +206,7 @@ impl Turn<'_> {
 }
 
 impl Request<'_> {
-    /// Whether Kafka reads the request at all.
+    /// Whether Kafka's request parser accepts the request.
     fn is_known(&self) -> bool {
         match self {
             Self::CreateAcls(r) => r.creations.iter().all(|c| {
@@ -221,7 +219,7 @@ impl Request<'_> {
         }
     }
 
-    /// The node that says something of itself.
+    /// Returns the node id that an inter-node request claims as its sender.
     fn speaker(&self) -> Option<i32> {
         match self {
             Self::BrokerRegistration(r) => Some(r.broker_id),
@@ -234,7 +232,7 @@ impl Request<'_> {
         }
     }
 
-    /// The answer that refuses all that was asked, as Kafka's `getErrorResponse` does.
+    /// Builds a response that fails the whole request, as Kafka's `getErrorResponse` does.
     #[must_use]
     pub fn refuse(&self, refusal: &Refusal) -> Response {
         let error_code = refusal.code.code();
@@ -468,7 +466,7 @@ impl Request<'_> {
 }
 
 impl Response {
-    /// Turns an answer that waited in vain into one that refuses all that was done.
+    /// Turns a pending response into an error response when its records cannot be confirmed as committed.
     pub(super) fn fail(&mut self, refusal: &Refusal) {
         let code = refusal.code.code();
         let text = message(refusal);
@@ -580,30 +578,30 @@ impl Response {
     }
 }
 
-/// As in Kafka, it names no real principal.
+/// As in Kafka, the error response names no real principal.
 fn failed_creation(
     refusal: &Refusal,
 ) -> wire::create_delegation_token::CreateDelegationTokenResponse<'static> {
     super::tokens::rejected_creation(&Default::default(), 1, "User:ANONYMOUS", refusal.code)
 }
 
-/// The sentence of a refusal as a field of an answer.
+/// Returns the value for a response's `error_message` field.
 pub(super) fn message(refusal: &Refusal) -> Option<Cow<'static, str>> {
     refusal.message.clone()
 }
 
-/// The sentences beside the codes of one answer's rows. A request may have rows of a few bytes and each of them a sentence
-/// with a long name in it: when there are more sentences than anybody reads, the codes speak alone.
+/// The size budget for the error messages of one response. A request entry of a few bytes can produce a
+/// message with a long name in it. Once the budget is spent, entries get only an error code.
 #[derive(Default)]
 pub struct Texts {
     size: usize,
 }
 
-/// How long the sentences of an answer are together.
+/// The maximum total size of a response's error messages, in bytes.
 const TEXTS_SIZE_MAX: usize = 1 << 20;
 
 impl Texts {
-    /// The sentence of the next row, if it has one and there is room for it.
+    /// Returns the next entry's error message, if it has one that fits the budget.
     pub fn of(&mut self, refusal: Option<&Refusal>) -> Option<Cow<'static, str>> {
         let text = refusal?.message.as_ref()?;
         if text.len() > (TEXTS_SIZE_MAX - self.size).min(i16::MAX as usize) {
@@ -614,7 +612,7 @@ impl Texts {
     }
 }
 
-/// A name that outlives its request.
+/// Copies a name so that it can outlive its request.
 pub(super) fn own(text: &str) -> Cow<'static, str> {
     Cow::Owned(text.to_owned())
 }

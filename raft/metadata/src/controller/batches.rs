@@ -1,8 +1,8 @@
-//! Records as the quorum's log takes them: encoded, and in as few batches as hold them.
+//! Encodes metadata records into as few Raft batches as possible.
 //!
-//! What is in a batch counts as a whole or not at all, so that a batch ends only in front of what stands for itself: the
-//! change of a partition or of a broker. A broker that is fenced can change more partitions than a batch holds.
-//! What the log cannot hold is refused here, before anybody rests on it.
+//! A batch is atomic, so it may be split only before a self-contained record: a partition or broker change.
+//! Fencing a broker can change more partitions than one batch holds. A change that is too large is rejected
+//! here, before any state depends on it.
 
 use super::Refusal;
 use crate::features::MetadataVersion;
@@ -12,13 +12,13 @@ use protocol::ErrorCode;
 use protocol::records::BATCH_OVERHEAD;
 use raft::control::record_size_max;
 
-/// The values of `records` in the versions of `level`, batch by batch.
+/// Encodes `records` for the metadata.version `level` and groups them into batches.
 pub(super) fn encode(records: &[Record], level: MetadataVersion) -> Result<Vec<Vec<Bytes>>, Refusal> {
-    // Kafka's code; the quorum's leader resigns over it there.
+    // Kafka returns the same error code, and its leader also resigns.
     let refusal = |text: &'static str| Refusal::new(ErrorCode::UnknownServerError, text);
     let mut batches = Vec::new();
     let (mut values, mut size): (Vec<Bytes>, usize) = (Vec::with_capacity(records.len()), BATCH_OVERHEAD);
-    // Where the batch may end.
+    // The last index at which the batch may be split.
     let mut cut = 0;
     for record in records {
         let mut value = Vec::new();
@@ -89,7 +89,7 @@ mod tests {
         assert_eq!(cut(&vec![config(30_000); 290]), None);
         let large = vec![change(100_000); 50];
         assert_eq!(cut(&large), Some(vec![20, 20, 10]));
-        // The configs of one change stay together, behind the changes before them.
+        // The configs of one change stay together, after the preceding changes.
         let mixed = [&large[..15], &vec![config(30_000); 255], &large[..2]].concat();
         assert_eq!(cut(&mixed), Some(vec![14, 256, 2]));
     }

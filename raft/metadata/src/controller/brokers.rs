@@ -1,11 +1,13 @@
-//! The life of brokers and controllers: registration, heartbeats, sessions, controlled shutdown, fencing.
+//! The lifecycle of brokers and controllers: registration, heartbeats, sessions, controlled shutdown and
+//! fencing.
 //!
-//! A broker registers with an incarnation of its own and gets an epoch; it is unfenced once it has read its own registration
-//! in the metadata log; it asks to go, loses its leaderships, and goes when all others have seen that. A broker that is not
-//! heard from is fenced. Whatever changes about a broker changes the partitions it is in, in the same batch.
+//! A broker registers with its incarnation id and gets an epoch. It is unfenced once it has replayed its own
+//! registration. In a controlled shutdown it loses its leaderships and stops when all other brokers have
+//! replayed that. A broker whose session expires is fenced. Each broker change updates the broker's
+//! partitions in the same batch.
 //!
-//! Sessions are the only state that is not in the log: after a change of leader every unfenced
-//! broker has a full session again, but for that of the leader before (`Event::LastHeard`).
+//! Sessions are the only state that is not in the log. After a controller failover every unfenced broker gets
+//! a full session, except the broker on the previous leader's node (`Event::LastHeard`).
 
 use super::api::Response;
 use super::election::{Election, Rules, Target};
@@ -26,7 +28,7 @@ use raft::bugs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What is remembered of a broker between heartbeats.
+/// A broker's heartbeat state.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Session {
     last_contact: Mono,
@@ -49,13 +51,13 @@ impl Session {
         self.last_contact = at;
     }
 
-    /// The time from `since` until now does not count as silence.
+    /// Extends the session by the time from `since` to `now`.
     pub(super) fn extend(&mut self, since: Mono, now: Mono) {
         self.last_contact = self.last_contact.after(now.since(since)).min(now);
     }
 }
 
-/// The state of a broker as its heartbeats move it.
+/// The states of the broker heartbeat state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BrokerState {
     Fenced,
@@ -65,14 +67,14 @@ enum BrokerState {
 }
 
 impl Active {
-    /// When the session that is oldest runs out.
+    /// Returns when the oldest session expires.
     pub(super) fn next_session_end(&self, timeout_ms: i64) -> Mono {
         let oldest = self.sessions.values().map(|s| s.last_contact).min();
-        // One nanosecond later: a session is valid up to and with its end.
+        // Add one nanosecond, because a session is still valid at its deadline.
         oldest.map_or(Mono::NEVER, |at| Mono(at.after_ms(timeout_ms).0.saturating_add(1)))
     }
 
-    /// A broker whose session has run out, the one longest silent first.
+    /// Returns the broker with the oldest expired session.
     pub(super) fn expired_session(&self, now: Mono, timeout_ms: i64) -> Option<BrokerId> {
         let (id, session) = self.sessions.iter().min_by_key(|(id, s)| (s.last_contact, **id))?;
         (session.last_contact.after_ms(timeout_ms) < now).then_some(*id)
@@ -87,7 +89,7 @@ impl Turn<'_> {
             .is_some_and(|s| s.last_contact.after_ms(self.settings.session_timeout_ms) >= self.now.mono)
     }
 
-    /// Refuses a request in the name of another incarnation.
+    /// Rejects a request with a stale broker epoch.
     pub(super) fn check_epoch(&self, id: BrokerId, epoch: BrokerEpoch) -> Result<&Arc<Broker>, Refusal> {
         let stale = |text| Refusal::new(ErrorCode::StaleBrokerEpoch, text);
         match self.active.broker(id) {
@@ -211,7 +213,7 @@ impl Turn<'_> {
         let finalized = &self.state().features;
         let check = |name: &str, min: i16, max: i16| {
             let level = match name {
-                // The quorum's own level; it is not in the metadata log.
+                // Raft control records hold kraft.version. It has no FeatureLevelRecord.
                 crate::features::KRAFT_VERSION => self.state().kraft_version,
                 _ => finalized.level(name),
             };
@@ -249,8 +251,8 @@ impl Turn<'_> {
         Ok(features)
     }
 
-    /// What a broker that comes back as a new incarnation means for the partitions it was in. After a clean stop too a replica is
-    /// lost if it lay in none of `dirs`: it will begin anew, and empty.
+    /// Returns the partition changes for a broker that registers with a new incarnation. Even after a clean
+    /// shutdown a replica is lost if its log dir is not in `dirs`, because it restarts empty.
     fn new_incarnation(&mut self, id: BrokerId, clean: bool, dirs: &[Uuid]) -> Vec<Record> {
         let has_elr = self.level().has_elr();
         let is_gone = |dir| !directory::is_reserved(dir) && !dirs.contains(&dir);
@@ -301,13 +303,13 @@ impl Turn<'_> {
         let session = self.active.sessions.get_mut(&id).expect("the session was just touched");
         session.metadata_offset = Offset(request.current_metadata_offset);
         if fenced {
-            // A fenced broker leaves controlled shutdown; its next heartbeat lets it go.
+            // A fenced broker leaves controlled shutdown; its next heartbeat permits the shutdown.
             session.shutdown_offset = None;
         } else if next == BrokerState::ControlledShutdown && session.shutdown_offset.is_none() {
             session.shutdown_offset = Some(Offset(end.0 - 1));
         }
         if next == BrokerState::ShutdownNow {
-            // Its next run may register at once, also where it had nothing to hand over.
+            // The next incarnation may register immediately, even if the broker had no leadership to move.
             self.active.sessions.remove(&id);
         }
         let response = BrokerHeartbeatResponse {
@@ -330,7 +332,7 @@ impl Turn<'_> {
         let leads = || self.state().partitions().any(|(_, _, p)| p.leader == broker.id);
         match shutdown_offset {
             Some(offset) => {
-                // Everyone else must have seen the new leaders before the old one goes.
+                // All other brokers must have seen the new leaders before this broker stops.
                 let next = if leads() || offset > self.lowest_active_offset() {
                     ControlledShutdown
                 } else {
@@ -339,7 +341,8 @@ impl Turn<'_> {
                 (ControlledShutdown, next)
             }
             None if broker.fenced => {
-                // That is written first, or it would be elected for what lies there.
+                // Record the failed log dir before unfencing, or the broker would be elected for replicas in
+                // it.
                 let loses_a_dir = broker.log_dirs.iter().any(|dir| request.offline_log_dirs.contains(dir));
                 let next = match (request.want_shut_down, request.want_fence) {
                     (true, _) => ShutdownNow,
@@ -361,7 +364,7 @@ impl Turn<'_> {
         }
     }
 
-    /// How far the slowest broker that stays has read the metadata log.
+    /// Returns the lowest metadata offset among the active brokers.
     fn lowest_active_offset(&self) -> Offset {
         self.active
             .sessions
@@ -374,7 +377,7 @@ impl Turn<'_> {
             .unwrap_or(Offset(i64::MAX))
     }
 
-    // What a broker's change means for partitions.
+    // Partition changes caused by broker changes.
 
     /// Records that take a broker out of every ISR and fence it.
     pub(super) fn fence(&mut self, id: BrokerId) -> Vec<Record> {
@@ -386,7 +389,7 @@ impl Turn<'_> {
         records
     }
 
-    /// Records that unfence a broker and let it lead what has no leader.
+    /// Records that unfence a broker and elect it for leaderless partitions.
     pub(super) fn unfence(&mut self, broker: &Broker) -> Vec<Record> {
         let change = BrokerChange { fenced: Some(false), ..BrokerChange::of(broker.id, broker.epoch) };
         let mut records = vec![Record::BrokerChange(Box::new(change))];
@@ -427,7 +430,7 @@ impl Turn<'_> {
         records
     }
 
-    /// The records of all partitions that `concerned` picks, after a broker came or went.
+    /// Returns the changes to the partitions selected by `concerned` after a broker joins or leaves.
     pub(super) fn partitions_after(
         &self,
         moved: Move,
@@ -492,7 +495,7 @@ impl Turn<'_> {
         self.active.broker(replica).is_some_and(|b| b.has_online_dir(dir))
     }
 
-    /// Where a new replica goes on a broker, if that is clear.
+    /// Returns the log dir for a new replica, if the broker has only one candidate.
     pub(super) fn default_dir(&self, id: BrokerId) -> Uuid {
         let Some(broker) = self.active.broker(id) else { return directory::UNASSIGNED };
         if broker.log_dirs.is_empty() {
@@ -505,7 +508,6 @@ impl Turn<'_> {
         }
     }
 
-    /// What the topic's configs say about elections.
     pub(super) fn topic_rules(&self, topic: &Topic) -> TopicRules {
         let replication = topic.partitions.values().next().map_or(1, |p| p.replicas.len());
         let min_isr: i32 = self.topic_value(
@@ -606,18 +608,18 @@ impl Turn<'_> {
     }
 }
 
-/// Which broker comes or goes, and how.
+/// A change in a broker's availability.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Move {
-    /// Leaves every ISR and leads nothing.
+    /// This broker leaves every ISR and loses its leaderships.
     pub(super) remove: Option<BrokerId>,
-    /// May lead from here on.
+    /// This broker becomes an acceptable leader.
     pub(super) add: Option<BrokerId>,
-    /// Came back without what it had: leaves every ISR and is not eligible either.
+    /// This broker restarted uncleanly and leaves every ISR and ELR.
     pub(super) unclean: Option<BrokerId>,
 }
 
-/// What a topic's configs say about elections.
+/// The topic configs that affect leader elections.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TopicRules {
     /// `min.insync.replicas`, at most the replication factor.

@@ -1,9 +1,10 @@
-//! IncrementalAlterConfigs, versions 0 to 1, and AlterConfigs, versions 0 to 2, as the controller answers them: topics,
-//! brokers and their common default, groups, client metrics. Loggers of a broker never come here.
+//! IncrementalAlterConfigs, versions 0 to 1, and AlterConfigs, versions 0 to 2, as the controller handles
+//! them: topics, brokers and their common default, groups, client metrics. Loggers of a broker never come
+//! here.
 //!
-//! What a key may hold is decided in [`crate::config::alter`]. Here stands what only the controller knows: whether the
-//! resource exists, and what eligible leader replicas (KIP-966) allow of `min.insync.replicas`. Whenever that key is
-//! written, nobody stays eligible who became so under another minimum.
+//! Values are validated in [`crate::config::alter`]. This module adds the checks that need controller state:
+//! whether the resource exists, and the ELR (KIP-966) restrictions on `min.insync.replicas`. Whenever that
+//! key is written, the ELR is cleared, because it was built under the old minimum.
 
 use super::api::{Caller, Response, Texts, own};
 use super::topics::too_large;
@@ -22,7 +23,7 @@ use protocol::{BrokerId, ErrorCode};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The key whose changes end eligible leadership: replicas counted as eligible under another minimum.
+/// Changing this key clears the ELR, whose members were eligible under the old minimum.
 pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 const CORDONED: &str = "cordoned.log.dirs";
 
@@ -37,7 +38,7 @@ impl From<ConfigError> for Refusal {
     }
 }
 
-/// The config of this node under the dynamic configs of `state`.
+/// Resolves this node's config with the dynamic configs in `state`.
 pub(super) fn layers(settings: &Settings, state: &Image) -> Layers {
     let none = ConfigMap::new();
     Layers::resolve(
@@ -47,7 +48,7 @@ pub(super) fn layers(settings: &Settings, state: &Image) -> Layers {
     )
 }
 
-/// Whether [`layers`] may be others after this record.
+/// Whether the record can change the result of [`layers`].
 pub(super) fn changes_layers(settings: &Settings, record: &Record) -> bool {
     matches!(record, Record::Config { resource, .. } if *resource == Resource::cluster()
         || *resource == Resource::broker(settings.node))
@@ -223,7 +224,8 @@ impl Turn<'_> {
         let invalid = |text: &'static str| Refusal::new(ErrorCode::InvalidRequest, text);
         let (file, layers) = (&self.settings.file, &self.active.layers);
         let elr = self.state().features.elr_enabled();
-        // What no broker has judged is judged by this node's file, but for log dirs: those have a rule of their own.
+        // A request that no broker has validated is validated against this node's static config.
+        // `cordoned.log.dirs` has its own check.
         let is_judged = caller.is_forwarded
             || matches!(changes, Changes::Incremental([only]) if only.key == CORDONED && !name.is_empty());
         let alter = |scope, has_file: bool| match has_file || !is_judged {
@@ -238,8 +240,8 @@ impl Turn<'_> {
         if id < 0 {
             return Err(invalid("Invalid negative broker ID."));
         }
-        // First, since all settings of a broker are looked at for each change, and anybody can think of thousands of ids, or
-        // of ways to write one.
+        // Check the id first. Each change validates a broker's whole config, and a client can send thousands
+        // of ids or spellings of one id.
         let node = BrokerId(id);
         let is_known = self.active.broker(node).is_some() || self.settings.voters.contains(&node);
         if !is_known || id.to_string() != name {
@@ -251,7 +253,8 @@ impl Turn<'_> {
         Ok(alter(Scope::Broker, node == self.settings.node)?)
     }
 
-    /// KIP-1066. Only a broker knows its log dirs, so who asks the controller itself may only take some out of the list.
+    /// Only a broker knows its log dirs, so a direct request to the controller may only uncordon dirs
+    /// (KIP-1066).
     fn check_cordoned(
         &self,
         caller: &Caller<'_>,
@@ -272,7 +275,7 @@ impl Turn<'_> {
         Err(Refusal::new(ErrorCode::InvalidConfig, text))
     }
 
-    /// The record that follows config records about `resource` when they touch the minimum of in-sync replicas.
+    /// Returns the ClearElrRecord that must follow a change of `min.insync.replicas`.
     pub(super) fn maybe_clear_elr(&self, resource: &Resource, records: &[Record]) -> Option<Record> {
         let touched =
             records.iter().any(|r| matches!(r, Record::Config { key, .. } if key == MIN_INSYNC_REPLICAS));
@@ -284,7 +287,7 @@ impl Turn<'_> {
         (touched && self.state().features.elr_enabled()).then_some(Record::ClearElr { topic })
     }
 
-    /// What a topic is worth under a key that its broker has under the same name: set on the topic, or for all.
+    /// Returns the topic's override of `key`, or else the broker config of the same name.
     pub(super) fn topic_value<T>(
         &self,
         topic: &str,
@@ -298,7 +301,7 @@ impl Turn<'_> {
     }
 }
 
-/// Before any is looked at: a resource that changes makes a record at least.
+/// Rejects an oversized request up front, since each changed resource needs at least one record.
 fn check_count(resources: usize) -> Result<(), Refusal> {
     if resources > RECORDS_PER_REQUEST_MAX { Err(too_large()) } else { Ok(()) }
 }

@@ -1,10 +1,12 @@
-//! One partition's next record: given what is wanted of it, who leads, who is in sync, who stays eligible.
+//! Builds a PartitionChangeRecord: computes the leader, ISR and ELR from a partition's target state.
 //!
-//! The rules of leader election and of eligible leader replicas (KIP-966), of recovery after unclean elections (KIP-704) and of
-//! finishing a reassignment (KIP-455). Knows no other partition, no broker state beyond one predicate, and writes nothing itself.
+//! It implements the rules of leader election and of eligible leader replicas (KIP-966), of recovery after
+//! unclean elections (KIP-704) and of finishing a reassignment (KIP-455). It sees no other partition, no
+//! broker state beyond one predicate, and writes nothing itself.
 //!
-//! Invariants of the result: a leader comes from the target ISR, or with an empty target ISR from the target ELR, unless the
-//! election is unclean; then the ISR is the leader alone. A reassignment that can finish does.
+//! Invariants of the result: a leader comes from the target ISR, or with an empty target ISR from the target
+//! ELR, unless the election is unclean; then the ISR is the leader alone. A reassignment that can finish
+//! does.
 
 use crate::features::MetadataVersion;
 use crate::topics::{LeaderRecovery, Partition, PartitionChange, directory};
@@ -12,7 +14,7 @@ use protocol::{BrokerId, PartitionIndex, Uuid};
 use raft::bugs;
 use std::collections::BTreeMap;
 
-/// How far an election may go.
+/// The election type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Election {
     /// The first replica if it may lead, else as `Online`.
@@ -23,7 +25,7 @@ pub(crate) enum Election {
     Unclean,
 }
 
-/// What is wanted of a partition. Fields not set keep what the partition has.
+/// The target state of a partition. Fields default to the current state.
 pub(crate) struct Target<'a> {
     partition: &'a Partition,
     topic: Uuid,
@@ -34,7 +36,7 @@ pub(crate) struct Target<'a> {
     elr_enabled: bool,
     /// Whether a replica is alive here and its log dir online.
     acceptable: &'a dyn Fn(BrokerId) -> bool,
-    /// Where a replica that has no log dir yet goes.
+    /// Chooses the log dir for a replica that has none yet.
     default_dir: &'a dyn Fn(BrokerId) -> Uuid,
     directories: BTreeMap<BrokerId, Uuid>,
     pub(crate) election: Election,
@@ -43,12 +45,12 @@ pub(crate) struct Target<'a> {
     pub(crate) removing: Vec<BrokerId>,
     pub(crate) adding: Vec<BrokerId>,
     pub(crate) recovery: LeaderRecovery,
-    /// A broker that came back without a clean stop: what it held may be gone.
+    /// A broker that restarted after an unclean shutdown and may have lost data.
     pub(crate) unclean_shutdown: Option<BrokerId>,
     elr: Vec<BrokerId>,
 }
 
-/// What is fixed for all partitions of one topic while changes are made.
+/// The election settings shared by all partitions of a topic.
 #[derive(Clone, Copy)]
 pub(crate) struct Rules<'a> {
     pub(crate) level: MetadataVersion,
@@ -95,13 +97,13 @@ impl<'a> Target<'a> {
         self.directories.insert(replica, dir);
     }
 
-    /// The record that brings the partition there, or `None` when it is there already.
+    /// Returns the change that reaches the target state, or `None` if nothing changes.
     pub(crate) fn build(mut self) -> Option<PartitionChange> {
         let mut change = PartitionChange::of(self.topic, self.index);
         self.maybe_complete_reassignment();
         self.populate_elr();
         self.elect(&mut change);
-        // A replica that loses the partition must not go on following under the old epoch.
+        // Bump the leader epoch, so that a removed replica cannot keep fetching.
         if change.leader.is_none() && !self.partition.replicas.iter().all(|r| self.replicas.contains(r)) {
             change.leader = Some(self.partition.leader);
         }
@@ -130,7 +132,7 @@ impl<'a> Target<'a> {
         (!change.is_nothing()).then_some(change)
     }
 
-    /// All added replicas in sync: the removed ones go.
+    /// Drops the removing replicas once all adding replicas are in the ISR.
     fn maybe_complete_reassignment(&mut self) {
         if self.removing.is_empty() && self.adding.is_empty() {
             return;
@@ -139,9 +141,9 @@ impl<'a> Target<'a> {
             from.iter().copied().filter(|r| !self.removing.contains(r)).collect()
         };
         let (isr, replicas) = (kept(&self.isr), kept(&self.replicas));
-        // A later reassignment may remove what an earlier one was still adding.
+        // A later reassignment may remove a replica that an earlier one was still adding.
         let adding = kept(&self.adding);
-        // Where fewer are left than there were, all of them must be in sync.
+        // If the replication factor shrinks, all remaining replicas must be in the ISR.
         let awaited = if self.adding.len() < self.removing.len() { &replicas } else { &adding };
         if isr.is_empty() || replicas.is_empty() || !awaited.iter().all(|r| isr.contains(r)) {
             return;
@@ -154,7 +156,8 @@ impl<'a> Target<'a> {
         self.adding.clear();
     }
 
-    /// Below `min_isr` whoever leaves the ISR stays eligible, unless it lost what it had; at or above it nobody needs to be.
+    /// Below `min_isr`, a replica that leaves the ISR joins the ELR unless it shut down uncleanly. Otherwise
+    /// the ELR is cleared.
     fn populate_elr(&mut self) {
         if !self.elr_enabled {
             return;
@@ -178,7 +181,7 @@ impl<'a> Target<'a> {
         eligible && (self.acceptable)(replica)
     }
 
-    /// The leader to be, and whether the election is unclean.
+    /// Returns the new leader, and whether the election is unclean.
     fn leader(&self) -> (BrokerId, bool) {
         if self.election == Election::Preferred
             && let Some(&preferred) = self.replicas.first()
@@ -192,7 +195,7 @@ impl<'a> Target<'a> {
         if let Some(&replica) = self.replicas.iter().find(|r| self.may_lead(**r)) {
             return (replica, false);
         }
-        // The last leader is the best guess at who has most, when nobody is known to have all.
+        // With an empty ISR and ELR, the last known leader most likely has the longest log.
         if self.elr_enabled
             && self.elr.is_empty()
             && self.isr.is_empty()
@@ -269,7 +272,7 @@ impl<'a> Target<'a> {
     }
 }
 
-/// A new partition with these replicas in sync as far as they are alive; `None` when none is.
+/// Builds a partition whose ISR is its active replicas. Returns `None` if no replica is active.
 pub(crate) fn new_partition(
     replicas: Vec<BrokerId>,
     active: impl Fn(BrokerId) -> bool,
@@ -337,7 +340,7 @@ mod tests {
     const CASE: Case =
         Case { alive: &[1, 2, 3], min_isr: 2, elr: true, election: Election::Online, unclean_shutdown: None };
 
-    /// Target ISR given, what becomes of the partition.
+    /// Applies a target ISR and checks the resulting partition.
     fn check(before: &str, case: &Case, isr: &[i32], expected: &str) {
         let before = partition(before);
         let acceptable = |r: BrokerId| case.alive.contains(&r.0);
@@ -388,7 +391,7 @@ mod tests {
 
     #[test]
     fn the_only_replica_in_sync_leaves_an_empty_isr_and_is_remembered() {
-        // What a single node writes when it stops and when it starts again.
+        // A single node writes these changes on shutdown and restart.
         check("1|1||", &Case { alive: &[], min_isr: 1, ..CASE }, &[], "-1@6||1|1");
         check("-1||1|1", &Case { alive: &[1], min_isr: 1, ..CASE }, &[], "1@6|1||");
         check("1|1||", &Case { alive: &[], elr: false, ..CASE }, &[], "-1@6|1||");
@@ -428,7 +431,7 @@ mod tests {
         };
         let partly = build(&[3, 2]).unwrap();
         assert_eq!((partly.isr, partly.replicas, partly.leader), (Some(ids(&[3, 2])), None, None));
-        // One that stays and is down holds nothing up, unless there are to be fewer replicas.
+        // A retained replica that is offline blocks completion only if the replication factor shrinks.
         assert_eq!(build(&[3, 1]).unwrap().replicas, Some(ids(&[1, 2])));
         let shrinking = Partition { adding: Vec::new(), isr: ids(&[3, 1]), ..before.clone() };
         assert_eq!(Target::of(Uuid::ZERO, PartitionIndex(0), &shrinking, rules, &acceptable).build(), None);

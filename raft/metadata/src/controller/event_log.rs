@@ -1,11 +1,13 @@
-//! The active controller's log messages: one for each change of a topic, partition, config or broker, with its reason.
+//! The active controller's log messages: one for each change of a topic, partition, config or broker, with
+//! its reason.
 //!
 //! Messages are derived from the proposed records, so every code path that changes the metadata is covered.
 //!
 //! Invariants:
-//! - A message is emitted when its record is committed. If the controller resigns first, it carries `committed=unknown`.
-//! - Each kind is limited to [`MESSAGES_PER_WINDOW_MAX`] messages a minute. The rest are counted, not formatted, and one summary
-//!   follows at the end of the minute.
+//! - A message is emitted when its record is committed. If the controller resigns first, it carries
+//!   `committed=unknown`.
+//! - Each kind is limited to [`MESSAGES_PER_WINDOW_MAX`] messages a minute. The rest are counted, not
+//!   formatted, and one summary follows at the end of the minute.
 //! - The value of a password or of an unknown config key is never part of a message.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -21,7 +23,8 @@ use crate::records::{Record, Resource, ResourceKind};
 use crate::topics::{Partition, PartitionChange};
 
 const MESSAGES_PER_WINDOW_MAX: u32 = 500;
-/// Any client of the controller listener can make up broker ids. A real broker is also logged when it is unfenced.
+/// Any client of the controller listener can make up broker ids. A real broker is also logged when it is
+/// unfenced.
 const NEW_BROKERS_PER_WINDOW_MAX: u32 = 6;
 const NEW_BROKER: &str = "registered new broker";
 const WINDOW_MS: i64 = 60_000;
@@ -43,7 +46,7 @@ pub struct LogEvent {
 #[derive(Clone, Copy)]
 pub(super) struct Cause<'a> {
     pub(super) reason: &'static str,
-    /// The broker whose request, or whose silence, it is.
+    /// The broker whose request or session timeout caused the records.
     pub(super) broker: Option<BrokerId>,
     /// Set for a client's request.
     pub(super) client: Option<&'a Caller<'a>>,
@@ -97,14 +100,14 @@ struct Window {
     end: Mono,
     count: u32,
     suppressed_count: u64,
-    /// Of the last suppressed message.
+    /// The reason of the last suppressed message.
     reason: &'static str,
 }
 
 /// Messages that wait for their commit, and the rate limits.
 #[derive(Default)]
 pub(super) struct EventLog {
-    /// Each with the offset of its record.
+    /// Each message with the offset of its record.
     pending: VecDeque<(Offset, LogEvent)>,
     windows: BTreeMap<&'static str, Window>,
 }
@@ -152,7 +155,7 @@ pub(super) struct Describer<'a> {
     pub(super) now: Mono,
     pub(super) cause: Cause<'a>,
     pub(super) records: &'a [Record],
-    /// Of the first record.
+    /// The offset of the first record.
     pub(super) base: Offset,
 }
 

@@ -1,7 +1,7 @@
 //! UpdateFeatures, versions 0 to 2: which levels may be finalised, and the records that finalise them.
 //!
-//! All updates of a request are made or none. A level must be one that this node, every registered broker and every
-//! voter can run; going down must lose nothing. No level changes but by this request.
+//! All updates of a request are made or none. A level must be one that this node, every registered broker and
+//! every voter can run; a downgrade must not lose metadata. Only this request changes a level.
 
 use super::api::{Caller, Response, message, own};
 use super::configs::MIN_INSYNC_REPLICAS;
@@ -127,7 +127,7 @@ impl Turn<'_> {
             return Err(invalid("Can't downgrade to a newer version."));
         }
         if name == KRAFT_VERSION {
-            // The quorum's own level stands in its own records, not in these.
+            // kraft.version is stored in Raft control records, so it needs no FeatureLevelRecord.
             return if level < current {
                 Err(invalid("Can't downgrade the version of this feature."))
             } else if level > current && !self.settings.may_raise_quorum {
@@ -172,7 +172,7 @@ impl Turn<'_> {
         Err(Refusal::new(ErrorCode::InvalidUpdateVersion, text))
     }
 
-    /// Who cannot run the level, in Kafka's words.
+    /// Returns Kafka's error message if any node does not support the level.
     fn why_not_supported(&self, name: &str, level: i16) -> Option<String> {
         let check = |who: String, range: Option<(i16, i16)>| match range.unwrap_or((0, 0)) {
             (0, 0) if level == 0 => None,
@@ -212,7 +212,8 @@ impl Turn<'_> {
             .map(|id| format!("controller {id} has not registered, and may not support this feature"))
     }
 
-    /// Eligible leader replicas are counted by one minimum: brokers lose their own, and all get a common one.
+    /// ELR needs one `min.insync.replicas` for all brokers, so this removes per-broker values and sets a
+    /// cluster default.
     fn one_minimum_for_all(&self) -> Vec<Record> {
         let state = self.state();
         let mut records: Vec<Record> = state

@@ -1,26 +1,26 @@
-//! The controller of the cluster: requests and timers in, records to propose and answers out.
+//! The controller of the cluster: requests and timers in, records to propose and responses out.
 //!
-//! One concrete struct, [`Controller::handle`], total and pure. While this node leads the quorum, the controller keeps the
-//! image up to the last record it proposed, so that requests build on each other; an answer leaves when everything it rests
-//! on is committed. When the node stops leading, what was proposed may be lost: the state goes, and every waiting
-//! request is answered NOT_CONTROLLER.
+//! The entry point, [`Controller::handle`], does no I/O and accepts any input. While this node leads the
+//! quorum, the controller keeps the image up to the last record it proposed, so that requests build on each
+//! other; a response is sent when everything it depends on is committed. When the node stops leading,
+//! proposed records may be lost: the state is dropped, and every pending request fails with NOT_CONTROLLER.
 //!
 //! It deliberately knows nothing of raft's messages, of the committed image that is published to shards (see
-//! [`crate::replay`]), of connections, or of the authorizer beyond one question.
+//! [`crate::replay`]), of connections, or of the authorizer beyond one callback.
 //!
 //! Invariants:
-//! - Records of one [`Effect::Propose`] are appended as one batch, all or none, the first at its `base`. The log can hold
-//!   them: what it cannot is refused before.
+//! - Records of one [`Effect::Propose`] are appended as one batch, all or none, the first at its `base`.
+//!   Oversized changes are rejected beforehand.
 //! - A broker's epoch is the offset of the first record of the batch that registered it.
-//! - An answer never leaves before its records, and all records its request could see, are committed.
-//! - What waits to be committed has a bound. Beyond it clients are refused at once, and this node itself is not.
+//! - A response is never sent before its records, and all records its request could see, are committed.
+//! - The uncommitted backlog is bounded. Beyond the bound, all requests but this node's own are rejected.
 //!
 //! - `brokers`: registration, heartbeats, sessions, controlled shutdown, fencing.
 //! - `topics`, `partitions`, `reassignment`: create, delete, grow, ISR changes, elections, log dirs, moves.
 //! - `configs`, `features`: dynamic configs; levels.
 //! - `principals`, `security`: producer ids, quotas; access control entries, SCRAM credentials.
 //! - `acl_deletion`, `tokens`: DeleteAcls; delegation tokens.
-//! - `election`, `placement`: who leads and where replicas go.
+//! - `election`, `placement`: leader election; replica placement.
 //! - `batches`: records to the batches of the log.
 //! - `event_log`: records to log messages.
 
@@ -63,11 +63,11 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-/// Identifies a request until it is answered; given by whoever hands the request in.
+/// Identifies a pending request. The caller assigns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(pub u64);
 
-/// What the controller goes by.
+/// The controller's configuration.
 #[derive(Clone)]
 pub struct Settings {
     /// `node.id`.
@@ -76,9 +76,9 @@ pub struct Settings {
     pub cluster_id: String,
     /// The voters of the quorum; updates of features wait until all have registered.
     pub voters: Vec<BrokerId>,
-    /// Whether the quorum knows of every voter what `kraft.version` 1 records of it.
+    /// Whether every voter has reported the data that an upgrade to `kraft.version` 1 needs.
     pub may_raise_quorum: bool,
-    /// The records that format left for an empty log; they pass [`crate::bootstrap::check`].
+    /// The bootstrap records for an empty log; they pass [`crate::bootstrap::check`].
     pub bootstrap: Vec<Record>,
     /// `server.properties`.
     pub file: Arc<StaticConfig>,
@@ -96,17 +96,18 @@ pub struct Settings {
     pub default_replication: i16,
     /// `delete.topic.enable`.
     pub delete_topic_enable: bool,
-    /// How long changes to topics are counted: `controller.quota.window.num` samples of `controller.quota.window.size.seconds`.
+    /// The window of the controller mutation quota: `controller.quota.window.num` samples of
+    /// `controller.quota.window.size.seconds`.
     pub mutation_window_seconds: f64,
-    /// Whether `authorizer.class.name` names one; without it access control entries are refused.
+    /// Whether `authorizer.class.name` is set. Without an authorizer, ACL requests are rejected.
     pub authorizer: bool,
-    /// So many bytes may be proposed and not committed before clients are refused. It is more only where the log stands still: its
-    /// disk is full, and clients give up and ask again meanwhile.
+    /// Client requests are rejected when more than this many bytes are uncommitted. That happens only if the
+    /// log stalls, as on a full disk, while clients time out and retry.
     pub uncommitted_size_max: usize,
 }
 
 impl Settings {
-    /// The settings of a node with this file, in this cluster and quorum.
+    /// Reads the settings from the node's static config.
     #[must_use]
     pub fn new(
         file: Arc<StaticConfig>,
@@ -141,34 +142,29 @@ impl Settings {
     }
 }
 
-/// What happens to a controller.
+/// An input to the controller.
 pub enum Event<'a> {
-    /// This node leads the quorum, and its log is replayed to the end. `state` is the image with everything in the
-    /// log; `in_transaction` says that the log ends inside a transaction (which `state` leaves out).
+    /// This node leads the quorum, and its log is replayed to the end. `state` is the image with everything
+    /// in the log; `in_transaction` says that the log ends inside a transaction (which `state` leaves out).
     Elected {
         /// The quorum's epoch.
         epoch: LeaderEpoch,
-        /// Where the next record goes.
+        /// The log end offset.
         end: Offset,
-        /// See above.
         state: Image,
-        /// See above.
         in_transaction: bool,
     },
     /// This node does not lead any more.
     Resigned,
-    /// A request.
     Request {
-        /// To be given back with the answer.
+        /// Returned with the response.
         token: Token,
-        /// Who asks.
         caller: Caller<'a>,
-        /// What is asked.
         request: Request<'a>,
     },
-    /// The quorum has put records of its own into the log, which ends there now.
+    /// Raft has appended control records.
     LogEnds {
-        /// Where the next record goes.
+        /// The new log end offset.
         end: Offset,
     },
     /// Everything below `end` is committed.
@@ -176,29 +172,20 @@ pub enum Event<'a> {
         /// The quorum's high watermark, exclusive.
         end: Offset,
     },
-    /// The process that has registered with this epoch has ended: nobody needs to wait for the end of its session.
-    BrokerGone {
-        /// The broker.
-        id: BrokerId,
-        /// Its epoch.
-        epoch: BrokerEpoch,
-    },
-    /// The node that led the quorum before was last heard then. Its broker's session counts from there, but has a quarter of its time at least.
-    LastHeard {
-        /// The node.
-        id: BrokerId,
-        /// When.
-        at: Mono,
-    },
-    /// The time [`Controller::next_timer`] named has come.
+    /// The broker process with this epoch has exited, so it can be fenced before its session expires.
+    BrokerGone { id: BrokerId, epoch: BrokerEpoch },
+    /// Reports the last contact with the previous quorum leader. The session of that node's broker counts
+    /// from then, but keeps at least a quarter of its timeout.
+    LastHeard { id: BrokerId, at: Mono },
+    /// The deadline from [`Controller::next_timer`] has passed.
     Tick,
 }
 
-/// What a controller wants done, in this order.
+/// An action that the caller must perform, in the order emitted.
 #[derive(Debug, PartialEq)]
 pub enum Effect {
-    /// Append these records to the quorum's log as one batch. Must be durable by the quorum's rules before an answer
-    /// leaves, which [`Event::Committed`] tells; if the log's end is not `base`, the node must resign.
+    /// Append these records to the quorum's log as one batch. Responses wait until [`Event::Committed`]
+    /// covers them. If the log's end is not `base`, the node must resign.
     Propose {
         /// The epoch to append in.
         epoch: LeaderEpoch,
@@ -207,25 +194,20 @@ pub enum Effect {
         /// The records, encoded; they fit a batch.
         values: Vec<Bytes>,
     },
-    /// Raise `kraft.version` to 1: two records of the quorum's own, likewise at `base`.
+    /// Upgrade `kraft.version` to 1 by appending two control records at `base`.
     RaiseQuorum {
         /// The epoch to append in.
         epoch: LeaderEpoch,
         /// The offset of the first record.
         base: Offset,
     },
-    /// Answer a request.
-    Answer {
-        /// Whose.
-        token: Token,
-        /// With what.
-        response: Response,
-    },
+    /// Send a response.
+    Answer { token: Token, response: Response },
     /// Log a change of the metadata.
     Log(LogEvent),
 }
 
-/// See the module's comment.
+/// The controller state machine, active or standby.
 pub struct Controller {
     settings: Settings,
     rng: Rng,
@@ -234,64 +216,63 @@ pub struct Controller {
     log_space: LogSpace,
 }
 
-/// What the controller knows while it leads.
+/// The state of the active controller.
 struct Active {
     epoch: LeaderEpoch,
-    /// Everything up to the last record proposed.
+    /// The image up to the last proposed record.
     state: Image,
-    /// This node's file under the dynamic configs of `state`.
+    /// This node's config, resolved with the dynamic configs in `state`.
     layers: Arc<Layers>,
-    /// Where the next record goes.
+    /// The offset of the next record.
     next: Offset,
-    /// Everything below is committed.
+    /// The exclusive end offset of the committed records.
     committed: Offset,
     sessions: BTreeMap<BrokerId, Session>,
-    /// The offset of each broker's last `RegisterBrokerRecord`, which it must have read before it is unfenced.
+    /// The offset of each broker's last `RegisterBrokerRecord`, which it must have read before it is
+    /// unfenced.
     registered_at: BTreeMap<BrokerId, Offset>,
-    /// Answers in the order they will leave, each with the end that must be committed first.
+    /// Pending responses in order, each with the end offset that must be committed first.
     waiting: VecDeque<(Offset, Token, Response)>,
-    /// Batches that are not committed, by their ends, and what all of them take.
+    /// The end offset and size of each uncommitted batch.
     uncommitted: VecDeque<(Offset, usize)>,
     uncommitted_size: usize,
-    /// What clients may still change of topics.
+    /// The token buckets of the controller mutation quota.
     buckets: Buckets,
     deleted: undelete::Deleted,
     tokens: tokens::Tokens,
     /// Oldest first.
     acl_deletions: VecDeque<(Token, acl_deletion::AclDeletion)>,
     event_log: EventLog,
-    /// When something was last committed, or began to wait for that.
+    /// When the committed offset last advanced, or the first pending response began to wait.
     moved_at: Mono,
-    /// Up to then, sessions were extended for a log that stood still.
+    /// Sessions have been extended for a log stall up to this time.
     extended_at: Mono,
     idle_at: Mono,
     balance_at: Mono,
     unclean_at: Mono,
 }
 
-/// Why a request, or a part of it, is not done.
+/// The error for a request or for one of its entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The code of the answer.
     pub code: ErrorCode,
-    /// The sentence beside it, in Kafka's words where tools show it; `None` where Kafka has only the code's own.
+    /// The error message, matching Kafka's where tools show it. `None` where Kafka uses the code's default.
     pub message: Option<Cow<'static, str>>,
 }
 
 impl Refusal {
-    /// A code and a sentence.
     pub fn new(code: ErrorCode, message: impl Into<Cow<'static, str>>) -> Self {
         Self { code, message: Some(message.into()) }
     }
 
-    /// A code alone.
+    /// Builds an error without a message.
     #[must_use]
     pub fn bare(code: ErrorCode) -> Self {
         Self { code, message: None }
     }
 }
 
-/// What a request comes to: records to write, then an answer.
+/// The result of a request: the records to write and the response to send once they commit.
 struct Outcome {
     records: Vec<Record>,
     response: Response,
@@ -303,49 +284,49 @@ impl Outcome {
     }
 }
 
-/// When nothing is committed for so long, brokers wait for answers and cannot be heard.
+/// The log counts as stalled after this long without a commit. Brokers then cannot send further heartbeats.
 const STALL_MS: i64 = 1_000;
-/// So many answers wait at most for what they rest on, for the same reason.
+/// The maximum number of responses that wait for a commit during a stall.
 const WAITING_COUNT_MAX: usize = 10_000;
-/// The most records one request may make; Kafka refuses the request whole beyond it.
+/// The maximum number of records per request. Kafka rejects the whole request beyond it.
 const RECORDS_PER_REQUEST_MAX: usize = 10_000;
-/// The most replicas that new partitions of one request may have together: a batch of the log holds no more.
+/// The maximum total of new replicas per request, which is as many as one batch holds.
 const REPLICAS_PER_REQUEST_MAX: i64 = 400_000;
-/// The most elections one timer makes before it goes on later.
+/// The maximum number of elections per timer tick. The rest continue in a later tick.
 const ELECTIONS_PER_TIMER_MAX: usize = 1_000;
 
 impl Controller {
-    /// A controller that does not lead yet.
+    /// Creates a standby controller.
     #[must_use]
     pub fn new(settings: Settings, rng: Rng) -> Self {
         Self { settings, rng, active: None, backlog_refusals: 0, log_space: LogSpace::Enough }
     }
 
-    /// Sets what the voters have disk space for.
+    /// Updates the disk space status of the voters.
     pub fn set_log_space(&mut self, space: LogSpace) {
         self.log_space = space;
     }
 
-    /// Takes over who the voters are now; see [`Settings`].
+    /// Updates the voters in [`Settings`].
     pub fn set_voters(&mut self, voters: impl Iterator<Item = BrokerId>, may_raise_quorum: bool) {
         self.settings.voters.clear();
         self.settings.voters.extend(voters);
         self.settings.may_raise_quorum = may_raise_quorum;
     }
 
-    /// Whether this node leads, and so answers requests.
+    /// Whether this node is the active controller.
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.active.is_some()
     }
 
-    /// How many requests were refused since too much was uncommitted.
+    /// The number of requests rejected because of the uncommitted backlog.
     #[must_use]
     pub fn backlog_refusals(&self) -> u64 {
         self.backlog_refusals
     }
 
-    /// The state with everything proposed, while this node leads. Read only for what may show uncommitted things.
+    /// Returns the active controller's image. Use it only where uncommitted records may be visible.
     #[must_use]
     pub fn state(&self) -> Option<&Image> {
         self.active.as_ref().map(|a| &a.state)
@@ -368,7 +349,7 @@ impl Controller {
             .min(active.event_log.deadline())
     }
 
-    /// Takes one event and appends what is to be done about it.
+    /// Handles one event and appends the resulting effects.
     pub fn handle(&mut self, now: Now, event: Event<'_>, effects: &mut Vec<Effect>) {
         match event {
             Event::Elected { epoch, end, state, in_transaction } => {
@@ -477,7 +458,7 @@ impl Controller {
         let timeout = self.settings.session_timeout_ms;
         active.maybe_extend_sessions(now.mono);
         active.event_log.tick(now.mono, effects);
-        // One at a time, so that each sees what became of the partitions of the one before.
+        // Fence one broker at a time, so that each sees the partition changes of the previous one.
         while let Some(broker) = active.expired_session(now.mono, timeout) {
             Turn::new(&self.settings, &mut self.rng, active, now).end_session(
                 broker,
@@ -515,8 +496,8 @@ impl Controller {
 }
 
 impl Active {
-    /// Applies records to the state and hands them to the quorum; refuses those that its log cannot hold. Records
-    /// without a cause are not logged.
+    /// Applies records to the state and hands them to the quorum; rejects records that its log cannot hold.
+    /// Records without a cause are not logged.
     fn propose(
         &mut self,
         settings: &Settings,
@@ -527,7 +508,7 @@ impl Active {
         if records.is_empty() {
             return Ok(());
         }
-        // The level before the records; those that raise a level are written in version 0 at every level.
+        // Encode with the current metadata.version. Records that raise a level have version 0 at every level.
         let batches = batches::encode(&records, self.state.metadata_version())?;
         let mut base = self.next;
         let mut describer = cause.map(|(now, cause)| {
@@ -573,14 +554,15 @@ impl Active {
         Ok(())
     }
 
-    /// From here on the voters of the quorum stand in its log.
+    /// Upgrades to `kraft.version` 1, which stores the voter set in the log.
     fn raise_quorum(&mut self, effects: &mut Vec<Effect>) {
         effects.push(Effect::RaiseQuorum { epoch: self.epoch, base: self.next });
         self.next = self.next.plus(2);
         self.state.kraft_version = 1;
     }
 
-    /// The same for what nobody asked for: it changes what is in the log, which holds it anew.
+    /// Proposes records that the controller generates itself. They only update data that the log already
+    /// holds, so they always fit.
     fn propose_own(
         &mut self,
         settings: &Settings,
@@ -593,7 +575,7 @@ impl Active {
     }
 
     fn answer(&mut self, now: Mono, token: Token, response: Response, effects: &mut Vec<Effect>) {
-        // Also an answer without records may rest on records that are not committed yet.
+        // Even a read-only response may depend on uncommitted records.
         if self.next <= self.committed {
             effects.push(Effect::Answer { token, response });
             return;
@@ -608,8 +590,8 @@ impl Active {
         self.uncommitted_size > settings.uncommitted_size_max || self.waiting.len() >= WAITING_COUNT_MAX
     }
 
-    /// While the log stands still, as with a disk that is full or busy, a broker's heartbeat waits for its answer and the next
-    /// one behind it: that silence is not the broker's.
+    /// Extends sessions while the log is stalled, as on a full or busy disk. A broker cannot send its next
+    /// heartbeat until the pending one completes, so it must not be fenced for that delay.
     fn maybe_extend_sessions(&mut self, now: Mono) {
         if !self.waiting.is_empty() && now >= self.moved_at.after_ms(STALL_MS) {
             let since = std::mem::replace(&mut self.extended_at, now).max(self.moved_at);
@@ -630,13 +612,13 @@ impl Active {
     }
 }
 
-/// One request or timer at work: the state may be read, what is to change is returned as records.
+/// The context for handling one request or timer. Handlers read the state and return changes as records.
 struct Turn<'a> {
     settings: &'a Settings,
     rng: &'a mut Rng,
     active: &'a mut Active,
     now: Now,
-    /// How long the client is to wait for what it has changed.
+    /// The throttle time from the controller mutation quota.
     throttle_ms: i32,
     /// `kraft.version` is to be raised.
     raises_quorum: bool,
@@ -651,7 +633,7 @@ impl<'a> Turn<'a> {
 }
 
 impl Turn<'_> {
-    /// Fences a broker that will not be heard from any more.
+    /// Ends a broker's session and fences the broker.
     fn end_session(&mut self, id: BrokerId, reason: &'static str, effects: &mut Vec<Effect>) {
         self.active.sessions.remove(&id);
         if self.active.broker(id).is_some_and(|broker| !broker.fenced) {

@@ -1,8 +1,9 @@
-//! The quota of changes to topics (KIP-599): partitions that a client has made, added or deleted, against `controller_mutation_rate`.
+//! The controller mutation quota (KIP-599): partitions that a client has created, added or deleted, against
+//! `controller_mutation_rate`.
 //!
-//! A bucket of tokens for all who share a quota. It holds `controller.quota.window.num` samples of
-//! `controller.quota.window.size.seconds`, and may be overdrawn by one change. While it is, clients of newer versions are refused, and
-//! older ones told to wait.
+//! Clients that share a quota share a token bucket. It holds `controller.quota.window.num` samples of
+//! `controller.quota.window.size.seconds`, and may be overdrawn by one change. While it is, clients of newer
+//! versions are rejected, and older ones are throttled.
 
 use super::api::Caller;
 use super::{Refusal, Turn};
@@ -11,29 +12,29 @@ use protocol::{ErrorCode, Mono};
 use std::collections::BTreeMap;
 
 const KEY: &str = "controller_mutation_rate";
-/// Buckets before those that are full are forgotten. While none is, further clients are not limited.
+/// At this many buckets, full buckets are evicted. If none is full, further clients are not limited.
 const BUCKETS_COUNT_MAX: usize = 10_000;
 
-/// What is left for those who share a quota.
+/// The token bucket of the clients that share a quota.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bucket {
     tokens: f64,
     filled_at: Mono,
 }
 
-/// The buckets that are not full, or were not a while ago.
+/// The buckets that were recently used.
 pub(super) type Buckets = BTreeMap<Payer, Bucket>;
 
 impl Turn<'_> {
-    /// A client changes so many partitions, or may not: from version `strict_from` of the request on it is refused while too many
-    /// were changed.
+    /// Charges `count` partition mutations to the client's quota. From request version `strict_from` on, the
+    /// request is rejected while the quota is exceeded.
     pub(super) fn mutate(
         &mut self,
         caller: &Caller<'_>,
         strict_from: i16,
         count: usize,
     ) -> Result<(), Refusal> {
-        // Static quotas know none of this kind, and are in place of those that are set.
+        // Static quotas replace the dynamic quotas and have no mutation rate.
         if caller.is_own || self.state().quotas.is_empty() || self.settings.file.quotas.is_some() {
             return Ok(());
         }

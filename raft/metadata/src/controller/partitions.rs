@@ -1,6 +1,6 @@
-//! One partition at a time: ISR changes (AlterPartition, versions 2 to 3), elections asked for (ElectLeaders, versions 0 to 2) or
-//! due by a timer, more partitions (CreatePartitions, versions 0 to 3), and the log dirs replicas lie in
-//! (AssignReplicasToDirs, version 0).
+//! Partition changes: ISR changes (AlterPartition, versions 2 to 3), elections on request (ElectLeaders,
+//! versions 0 to 2) or on a timer, more partitions (CreatePartitions, versions 0 to 3), and log dir
+//! assignment (AssignReplicasToDirs, version 0).
 
 use super::api::{Caller, Response, Texts, own};
 use super::brokers::{Move, TopicRules};
@@ -31,12 +31,12 @@ use std::sync::Arc;
 impl Turn<'_> {
     // Elections.
 
-    /// Gives leadership back to first replicas that may lead again.
+    /// Elects the preferred leader wherever it is available again.
     pub(super) fn elect_preferred(&self) -> Vec<Record> {
         self.elect_where(|p, _| (!p.has_preferred_leader()).then_some(Election::Preferred))
     }
 
-    /// Elects uncleanly where a topic allows it and nobody leads.
+    /// Runs unclean elections for leaderless partitions whose topic allows them.
     pub(super) fn elect_unclean(&self) -> Vec<Record> {
         self.elect_where(|p, rules| (!p.has_leader() && rules().unclean).then_some(Election::Unclean))
     }
@@ -62,7 +62,7 @@ impl Turn<'_> {
         records
     }
 
-    /// The outcome of one election; `None` when nobody else can lead.
+    /// The outcome of one election; `None` when no other replica can lead.
     fn elect(
         &self,
         topic: &Topic,
@@ -74,7 +74,7 @@ impl Turn<'_> {
         self.change(topic, index, partition, rules, |target| target.election = election)
     }
 
-    /// What `want` wants of a partition, as a record.
+    /// Builds the change for the target state that `want` sets.
     pub(super) fn change(
         &self,
         topic: &Topic,
@@ -86,7 +86,7 @@ impl Turn<'_> {
         self.change_where(topic, index, partition, rules, |r| self.has_online_replica(partition, r), want)
     }
 
-    /// The same where somebody else says whether a replica's log dir is online.
+    /// Like `change`, but `is_online` decides whether a replica's log dir is online.
     fn change_where(
         &self,
         topic: &Topic,
@@ -148,7 +148,7 @@ impl Turn<'_> {
                     results.push(ReplicaElectionResult { topic: own(&asked.topic), partition_result });
                 }
             }
-            // Every partition; those that need nothing are left out of the answer.
+            // Cover all partitions, and omit those with ELECTION_NOT_NEEDED from the response.
             None => {
                 let topics: Vec<Arc<Topic>> = self.state().topics_from("").cloned().collect();
                 for topic in topics {
@@ -279,8 +279,8 @@ impl Turn<'_> {
         let next = partition.merge(&change);
         let moved = change.leader.is_some_and(|leader| leader != broker);
         records.push(Record::PartitionChange(Box::new(change)));
-        // The change ended a reassignment and took the leadership away: the old leader is to look at the metadata anew,
-        // although what it asked for is done.
+        // If the change completed a reassignment and moved the leadership, the old leader must refresh its
+        // metadata, even though its ISR change was applied.
         if moved { Err(ErrorCode::NewLeaderElected) } else { Ok(next) }
     }
 
@@ -292,7 +292,7 @@ impl Turn<'_> {
         isr: &[(BrokerId, BrokerEpoch)],
     ) -> Result<LeaderRecovery, ErrorCode> {
         let epoch = LeaderEpoch(asked.leader_epoch);
-        // Who knows a later epoch than we do has heard of a later controller.
+        // A broker that knows a higher epoch has seen a newer controller.
         if epoch > partition.leader_epoch || asked.partition_epoch > partition.partition_epoch {
             return Err(ErrorCode::NotController);
         }
@@ -349,7 +349,7 @@ impl Turn<'_> {
                 duplicates.insert(&*topic.name);
             }
         }
-        // Before anything is placed, so that no number in a request sets how much is allocated.
+        // Check the totals before placement, so that a request cannot force a large allocation.
         let (mut added, mut replicas) = (0_i64, 0_i64);
         for asked in &request.topics {
             let partitions = self.state().topic_named(&asked.name).map(|topic| &topic.partitions);
@@ -483,15 +483,16 @@ impl Turn<'_> {
             });
             directories.push(dirs::ResponseDirectoryData { id: dir.id, topics: topics.collect() });
         }
-        // A replica in a dir that is offline is as good as lost.
+        // A replica assigned to an offline log dir goes offline.
         records.extend(self.replicas_offline(id, &offline));
         let response = dirs::AssignReplicasToDirsResponse { directories, ..Default::default() };
         Ok(Outcome { records, response: Response::AssignReplicasToDirs(response) })
     }
 
-    /// Where the log dir of before is gone, the replica leads again from this one. But not for having been the last leader: its log
-    /// is empty, and the other replicas would truncate theirs. This does not apply to a replica that enters or leaves `LOST`:
-    /// its broker takes that back only when the replica may lead, and it must still be the last known leader then.
+    /// Assigns a replica to a log dir. If its previous dir is gone, the replica can lead again from the new
+    /// one, but not as the last known leader: its log is empty, and the other replicas would truncate theirs.
+    /// This does not apply to a replica that enters or leaves `LOST`. Its broker reverts that assignment only
+    /// when the replica may lead, and it must still be the last known leader then.
     fn place_replica(
         &self,
         topic: &Topic,

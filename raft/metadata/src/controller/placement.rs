@@ -1,8 +1,9 @@
-//! Where the replicas of new partitions go: striped over racks and over the brokers of each rack, from a random start.
+//! Replica placement for new partitions: striped over racks and over the brokers of each rack, from a random
+//! start.
 //!
-//! The first replica of a partition always goes to an unfenced broker; fenced ones are used only when a rack has no other
-//! left. Within a partition no broker comes twice, and no rack before all racks have had one. Knows of brokers only
-//! what [`Usable`] says.
+//! The first replica of a partition always goes to an unfenced broker; fenced ones are used only when a rack
+//! has no other left. Within a partition no broker comes twice, and no rack before all racks have had one.
+//! The only input about brokers is [`Usable`].
 
 use protocol::{BrokerId, Rng};
 use std::collections::BTreeMap;
@@ -15,7 +16,7 @@ pub struct Usable {
     pub fenced: bool,
 }
 
-/// The brokers of one kind in one rack; each round starts one further.
+/// The fenced or the unfenced brokers of one rack. Each round starts one broker further.
 #[derive(Default)]
 struct Ring {
     brokers: Vec<BrokerId>,
@@ -60,7 +61,7 @@ impl Rack {
     }
 }
 
-/// Places `partitions` partitions of `replicas` replicas each. The error is Kafka's sentence.
+/// Places `partitions` partitions of `replicas` replicas each. The error is Kafka's message.
 pub fn place(
     usable: impl Iterator<Item = Usable>,
     partitions: usize,
@@ -112,7 +113,7 @@ pub fn place(
             for rack in &mut racks {
                 for ring in [&mut rack.fenced, &mut rack.unfenced] {
                     shuffle(&mut ring.brokers, rng);
-                    // A ring last used in round 0 would pass for used up.
+                    // Otherwise a ring last used in round 0 would appear exhausted.
                     ring.round = usize::MAX;
                 }
             }
@@ -137,7 +138,7 @@ fn place_one(
 ) -> Vec<BrokerId> {
     let mut brokers = Vec::with_capacity(replicas);
     let mut first = Some(offset);
-    // One of the racks has an unfenced broker left in this round: rings start anew with every round.
+    // One of the racks has an unfenced broker left in this round: rings restart with every round.
     while let Some(at) = first {
         if let Some(leader) = racks[order[at]].unfenced.next(round) {
             brokers.push(leader);

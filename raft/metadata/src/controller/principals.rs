@@ -1,5 +1,5 @@
-//! What is given to principals: blocks of producer ids (AllocateProducerIds, version 0) and client quotas
-//! (AlterClientQuotas, versions 0 to 1).
+//! Handles blocks of producer ids (AllocateProducerIds, version 0) and client quotas (AlterClientQuotas,
+//! versions 0 to 1).
 
 use super::api::{Response, Texts, own};
 use super::topics::too_large;
@@ -45,7 +45,7 @@ impl Turn<'_> {
         request: &AlterClientQuotasRequest<'_>,
     ) -> Result<Outcome, Refusal> {
         let mut records = Vec::new();
-        // One row an entity. What a later entry for it asks is not done, and its row says so.
+        // The response has one entry per entity. A duplicate is ignored and sets that entry's error.
         let mut rows: Vec<(QuotaEntity, Result<(), Refusal>)> = Vec::with_capacity(request.entries.len());
         let mut places = BTreeMap::new();
         for entry in &request.entries {

@@ -1,7 +1,7 @@
 //! AlterPartitionReassignments, versions 0 to 1, and ListPartitionReassignments, version 0 (KIP-455).
 //!
-//! A reassignment first makes the replicas the union of old and new ones; when all new ones are in sync the old ones go (see
-//! `election`). Cancelling takes the new ones out again.
+//! A reassignment first makes the replicas the union of old and new ones; when all new ones are in sync the
+//! old ones are removed (see `election`). Cancelling takes the new ones out again.
 
 use super::api::{Response, Texts, own};
 use super::brokers::TopicRules;
@@ -51,7 +51,7 @@ impl Turn<'_> {
                         let index = PartitionIndex(p.partition_index);
                         let outcome = self.reassign(topic, &rules, index, wanted.as_deref(), may_resize);
                         let refusal = outcome.and_then(|change| {
-                            // Two changes of the same state need not fit together.
+                            // Two changes computed from the same state could conflict.
                             if change.is_some() && !changed.insert((topic.id, index)) {
                                 return Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate partition."));
                             }
@@ -116,7 +116,7 @@ impl Turn<'_> {
                 let adding = without(wanted, &partition.replicas);
                 Ok(self.change(topic, index, partition, rules, |target| {
                     target.replicas = wanted.iter().chain(&removing).copied().collect();
-                    // Nothing to remove or add leaves what an earlier reassignment had to.
+                    // An empty list keeps the adding or removing replicas of an earlier reassignment.
                     if !removing.is_empty() {
                         target.removing = removing;
                     }

@@ -1,8 +1,8 @@
-//! Access control entries (CreateAcls, versions 1 to 3) and SCRAM credentials
-//! (AlterUserScramCredentials, version 0) as records.
+//! Access control entries (CreateAcls, versions 1 to 3) and SCRAM credentials (AlterUserScramCredentials,
+//! version 0) as records.
 //!
-//! Who is let in by them is decided elsewhere. Numbers that mean nothing in an access control entry never come here: Kafka
-//! ends the connection over them.
+//! Authentication and authorization happen elsewhere. UNKNOWN enum codes in an ACL never reach this module,
+//! because they close the connection, as in Kafka.
 
 use super::api::{Response, Texts, own};
 use super::topics::too_large;
@@ -31,7 +31,7 @@ impl Turn<'_> {
 
     pub(super) fn create_acls(&mut self, request: &CreateAclsRequest<'_>) -> Result<Outcome, Refusal> {
         self.check_authorizer()?;
-        // An entry for "any" cannot even be thought of; Kafka trips over it and refuses the request whole.
+        // ANY is valid only in filters. Kafka throws an exception on it, which fails the whole request.
         if request.creations.iter().any(is_for_any) {
             return Err(Refusal::bare(ErrorCode::UnknownServerError));
         }
@@ -80,7 +80,7 @@ impl Turn<'_> {
         &mut self,
         request: &scram::AlterUserScramCredentialsRequest<'_>,
     ) -> Result<Outcome, Refusal> {
-        // One change a user, of whatever mechanism: a second one undoes both.
+        // Each user may have one change, across all mechanisms. A second change fails both.
         let mut changes: BTreeMap<&str, Result<Record, Refusal>> = BTreeMap::new();
         let twice = || {
             Refusal::new(
@@ -159,7 +159,7 @@ impl Turn<'_> {
     }
 }
 
-/// What is kept of a salted password (RFC 5802): the stored key, and the server key.
+/// Derives the stored key and the server key from a salted password (RFC 5802).
 fn scram_keys(hash: Hash, salted_password: &[u8]) -> (Vec<u8>, Vec<u8>) {
     let credential = hash.credential(&Secret::new(salted_password), &[], 0);
     (credential.stored_key.expose().to_vec(), credential.server_key.expose().to_vec())

@@ -1,4 +1,4 @@
-//! What the controller writes while the disks of the metadata log are full.
+//! Limits controller writes while the disks of the metadata log are full.
 
 use protocol::ErrorCode;
 

@@ -1,5 +1,5 @@
-//! Delegation tokens (KIP-48) as records: CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken, and the sweep of
-//! expired tokens.
+//! Delegation tokens (KIP-48) as records: CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken,
+//! and the sweep of expired tokens.
 //!
 //! Invariant: without `delegation.token.secret.key` no token is changed or removed.
 
@@ -23,10 +23,10 @@ use crate::access::DelegationToken;
 use crate::image::Image;
 use crate::records::Record;
 
-/// One step of a sweep checks so many tokens; the next follows in the next turn.
+/// One step of a sweep checks this many tokens; the next follows in the next turn.
 const SWEEP_COUNT_MAX: usize = 1_000;
 
-/// What the active controller keeps beside the tokens of its image.
+/// The active controller's token index and expiry sweep state.
 pub(super) struct Tokens {
     /// By the fingerprint of the HMAC, which is how requests name a token.
     ids: BTreeMap<Vec<u8>, String>,
@@ -77,8 +77,8 @@ impl Active {
     }
 }
 
-/// The response to a CreateDelegationToken that is rejected before the controller's state is read. Kafka names the owner and
-/// the requester in every response.
+/// The response to a CreateDelegationToken that is rejected before the controller's state is read. Kafka
+/// names the owner and the requester in every response.
 #[must_use]
 pub fn rejected_creation(
     request: &CreateDelegationTokenRequest<'_>,
@@ -238,7 +238,7 @@ fn flatten(result: Result<(Record, Timestamp), ErrorCode>) -> (Vec<Record>, i16,
     }
 }
 
-/// A period that is not positive asks for the longest.
+/// A period that is not positive selects the maximum.
 fn limited(period_ms: i64, period_ms_max: i64) -> i64 {
     if period_ms > 0 { period_ms.min(period_ms_max) } else { period_ms_max }
 }

@@ -1,8 +1,8 @@
 //! CreateTopics, versions 2 to 7, and DeleteTopics, versions 1 to 6.
 //!
-//! Each topic of a request stands for itself: those that can be made are made, in one batch, the others are refused in the
-//! same answer. Only what is wrong with the request as a whole refuses all of it. Topics of one request do not see each
-//! other, so two new names that differ by `.` and `_` alone both succeed, as in Kafka.
+//! Topics succeed or fail independently. Valid topics are created in one batch, and the others get errors in
+//! the same response. Only a request-level error fails them all. Topics of one request do not see each other,
+//! so two new names that differ by `.` and `_` alone both succeed, as in Kafka.
 
 use super::api::{Caller, Response, Texts, own};
 use super::election::new_partition;
@@ -92,7 +92,7 @@ impl Turn<'_> {
         Ok(Outcome { records, response: Response::CreateTopics(response) })
     }
 
-    /// Before anything is placed, so that no number in a request sets how much is allocated.
+    /// Runs before placement, so that a request cannot force a large allocation.
     fn check_totals(&self, topics: &[&CreatableTopic<'_>]) -> Result<(), Refusal> {
         let brokers = self.state().brokers.len() as i64;
         let (mut partitions, mut replicas) = (0_i64, 0_i64);
@@ -107,7 +107,7 @@ impl Turn<'_> {
                 replication => replication,
             };
             partitions += count;
-            // More than there are brokers is refused without any being placed.
+            // A replication factor above the broker count is rejected before any placement.
             replicas = replicas.saturating_add(count.saturating_mul(i64::from(each).clamp(0, brokers)));
         }
         if partitions > RECORDS_PER_REQUEST_MAX as i64 {
@@ -116,7 +116,7 @@ impl Turn<'_> {
                 "Excessively large number of partitions per request.",
             ));
         }
-        // A topic that is made takes a record itself.
+        // Each new topic also needs a TopicRecord.
         if topics.len() > RECORDS_PER_REQUEST_MAX || replicas > REPLICAS_PER_REQUEST_MAX {
             return Err(too_large());
         }
@@ -161,7 +161,7 @@ impl Turn<'_> {
             result.topic_config_error_code = ErrorCode::TopicAuthorizationFailed.code();
         }
         records.push(Record::Topic { name: name.into(), id });
-        // Between the topic and its partitions, so that who sees a partition knows its configs.
+        // Configs precede the partitions, so that a broker that sees a partition already has its configs.
         let first = records.len();
         records.extend(configs.into_iter().map(|(key, value)| Record::Config {
             resource: resource.clone(),
@@ -178,7 +178,8 @@ impl Turn<'_> {
         Ok(result)
     }
 
-    /// Whether the policies of the settings allow a new topic. What it says of its configs they are asked as for a change, too.
+    /// Checks a new topic against the create-topic policy. The alter-config policy also applies to its
+    /// configs.
     fn check_policies(&self, topic: &CreatableTopic<'_>, partitions: usize) -> Result<(), Refusal> {
         let policies = &self.settings.file.policies;
         let configs: Vec<(&str, &str)> =
@@ -217,13 +218,13 @@ impl Turn<'_> {
         Ok(())
     }
 
-    /// The topics whose names become those of wanted ones in the names of metrics, by that form. All are looked for at once,
-    /// among the topics that begin as all the wanted ones do.
+    /// Returns the existing topics whose metric names collide with the requested topics, keyed by normalized
+    /// name. One scan covers the topics that have the requested names' common prefix.
     fn colliding_topics(&self, wanted: &[&CreatableTopic<'_>]) -> BTreeMap<String, Arc<str>> {
         let forms: BTreeSet<String> = wanted.iter().filter_map(|topic| collision_form(&topic.name)).collect();
         let lengths: BTreeSet<usize> = forms.iter().map(String::len).collect();
         let (Some(first), Some(last)) = (forms.first(), forms.last()) else { return BTreeMap::new() };
-        // What the first and the last have in common in order, all have.
+        // In a sorted set, the common prefix of the first and last names is shared by all.
         let common = first.char_indices().zip(last.chars()).take_while(|((_, a), b)| a == b && *a != '_');
         let prefix = &first[..common.last().map_or(0, |((at, c), _)| at + c.len_utf8())];
         let existing = self.state().topic_ids().range_from(prefix).map(|(name, _)| name);
@@ -264,7 +265,7 @@ impl Turn<'_> {
         })
     }
 
-    /// New partitions wherever there is room.
+    /// Places new partitions on the usable brokers.
     pub(super) fn place(&mut self, count: usize, replicas: i16) -> Result<Vec<Partition>, String> {
         let active = &self.active;
         let usable =
@@ -316,7 +317,7 @@ impl Turn<'_> {
         Ok(partitions.into_values().collect())
     }
 
-    /// One new partition on the brokers a client chose.
+    /// Builds a new partition from a manual assignment.
     pub(super) fn assigned_partition(
         &self,
         index: i32,
@@ -334,7 +335,7 @@ impl Turn<'_> {
         })
     }
 
-    /// A list of replicas a client chose.
+    /// Validates a manual replica assignment.
     pub(super) fn check_assignment(
         &self,
         replicas: &[BrokerId],
@@ -445,7 +446,7 @@ impl Turn<'_> {
         let all = caller.allows_cluster(AclOperation::Delete);
         let may = |operation, name: &str| all || (caller.allows)(operation, ResourceType::Topic, name);
         let state = &self.active.state;
-        // What may go, with the name to answer with.
+        // The topics to delete, with their names for the response.
         let mut doomed: BTreeMap<Uuid, &str> = BTreeMap::new();
         for id in ids.once() {
             match state.topic(id) {
@@ -509,7 +510,7 @@ impl Turn<'_> {
                 error_message: texts.of(refusal.as_ref()),
             });
         }
-        // In no order that tells a topic that is not there from one the caller may not see.
+        // Sort, so that the order does not reveal whether an unauthorized topic exists.
         responses.sort_by(|a, b| (&a.name, a.topic_id).cmp(&(&b.name, b.topic_id)));
         let response = DeleteTopicsResponse { responses, ..Default::default() };
         Ok(Outcome { records, response: Response::DeleteTopics(response) })
@@ -543,7 +544,7 @@ impl<K: Ord + Copy> Counted<K> {
     }
 }
 
-/// A code where Kafka adds the code's own sentence.
+/// Builds an error with a default message, for cases where Kafka returns one.
 pub(super) fn coded(code: ErrorCode) -> Refusal {
     let text = match code {
         ErrorCode::UnknownTopicId => "This server does not host this topic ID.",
@@ -556,12 +557,12 @@ pub(super) fn coded(code: ErrorCode) -> Refusal {
     Refusal::new(code, text)
 }
 
-/// A request that gives no time is too late at once.
+/// A request with a timeout of zero or less times out immediately.
 pub(super) fn check_timeout(timeout_ms: i32) -> Result<(), Refusal> {
     if timeout_ms <= 0 { Err(Refusal::bare(ErrorCode::RequestTimedOut)) } else { Ok(()) }
 }
 
-/// More records than one request may make.
+/// The error for a request that would generate too many records.
 pub(super) fn too_large() -> Refusal {
     Refusal::new(ErrorCode::PolicyViolation, "Unable to perform excessively large batch operation.")
 }

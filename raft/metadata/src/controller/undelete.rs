@@ -1,7 +1,8 @@
-//! A deleted topic is made again as it was, with its id, its configs and its replicas, while the brokers still have its directories.
+//! Restores a deleted topic with its id, configs and replicas, while the brokers still have its directories.
 //!
-//! Kafka has no request for it. It is asked for by CreateTopics with the one config [`UNDELETE`], which a controller of Kafka's refuses, and
-//! the records are those of any new topic. What was deleted is known to the controller that did it, and to no later one.
+//! Kafka has no such API. The request is a CreateTopics with the single config [`UNDELETE`], which a Kafka
+//! controller rejects. The records are those of any new topic. Only the controller that deleted a topic can
+//! restore it, and not after a failover.
 
 use super::api::{Caller, Response};
 use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Turn};
@@ -15,20 +16,21 @@ use protocol::{ErrorCode, LeaderEpoch, Mono, Offset, Uuid};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// Its value is the id of the deleted topic, or empty where only one has had that name.
+/// The config's value is the deleted topic's id. It may be empty if only one deleted topic had that name.
 pub const UNDELETE: &str = "corelog.undelete";
 
-/// Of so many deleted partitions the topics are remembered; the oldest give way.
+/// The maximum total partition count of the remembered topics. The oldest topics are evicted.
 const PARTITIONS_COUNT_MAX: usize = 10 * RECORDS_PER_REQUEST_MAX;
 
-/// Topics that were deleted, oldest first, each with its configs, the offset of its deletion and the end of its time.
+/// Topics that were deleted, oldest first, each with its configs, the offset of its deletion and its restore
+/// deadline.
 #[derive(Default)]
 pub(super) struct Deleted {
     topics: VecDeque<(Arc<Topic>, ConfigMap, Offset, Mono)>,
     partitions_count: usize,
 }
 
-/// The value of [`UNDELETE`], if that is all a request asks for.
+/// Returns the value of [`UNDELETE`] if it is the only config of the request's only topic.
 pub(super) fn asked<'a>(request: &'a CreateTopicsRequest<'_>) -> Option<&'a str> {
     let [topic] = &request.topics[..] else { return None };
     let [config] = &topic.configs[..] else { return None };
@@ -74,14 +76,14 @@ impl Turn<'_> {
         Some(Outcome { records: Vec::new(), response })
     }
 
-    /// A topic is about to be deleted.
+    /// Saves a topic's state just before its deletion.
     pub(super) fn remember_deleted(&mut self, id: Uuid) {
         let Some(topic) = self.state().topic(id).map(Arc::clone) else { return };
         let configs = self.state().topic_config(&topic.name).cloned().unwrap_or_default();
         let delay_ms: i64 = self.active.layers.settings.read("log.segment.delete.delay.ms");
         let (deleted, now) = (&mut self.active.deleted, self.now.mono);
         deleted.partitions_count += topic.partitions.len();
-        // A broker that is not fenced hears of it within a session.
+        // An unfenced broker replays the change within one session timeout.
         let margin_ms = self.settings.session_timeout_ms.min(delay_ms / 2);
         deleted.topics.push_back((topic, configs, self.active.next, now.after_ms(delay_ms - margin_ms)));
         while let Some((oldest, .., until)) = deleted.topics.front()
@@ -94,7 +96,8 @@ impl Turn<'_> {
         }
     }
 
-    /// Id, configs and partitions of the topic of that name. There may be several: producers that go on have it made anew at once.
+    /// Returns the id, configs and partitions of the deleted topic. Several may share the name, because
+    /// running producers auto-create it again immediately.
     pub(super) fn undeleted(
         &self,
         name: &str,
@@ -103,7 +106,7 @@ impl Turn<'_> {
         let is_meant =
             |topic: &Topic| *topic.name == *name && (id.is_empty() || Uuid::parse(id) == Some(topic.id));
         let meant = self.active.deleted.topics.iter().filter(|(topic, ..)| is_meant(topic));
-        // One that was deleted twice is as it was the last time.
+        // A topic that was deleted twice is restored from its last deletion.
         let mut ids = BTreeSet::new();
         let meant: Vec<_> =
             meant.rev().filter(|(topic, .., until)| ids.insert(topic.id) && self.now.mono < *until).collect();
@@ -126,7 +129,7 @@ impl Turn<'_> {
         for (index, was) in topic.partitions.iter() {
             let mut isr = was.isr.clone();
             isr.retain(|replica| self.active.is_active(*replica) && self.has_online_replica(was, *replica));
-            // One that was started anew may have lost the end of its log, or set all of it aside.
+            // A restarted broker may have lost the end of its log, or set the whole log aside.
             isr.retain(|replica| {
                 self.active.broker(*replica).is_some_and(|broker| broker.epoch.offset() < *deleted_at)
             });
@@ -140,7 +143,7 @@ impl Turn<'_> {
             partitions.push(Partition {
                 isr,
                 leader,
-                // They may have stopped uncleanly since.
+                // The ELR members may have shut down uncleanly since the deletion.
                 elr: Vec::new(),
                 last_known_elr: Vec::new(),
                 leader_epoch: LeaderEpoch(was.leader_epoch.0.saturating_add(1)),

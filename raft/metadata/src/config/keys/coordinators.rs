@@ -4,7 +4,8 @@
 
 use crate::config::key::{FILLED_LIST, Key, Rule, boolean, class, int, list, long, short, string};
 
-/// The values of `group.share.persister.class.name` with which, as in Kafka, share state is not stored and every request succeeds.
+/// The values of `group.share.persister.class.name` with which, as in Kafka, share state is not stored and
+/// every request succeeds.
 pub const NO_OP_PERSISTERS: [&str; 2] = ["", "org.apache.kafka.server.share.persister.NoOpStatePersister"];
 const NO_PLUGIN: &str = "plugins written in Java cannot be loaded";
 

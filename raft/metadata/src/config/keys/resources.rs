@@ -1,4 +1,5 @@
-//! Keys of topics, groups, client metrics subscriptions and quotas, and the broker keys behind their defaults.
+//! Keys of topics, groups, client metrics subscriptions and quotas, and the broker keys behind their
+//! defaults.
 //!
 //! Data only, in the order in which Kafka defines them.
 
@@ -100,7 +101,7 @@ pub(super) const CLIENT_QUOTA: &[Key] = &[
     double("controller_mutation_rate", "2.147483647E9"),
 ];
 
-/// What Strimzi's quota plugin reads of the file.
+/// The keys of Strimzi's quota plugin.
 pub(super) const STATIC_QUOTA: &[Key] = &[
     double("client.quota.callback.static.produce", "1.7976931348623157E308"),
     double("client.quota.callback.static.fetch", "1.7976931348623157E308"),

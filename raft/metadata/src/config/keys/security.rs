@@ -1,7 +1,7 @@
 //! Broker keys of TLS, SASL and delegation tokens.
 //!
-//! Data only, in the order in which Kafka defines them. The crates `security` and `tls` read them, with their listener
-//! prefixes, and reject a value that they cannot honour.
+//! Data only, in the order in which Kafka defines them. The crates `security` and `tls` read them, with their
+//! listener prefixes, and reject a value that they cannot honour.
 
 use crate::config::key::{
     Key, Listener, Rule, boolean, class, double, int, list, long, password, short, string,

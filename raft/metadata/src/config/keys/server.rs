@@ -42,7 +42,7 @@ pub(super) const KRAFT: &[Key] = &[
         .required()
         .rule(Rule::List { one_of: &["broker", "controller"], may_be_empty: false }),
     int("node.id", "").required().at_least(0),
-    // Where Kafka ends the process, the broker goes on asking.
+    // Kafka exits after this timeout. Corelog keeps retrying the registration.
     int("initial.broker.registration.timeout.ms", "60000"),
     int("broker.heartbeat.interval.ms", "2000"),
     int("broker.session.timeout.ms", "9000"),

@@ -1,4 +1,4 @@
-//! Everything else an administrator or a broker asks of the controller.
+//! Tests of the controller's config, partition, feature, quota and security APIs.
 
 use super::*;
 
@@ -116,7 +116,7 @@ fn the_minimum_in_sync_is_one_for_all_brokers_while_replicas_stay_eligible() {
             answer 7 4 "" 40 Cluster-level min.insync.replicas cannot be removed while ELR is enabled.
             answer 8 4 "1" 40 Broker-level min.insync.replicas cannot be altered while ELR is enabled.
         "#]]);
-    // Under the new minimum a replica that leaves stays eligible; a new minimum of the topic ends that.
+    // A replica that leaves the ISR now joins the ELR. Changing the topic's minimum clears the ELR.
     s.beat(2, |r| r.want_fence = true)
         .alter(vec![changes(2, "t", &[("min.insync.replicas", 0, Some("1"))])])
         .committed()
@@ -598,7 +598,7 @@ fn of_a_password_only_what_scram_keeps_is_written() {
     };
     ask(
         &mut s,
-        vec![delete("nobody", 1)],
+        vec![delete("missing", 1)],
         vec![
             upsertion("user", 1, 4096),
             upsertion("twice", 1, 4096),
@@ -615,12 +615,12 @@ fn of_a_password_only_what_scram_keeps_is_written() {
           ScramCredential { key: ScramKey { mechanism: 1, user: "user" }, credential: ScramCredential { iterations: 4096, .. } }
         propose @10
           RemoveScram { key: ScramKey { mechanism: 1, user: "user" } }
-        answer 3 "" 93 Username must not be empty; "few" 93 Too few iterations; "many" 93 Too many iterations; "nobody" 91 Attempt to delete a user credential that does not exist; "other" 33 Unknown SCRAM mechanism; "twice" 92 A user credential cannot be altered twice in the same request; "user" ok
+        answer 3 "" 93 Username must not be empty; "few" 93 Too few iterations; "many" 93 Too many iterations; "missing" 91 Attempt to delete a user credential that does not exist; "other" 33 Unknown SCRAM mechanism; "twice" 92 A user credential cannot be altered twice in the same request; "user" ok
         answer 4 "user" ok
     "#]]);
 }
 
-/// `t` lies on two brokers: 1 is in sync and fenced, 2 is neither.
+/// `t` has replicas on two brokers: 1 is in sync and fenced, 2 is neither.
 fn without_replica_in_sync() -> Script {
     let mut s = Script::with_brokers(2);
     s.create(&[topic("t", 1, 2)]).committed();
@@ -662,5 +662,5 @@ fn a_topic_is_undeleted_only_under_a_leader_that_was_in_sync() {
     s.request(5, Request::DeleteTopics(&delete)).committed().wait(10_000).committed();
     s.register(1, 77, -1).committed().beat(1, |_| {}).committed().create(&again).committed();
     assert!(s.controller.state().is_some_and(|state| state.alive_brokers().any(|broker| broker.id.0 == 1)));
-    assert_eq!(leader_of_t(&s), None, "it has started anew");
+    assert_eq!(leader_of_t(&s), None, "the broker has restarted");
 }

@@ -1,4 +1,4 @@
-//! Brokers and topics come and go: the records that Kafka writes, and its refusals.
+//! Broker and topic lifecycle tests, checked against Kafka's records and errors.
 
 use super::*;
 
@@ -49,7 +49,7 @@ fn a_single_node_writes_what_kafka_writes_at_first_start_clean_stop_and_restart(
           Partition 1 replicas [1] isr [1] leader 1
         answer 5 "t" ok 2x1
     "#]]);
-    // Clean stop: the leader goes, then the broker is fenced by its own wish.
+    // In a controlled shutdown the broker first loses its leaderships and is then fenced.
     s.beat(1, |r| r.want_shut_down = true)
         .committed()
         .beat(1, |r| r.want_shut_down = true)
@@ -64,7 +64,7 @@ fn a_single_node_writes_what_kafka_writes_at_first_start_clean_stop_and_restart(
               BrokerChange 1 v0 fenced=true
             answer 7 ok caught up true fenced true shut down true
         "#]]);
-    // Restart at once: the session of the old incarnation does not count, for it had said that it goes.
+    // The broker can restart immediately, because its controlled shutdown ended the old session.
     let epoch = s.controller.state().unwrap().brokers.get(&BrokerId(1)).unwrap().epoch.0;
     s.event(Event::Resigned);
     s.elected().register(1, 2, epoch).beat(1, |r| r.cordoned_log_dirs = Some(vec![])).committed().expect(
@@ -158,7 +158,7 @@ fn a_silent_broker_is_fenced_once_and_its_partitions_go_to_others() {
         propose @18
           NoOp
     "#]]);
-    // It comes back as it was and leads again on the balance timer.
+    // The same incarnation is unfenced. It regains leadership on the rebalance timer.
     s.beat(2, |_| {}).expect(&expect![[r#"
         propose @19
           BrokerChange 2 v0 fenced=false
@@ -312,7 +312,7 @@ fn no_broker_is_fenced_for_a_silence_that_is_the_logs() {
             .and_then(|state| state.brokers.get(&BrokerId(1)))
             .is_none_or(|broker| broker.fenced)
     };
-    // The heartbeat waits for the record that is in front of it.
+    // The heartbeat response waits for an earlier uncommitted record.
     s.wait(500).beat(1, |_| {});
     for _ in 0..4 {
         s.wait(9_500);
@@ -321,11 +321,11 @@ fn no_broker_is_fenced_for_a_silence_that_is_the_logs() {
     s.committed().wait(8_000);
     assert!(!is_fenced(&s));
     s.committed().wait(2_000);
-    assert!(is_fenced(&s), "now it is the broker that is silent");
+    assert!(is_fenced(&s), "the session expires after the stall");
 }
 
 impl Script {
-    /// The code of each topic in the answer to a CreateTopics.
+    /// Sends CreateTopics and returns each topic's error code.
     fn created(&mut self, topics: &[CreatableTopic<'static>]) -> Vec<i16> {
         self.effects.clear();
         self.create(topics).committed();
@@ -335,7 +335,7 @@ impl Script {
             }
             _ => None,
         });
-        codes.expect("it is answered")
+        codes.expect("a response is sent")
     }
 }
 
@@ -451,7 +451,7 @@ fn bootstrap_records_that_do_not_fit_are_left_out() {
     "#]]);
 }
 
-/// The log's disk is full, and clients give up and ask again.
+/// The log's disk is full, and clients time out and retry.
 #[test]
 fn what_waits_to_be_committed_has_a_bound() {
     let mut s = Script::with_brokers(1);
@@ -475,7 +475,7 @@ fn what_waits_to_be_committed_has_a_bound() {
     };
     let taken = (0..1_000).take_while(|n| create(&mut s, format!("t{n}"), false) == 0).count();
     assert!((50..200).contains(&taken), "{taken}");
-    assert_eq!(create(&mut s, "own".to_owned(), true), 0, "it waits like the others");
+    assert_eq!(create(&mut s, "own".to_owned(), true), 0, "the node's own request is queued");
     s.committed();
     assert_eq!(create(&mut s, "again".to_owned(), false), 0);
     assert_eq!(s.controller.backlog_refusals(), 1);
@@ -483,7 +483,10 @@ fn what_waits_to_be_committed_has_a_bound() {
 
 impl Script {
     pub(super) fn broker(&self, id: i32) -> &crate::cluster::Broker {
-        self.controller.state().and_then(|state| state.brokers.get(&BrokerId(id))).expect("it is registered")
+        self.controller
+            .state()
+            .and_then(|state| state.brokers.get(&BrokerId(id)))
+            .expect("the broker is registered")
     }
 }
 

@@ -1,4 +1,4 @@
-//! Scripts for the controller: what goes in, and the records and answers that come out.
+//! A harness that sends events to the controller and prints the resulting records and responses.
 
 use super::*;
 use crate::topics::{LeaderRecovery, PartitionChange};
@@ -67,11 +67,11 @@ fn feature(name: &str, level: i16) -> Record {
     Record::FeatureLevel { name: name.to_owned(), level }
 }
 
-/// One controller and what it did since it was last asked.
+/// A controller and its effects since the last check.
 struct Script {
     controller: Controller,
     now: Now,
-    /// What a restart would find in the log.
+    /// The replayed log, as a restart would load it.
     log: crate::replay::Replay,
     end: i64,
     effects: Vec<Effect>,
@@ -107,9 +107,9 @@ impl Script {
         self.controller.handle(self.now, event, &mut effects);
         for effect in &effects {
             if let Effect::Propose { base, values, .. } = effect {
-                assert_eq!(base.0, self.end, "a proposal does not go on where the log ends");
+                assert_eq!(base.0, self.end, "a proposal must start at the log end offset");
                 for record in records(values) {
-                    self.log.apply(&record).expect("the log takes what is proposed");
+                    self.log.apply(&record).expect("proposed records apply");
                     self.end += 1;
                 }
                 let last = Offset(self.end - 1);
@@ -128,7 +128,7 @@ impl Script {
         }
     }
 
-    /// Becomes leader behind one control record.
+    /// Activates the controller after one control record.
     fn elected(&mut self) -> &mut Self {
         self.end += 1;
         let (state, in_transaction) = (self.log.image().clone(), self.log.in_transaction());
@@ -219,7 +219,7 @@ impl Script {
         self.request(7, Request::CreateTopics(&request))
     }
 
-    /// Brokers registered, unfenced and alive.
+    /// Starts a controller with `count` registered, unfenced brokers.
     fn with_brokers(count: i32) -> Self {
         let mut script = Self::new();
         script.elected();
@@ -253,7 +253,7 @@ impl Script {
     }
 }
 
-/// What is in a proposal.
+/// Decodes the records of a proposal.
 fn records(values: &[Bytes]) -> Vec<Record> {
     values.iter().map(|value| Record::decode(value).expect("what was encoded can be read")).collect()
 }

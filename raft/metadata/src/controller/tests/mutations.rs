@@ -1,9 +1,9 @@
-//! The quota of changes to topics.
+//! Tests of the controller mutation quota.
 
 use super::*;
 
 impl Script {
-    /// Makes a topic, and says what the code was and how long the client is to wait.
+    /// Creates a topic and returns the error code and throttle time.
     fn make(&mut self, version: i16, name: &'static str, partitions: i32) -> (i16, i32) {
         let request = CreateTopicsRequest {
             topics: vec![topic(name, partitions, 1)],
@@ -15,12 +15,12 @@ impl Script {
             Effect::Answer { response: Response::CreateTopics(answer), .. } => Some(answer),
             _ => None,
         });
-        let answer = answer.expect("it is answered");
+        let answer = answer.expect("a response is sent");
         (answer.topics[0].error_code, answer.throttle_time_ms)
     }
 }
 
-/// Two partitions a second, over 11 seconds: 22 at once, and as many more as one request wants.
+/// Two partitions per second over 11 seconds allow a burst of 22, which one request may exceed.
 #[test]
 fn a_client_that_has_changed_too_much_is_refused_until_it_has_waited() {
     let mut s = Script::with_brokers(1);
@@ -35,7 +35,7 @@ fn a_client_that_has_changed_too_much_is_refused_until_it_has_waited() {
     assert_eq!(s.make(7, "a", 20), (0, 0));
     assert_eq!(s.make(7, "b", 10), (0, 0), "one change may pass the quota");
     assert_eq!(s.make(7, "c", 1), (89, 4000));
-    assert_eq!(s.make(5, "d", 2), (0, 5000), "older clients are only told to wait");
+    assert_eq!(s.make(5, "d", 2), (0, 5000), "older clients are only throttled");
     s.wait(5000);
     assert_eq!(s.make(7, "c", 1), (0, 0));
     assert_eq!(s.make(7, "e", 1), (89, 500));

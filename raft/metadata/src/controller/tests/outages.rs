@@ -1,4 +1,5 @@
-//! Who may lead when brokers come back with other log dirs, and records that Kafka has to be able to replay.
+//! Leader election when brokers restart with different log dirs, and records that Kafka has to be able to
+//! replay.
 
 use super::administration::changes;
 use super::*;
@@ -14,7 +15,8 @@ fn pair() -> Script {
     s
 }
 
-/// Both have stopped cleanly, and broker 1 registers with these log dirs; the partition lay in 101.
+/// Both brokers have stopped cleanly, and broker 1 registers with these log dirs; the partition was in dir
+/// 101.
 fn back_with(dirs: &[u8]) -> Script {
     let mut s = pair();
     for id in [1, 2] {
@@ -29,7 +31,7 @@ fn partition(s: &Script) -> &Partition {
     s.controller.state().unwrap().topic_named("t").unwrap().partitions.values().next().unwrap()
 }
 
-/// A broker says in which log dir it has the first partition of a topic.
+/// Sends AssignReplicasToDirs for the topic's first partition.
 fn place(s: &mut Script, topic: &str, broker_id: i32, dir: u8) {
     assign(s, topic, broker_id, Uuid([dir; 16]));
 }
@@ -126,7 +128,7 @@ fn the_last_leader_is_elected_when_every_replica_got_a_new_disk() {
     assert_eq!(partition(&s).leader, BrokerId(2));
 }
 
-/// Both disks fill up at once, and broker 2 is killed before it has taken its report back.
+/// Both disks fill up at once, and broker 2 is killed before it has reverted its `LOST` assignment.
 #[test]
 fn the_last_leader_is_elected_when_it_returns_from_the_lost_directory() {
     let mut s = pair();

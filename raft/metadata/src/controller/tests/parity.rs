@@ -1,5 +1,5 @@
-//! Kafka's own controller as the judge: wherever its logs show a broker going, stopping or coming back, ours, from the
-//! same state, must change the same partitions in the same way.
+//! Compares with logs from Kafka's controller. For each fencing, controlled shutdown and unfencing, our
+//! controller must make the same partition changes from the same state.
 
 use super::*;
 use crate::image::Image;
@@ -31,7 +31,7 @@ fn changes<'a>(records: impl IntoIterator<Item = &'a Record>) -> Changes {
     records.into_iter().filter_map(change).collect()
 }
 
-/// What our controller would write from `state` about a broker.
+/// Returns the partition changes that our controller makes for a broker, starting from `state`.
 fn ours(state: &Image, id: BrokerId, what: impl FnOnce(&mut Turn<'_>, &Broker) -> Vec<Record>) -> Changes {
     let mut s = Script::new();
     let (state, end) = (state.clone(), Offset(100_000));
@@ -68,7 +68,7 @@ fn partitions_move_as_kafka_moved_them_when_brokers_go_and_come() {
                         *compared.entry("unfence").or_insert(0) += mine.len();
                     }
                 }
-                // Fencing stands behind what it does to partitions.
+                // The fencing record comes after its partition changes.
                 let first = at == 0 || !is_change(&&batch[at - 1]);
                 if first && !matches!(record, Record::BeginTransaction { .. } | Record::EndTransaction) {
                     let run = batch[at..].iter().take_while(is_change).count();

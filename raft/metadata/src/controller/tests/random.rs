@@ -1,4 +1,4 @@
-//! Random brokers, topics, failures and elections: what must hold of every state and of every answer.
+//! Random brokers, topics, failures and elections: checks the invariants of every state and response.
 
 use super::administration::changes;
 use super::*;
@@ -34,8 +34,8 @@ fn check_partition(before: Option<&Partition>, p: &Partition, elr: bool) {
     if let Some(before) = before {
         assert!(p.partition_epoch > before.partition_epoch && p.leader_epoch >= before.leader_epoch);
         assert!(p.leader == before.leader || p.leader_epoch > before.leader_epoch, "{before:?} {p:?}");
-        // Nobody leads who was neither in sync nor eligible, but openly: by an unclean election. (The end of a reassignment
-        // takes the leader's word for who is in sync and elects in one step.)
+        // Only an unclean election may pick a leader outside the ISR and ELR. The exception is the end of a
+        // reassignment, which applies the leader's new ISR and elects in one step.
         let knew =
             before.isr.contains(&p.leader) || before.elr.contains(&p.leader) || before.is_reassigning();
         let stayed = !p.has_leader() || p.leader == before.leader;
@@ -83,7 +83,7 @@ fn run(seed: u64) {
                 s.register(id, incarnation, node.previous_epoch);
             }
             0 => {
-                // Clean or not, gone without a word.
+                // The broker stops, cleanly or not, without notifying the controller.
                 let registered =
                     s.controller.state().and_then(|c| c.brokers.get(&BrokerId(id)).map(|b| b.epoch.0));
                 node.previous_epoch = if rng.one_in(2) { registered.unwrap_or(-1) } else { -1 };
@@ -158,10 +158,10 @@ fn run(seed: u64) {
     }
     s.committed();
     answered += s.effects.drain(..).filter(|e| matches!(e, Effect::Answer { .. })).count();
-    assert_eq!(answered as u64, s.tokens, "every request is answered once");
+    assert_eq!(answered as u64, s.tokens, "every request gets one response");
 }
 
-/// The leader of a random partition asks for a random ISR.
+/// The leader of a random partition proposes a random ISR.
 fn alter_isr(s: &mut Script, rng: &mut Rng) {
     let Some(state) = s.controller.state() else { return };
     let all: Vec<_> = state.partitions().filter(|(_, _, p)| p.has_leader()).collect();
