@@ -416,7 +416,7 @@ impl Raft {
                 let Some(peer) = self.voter_peer(voter) else { continue };
                 let request = Request::BeginQuorumEpoch(BeginQuorumEpoch {
                     cluster_id: Some(self.config.cluster_id.clone()),
-                    voter: self.voters().get(voter).map_or(ReplicaKey::UNSAID, |voter| voter.key),
+                    voter: self.voters().get(voter).map_or(ReplicaKey::UNSPECIFIED, |voter| voter.key),
                     leader: self.config.node_id,
                     epoch: self.election.epoch,
                     endpoints: self.config.endpoints.clone(),

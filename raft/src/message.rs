@@ -279,5 +279,5 @@ impl Request {
 
 impl ReplicaKey {
     /// The unspecified key, which request versions before KIP-853 imply.
-    pub const UNSAID: Self = Self { id: BrokerId::NONE, directory: Uuid::ZERO };
+    pub const UNSPECIFIED: Self = Self { id: BrokerId::NONE, directory: Uuid::ZERO };
 }

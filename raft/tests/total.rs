@@ -63,7 +63,7 @@ impl Chaos {
         match self.0.below(10) {
             0 => Request::Vote(Vote {
                 cluster_id,
-                voter: if self.flag() { ReplicaKey::UNSAID } else { self.key() },
+                voter: if self.flag() { ReplicaKey::UNSPECIFIED } else { self.key() },
                 replica: self.key(),
                 epoch: self.epoch(),
                 last: self.position(),

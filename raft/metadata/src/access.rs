@@ -200,7 +200,7 @@ pub struct Payer {
 #[must_use]
 pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option<(Payer, f64)> {
     let (one, any) = (|name: &str| Some(Some(name.to_owned())), Some(None));
-    let places = [
+    let candidates = [
         (one(user), one(client_id)),
         (one(user), any.clone()),
         (one(user), None),
@@ -211,11 +211,12 @@ pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option
         (None, any),
     ];
     // Client id quotas do not apply to an empty client id.
-    let places = places.into_iter().filter(|(_, of_client)| of_client.is_none() || !client_id.is_empty());
-    places.into_iter().find_map(|(of_user, of_client)| {
+    let candidates =
+        candidates.into_iter().filter(|(_, of_client)| of_client.is_none() || !client_id.is_empty());
+    candidates.into_iter().find_map(|(of_user, of_client)| {
         let payer = Payer {
-            user: shortened(if of_user.is_some() { user } else { "" }),
-            client_id: shortened(if of_client.is_some() { client_id } else { "" }),
+            user: bounded_name(if of_user.is_some() { user } else { "" }),
+            client_id: bounded_name(if of_client.is_some() { client_id } else { "" }),
         };
         let parts = [("user", of_user), ("client-id", of_client)];
         let parts = parts.into_iter().filter_map(|(part, name)| Some((part.to_owned(), name?)));
@@ -224,7 +225,7 @@ pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option
 }
 
 /// Replaces a long name by its hash, because a client can choose an id of up to 32 KiB.
-fn shortened(name: &str) -> Arc<str> {
+fn bounded_name(name: &str) -> Arc<str> {
     match name.len() {
         ..=128 => name.into(),
         _ => format!("\0{:x}", BuildHasherDefault::<DefaultHasher>::new().hash_one(name)).into(),
@@ -237,11 +238,11 @@ mod tests {
     use crate::records::Record;
 
     /// An entity's types and names, and the expected sharing key.
-    type Place<'a> = (&'a [(&'a str, Option<&'a str>)], &'a str);
+    type Case<'a> = (&'a [(&'a str, Option<&'a str>)], &'a str);
 
     #[test]
-    fn the_nearest_quota_counts_and_says_who_shares_it() {
-        let all: [Place<'_>; 8] = [
+    fn the_most_specific_client_quota_applies() {
+        let all: [Case<'_>; 8] = [
             (&[("user", Some("u")), ("client-id", Some("c"))], "u c"),
             (&[("user", Some("u")), ("client-id", None)], "u c"),
             (&[("user", Some("u"))], "u "),
@@ -253,24 +254,24 @@ mod tests {
         ];
         let mut image = Image::empty();
         assert_eq!(quota_of(&image, "k", "u", "c"), None);
-        for (place, (parts, shared)) in all.iter().enumerate().rev() {
+        for (rank, (parts, shared)) in all.iter().enumerate().rev() {
             let parts = parts.iter().map(|(kind, name)| ((*kind).to_owned(), name.map(str::to_owned)));
-            let (key, value) = ("k".to_owned(), Some(place as f64));
+            let (key, value) = ("k".to_owned(), Some(rank as f64));
             image.apply(&Record::ClientQuota { entity: QuotaEntity::new(parts), key, value }).unwrap();
             let (payer, value) = quota_of(&image, "k", "u", "c").unwrap();
             assert_eq!(
                 (format!("{} {}", payer.user, payer.client_id).as_str(), value),
-                (*shared, place as f64)
+                (*shared, rank as f64)
             );
         }
         assert_eq!(quota_of(&image, "other", "u", "c"), None);
-        let nobody =
+        let without_client_id =
             quota_of(&image, "k", "u", "").map(|(payer, value)| (payer.client_id.to_string(), value));
-        assert_eq!(nobody, Some((String::new(), 2.0)), "client id quotas skip an empty client id");
+        assert_eq!(without_client_id, Some((String::new(), 2.0)), "client id quotas skip an empty client id");
     }
 
     #[test]
-    fn filters_match_as_kafkas() {
+    fn acl_filters_match_as_in_kafka() {
         let acl = |pattern_type, name: &str| Acl {
             resource_type: 2,
             resource_name: name.to_owned(),

@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn records_of_a_later_release_cannot_begin_a_log() {
+    fn bootstrap_rejects_a_newer_metadata_version() {
         let level = |level| Record::FeatureLevel { name: METADATA_VERSION.to_owned(), level };
         assert_eq!(check(&[level(33)]), Ok(()));
         assert!(check(&[level(35)]).is_err());
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn levels_that_do_not_go_together_are_refused() {
+    fn incompatible_feature_levels_are_rejected() {
         assert_eq!(shown(33, &[("x", 1)]), Err(FormatError::UnknownFeature("x".to_owned())));
         assert!(matches!(shown(33, &[("group.version", 2)]), Err(FormatError::UnsupportedLevel { .. })));
         assert!(matches!(shown(34, &[]), Err(FormatError::UnsupportedLevel { .. })));

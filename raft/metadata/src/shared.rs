@@ -77,11 +77,11 @@ impl<K: Ord, V> SharedMap<K, V> {
         K: Borrow<Q>,
     {
         let chunk = self.chunks.partition_point(|c| c[0].0.borrow() <= key).saturating_sub(1);
-        let place = match self.chunks.get(chunk) {
+        let slot = match self.chunks.get(chunk) {
             Some(c) => c.binary_search_by(|(k, _)| k.borrow().cmp(key)),
             None => Err(0),
         };
-        (chunk, place)
+        (chunk, slot)
     }
 
     #[must_use]
@@ -89,8 +89,8 @@ impl<K: Ord, V> SharedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (chunk, place) = self.locate(key);
-        place.ok().map(|i| &self.chunks[chunk][i].1)
+        let (chunk, slot) = self.locate(key);
+        slot.ok().map(|i| &self.chunks[chunk][i].1)
     }
 
     #[must_use]
@@ -106,8 +106,8 @@ impl<K: Ord, V> SharedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (chunk, place) = self.locate(key);
-        let skip = place.unwrap_or_else(|i| i);
+        let (chunk, slot) = self.locate(key);
+        let skip = slot.unwrap_or_else(|i| i);
         self.chunks[chunk.min(self.chunks.len())..]
             .iter()
             .flat_map(|c| c.iter().map(|(k, v)| (k, v)))
@@ -177,14 +177,14 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (chunk, place) = self.locate(key);
-        let entry = place.ok()?;
+        let (chunk, slot) = self.locate(key);
+        let entry = slot.ok()?;
         Some(&mut Arc::make_mut(&mut Arc::make_mut(&mut self.chunks)[chunk])[entry].1)
     }
 
     /// Returns the previous value, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        let (chunk, place) = self.locate(&key);
+        let (chunk, slot) = self.locate(&key);
         let chunks = Arc::make_mut(&mut self.chunks);
         if chunks.is_empty() {
             chunks.push(Arc::new(vec![(key, value)]));
@@ -192,7 +192,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
             return None;
         }
         let entries = Arc::make_mut(&mut chunks[chunk]);
-        match place {
+        match slot {
             Ok(i) => Some(std::mem::replace(&mut entries[i].1, value)),
             Err(i) => {
                 entries.insert(i, (key, value));
@@ -212,8 +212,8 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (chunk, place) = self.locate(key);
-        let entry = place.ok()?;
+        let (chunk, slot) = self.locate(key);
+        let entry = slot.ok()?;
         let chunks = Arc::make_mut(&mut self.chunks);
         let entries = Arc::make_mut(&mut chunks[chunk]);
         let (_, value) = entries.remove(entry);

@@ -46,7 +46,7 @@ fn changes(text: &str) -> Vec<Change<'_>> {
 }
 
 #[test]
-fn every_change_is_taken_or_refused_as_kafka_does() {
+fn incremental_alter_configs_validation_matches_kafka() {
     let (mut seen, mut wrong) = (0, Vec::new());
     for line in include_str!("data/alter.tsv").lines().filter(|line| !line.starts_with('#')) {
         let columns: Vec<&str> = line.split('\t').collect();
@@ -112,7 +112,7 @@ fn a_change_becomes_a_write_per_key_that_changes() {
 }
 
 #[test]
-fn operations_on_the_wrong_type_and_unknown_operations_are_refused() {
+fn invalid_config_operations_are_rejected() {
     let layers = plain(&load("-"));
     let alter = |change: &str| {
         alter::alter_topic(&layers, &Props::new(), Changes::Incremental(&changes(change))).unwrap_err()
@@ -133,7 +133,7 @@ fn operations_on_the_wrong_type_and_unknown_operations_are_refused() {
 }
 
 #[test]
-fn a_replacement_takes_away_what_it_does_not_name() {
+fn alter_configs_deletes_unlisted_keys() {
     let layers = plain(&load("-"));
     let existing = props("retention.ms=5|segment.ms=7");
     let new = [("retention.ms", Some("5")), ("flush.ms", Some("9"))];
@@ -156,7 +156,7 @@ fn a_broker_key_is_written_even_when_it_stays_the_same() {
 }
 
 #[test]
-fn what_is_refused_in_the_file_is_refused_at_run_time_and_pools_move_by_half_and_double() {
+fn invalid_broker_reconfiguration_gets_kafkas_errors() {
     let file = load("-");
     let layers = plain(&file);
     let alter = |change: &str| {
@@ -217,7 +217,7 @@ fn what_is_refused_in_the_file_is_refused_at_run_time_and_pools_move_by_half_and
 }
 
 #[test]
-fn min_insync_replicas_is_the_clusters_alone_while_eligible_leader_replicas_are_on() {
+fn elr_restricts_min_insync_replicas_to_the_cluster_level() {
     let file = load("-");
     let cluster = props("min.insync.replicas=1");
     let layers = Layers::resolve(&file, &cluster, &Props::new());
@@ -242,7 +242,7 @@ fn min_insync_replicas_is_the_clusters_alone_while_eligible_leader_replicas_are_
 }
 
 #[test]
-fn a_topic_is_made_with_valid_configs_only() {
+fn create_topics_rejects_invalid_configs() {
     let layers = plain(&load("-"));
     let made =
         alter::create_topic(&layers, &[("retention.ms", Some("1")), ("retention.ms", Some("2"))]).unwrap();
@@ -257,7 +257,7 @@ fn a_topic_is_made_with_valid_configs_only() {
 }
 
 #[test]
-fn a_topics_values_come_from_the_nearest_layer() {
+fn topic_configs_follow_source_precedence() {
     let file =
         load("log.retention.hours=3|log.roll.hours=2|min.insync.replicas=2|log.cleanup.policy=compact");
     let cluster = props("log.retention.ms=77|log.segment.bytes=2000000");
@@ -296,7 +296,7 @@ fn the_configs_of_a_new_topic_are_listed_with_their_layers() {
 }
 
 #[test]
-fn a_groups_stored_values_are_drawn_to_the_brokers_bounds() {
+fn group_configs_are_clamped_to_the_brokers_bounds() {
     let layers = plain(&load("-"));
     let config = GroupConfig::resolve(
         &layers,
@@ -309,7 +309,7 @@ fn a_groups_stored_values_are_drawn_to_the_brokers_bounds() {
 }
 
 #[test]
-fn a_brokers_values_come_from_the_nearest_layer_and_listeners_have_limits_of_their_own() {
+fn broker_and_listener_configs_follow_source_precedence() {
     let file = load(
         "max.connections=100|listener.name.plaintext.max.connections=50|max.connections.per.ip.overrides=h:3",
     );
@@ -329,7 +329,7 @@ fn a_brokers_values_come_from_the_nearest_layer_and_listeners_have_limits_of_the
 }
 
 #[test]
-fn hostile_changes_are_refused_or_taken_but_never_a_panic() {
+fn random_config_changes_do_not_panic() {
     let mut rng = protocol::Rng::new(5);
     let file = load("-");
     let layers = plain(&file);
@@ -379,7 +379,7 @@ fn hostile_changes_are_refused_or_taken_but_never_a_panic() {
 
 /// `listeners` was set dynamically, and `server.properties` gained another listener later.
 #[test]
-fn a_listener_that_the_file_has_got_since_is_not_closed_by_what_was_set_before() {
+fn stale_dynamic_listeners_do_not_close_a_new_static_listener() {
     let map = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTRA:PLAINTEXT,E2:PLAINTEXT";
     let file = load(&format!("{map}|listeners=PLAINTEXT://:9092,CONTROLLER://:9093,E2://:9095"));
     let before = "PLAINTEXT://:9092,CONTROLLER://:9093,EXTRA://:9094";
@@ -390,7 +390,7 @@ fn a_listener_that_the_file_has_got_since_is_not_closed_by_what_was_set_before()
 }
 
 #[test]
-fn a_key_that_does_not_fit_leaves_those_of_listeners_in_force() {
+fn a_conflicting_key_keeps_listener_overrides_in_effect() {
     const LIMIT: &str = "listener.name.plaintext.max.connections";
     let layers =
         Layers::resolve(&load("-"), &Props::new(), &props(&format!("{LIMIT}=5|cordoned.log.dirs=/gone")));

@@ -174,7 +174,7 @@ fn changes_on_every_level_are_described_as_kafka_describes_them() {
 }
 
 #[test]
-fn a_key_is_described_with_its_value_on_every_level_and_not_with_those_of_other_names() {
+fn describe_configs_lists_synonyms_from_the_keys_own_name() {
     let rows = rows(include_str!("data/describe-configs-altered.tsv"));
     let file = load(&rows);
     let cluster = layer(&rows, "4", "dynamic-default-broker");
@@ -235,7 +235,7 @@ fn a_listener_override_is_described_with_the_key_it_overrides_and_secrets_are_no
 }
 
 #[test]
-fn what_is_stored_but_cannot_hold_is_left_out() {
+fn invalid_stored_dynamic_configs_are_ignored() {
     let rows = rows(include_str!("data/describe-configs-broker.tsv"));
     let file = load(&rows);
     let set = |key: &str, value: &str| Props::from([(key.to_string(), value.to_string())]);
@@ -262,7 +262,7 @@ fn what_is_stored_but_cannot_hold_is_left_out() {
 }
 
 #[test]
-fn what_kafka_left_behind_and_cannot_be_accepted_is_named() {
+fn unsupported_dynamic_configs_are_reported() {
     let rows = rows(include_str!("data/describe-configs-broker.tsv"));
     let file = load(&rows);
     // A listener of the file keeps its protocol, and is closed rather than served with another one.

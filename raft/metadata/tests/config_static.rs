@@ -40,7 +40,7 @@ fn endpoints(endpoints: &[Endpoint]) -> String {
 }
 
 #[test]
-fn every_file_is_read_or_refused_as_kafka_does() {
+fn static_config_validation_matches_kafka() {
     let (mut seen, mut wrong) = (0, Vec::new());
     for line in include_str!("data/static.tsv").lines().filter(|line| !line.starts_with('#')) {
         let columns: Vec<&str> = line.split('\t').collect();
@@ -112,7 +112,7 @@ log.retention.check.interval.ms=300000
 ";
 
 #[test]
-fn kafkas_stock_file_loads_with_nothing_refused_and_nothing_unknown() {
+fn kafkas_stock_server_properties_is_fully_supported() {
     let props = properties::into_props(properties::parse(STOCK.as_bytes()).unwrap());
     let (config, notices) = StaticConfig::load(props).unwrap();
     assert!(notices.refused.is_empty() && notices.unknown.is_empty(), "{notices:?}");
@@ -126,7 +126,7 @@ fn kafkas_stock_file_loads_with_nothing_refused_and_nothing_unknown() {
 }
 
 #[test]
-fn what_is_not_built_is_refused_by_name() {
+fn unsupported_plugins_are_rejected_by_key() {
     for (changes, key) in [
         ("authorizer.class.name=com.example.CustomAuthorizer", "authorizer.class.name"),
         (
@@ -187,7 +187,7 @@ fn unknown_keys_and_keys_without_effect_are_reported_and_kept() {
 }
 
 #[test]
-fn hostile_files_are_refused_or_read_but_never_a_panic() {
+fn random_static_configs_do_not_panic() {
     let mut rng = protocol::Rng::new(11);
     let texts = [
         "",

@@ -24,7 +24,7 @@ fn unescape(text: &str) -> String {
 }
 
 #[test]
-fn every_value_is_read_or_refused_as_kafka_does() {
+fn config_value_parsing_matches_kafka() {
     let packed: &[u8] = include_bytes!("data/config-values.tsv.gz");
     let mut table = String::new();
     flate2::read::GzDecoder::new(packed).read_to_string(&mut table).unwrap();

@@ -127,7 +127,7 @@ fn every_record_is_written_again_byte_for_byte() {
 }
 
 #[test]
-fn the_log_up_to_a_snapshot_is_the_snapshot() {
+fn log_replay_matches_each_snapshot() {
     let mut compared = 0;
     for node in NODES {
         let snapshots = snapshots(node);
@@ -168,7 +168,7 @@ fn an_image_written_as_a_snapshot_and_read_back_is_the_same() {
 }
 
 #[test]
-fn deltas_in_order_tell_everything_there_is_to_know_of_partitions_and_brokers() {
+fn deltas_rebuild_all_partitions_and_brokers() {
     for node in NODES {
         let mut replay = Replay::default();
         let mut partitions: BTreeMap<(Uuid, PartitionIndex), Partition> = BTreeMap::new();

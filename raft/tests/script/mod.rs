@@ -255,7 +255,7 @@ fn request(command: &str, words: &Words<'_>) -> Option<Request> {
         }),
         "begin" => Request::BeginQuorumEpoch(BeginQuorumEpoch {
             cluster_id,
-            voter: ReplicaKey::UNSAID,
+            voter: ReplicaKey::UNSPECIFIED,
             leader: words.replica("from").id,
             epoch,
             endpoints: Endpoints::EMPTY,

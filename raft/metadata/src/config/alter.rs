@@ -218,7 +218,7 @@ fn check_broker_op(change: &Change<'_>) -> Result<(), ConfigError> {
 }
 
 fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props) -> Result<(), ConfigError> {
-    let refuse_any = |is_wrong: fn(&str) -> bool, words: &str| {
+    let reject_matching = |is_wrong: fn(&str) -> bool, words: &str| {
         let mut wrong: Vec<&str> = new.keys().map(String::as_str).filter(|name| is_wrong(name)).collect();
         let buckets = buckets_grown_to(wrong.len());
         sort_as_hash_map(&mut wrong, buckets, |name| name);
@@ -227,8 +227,8 @@ fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props)
         }
         Err(ConfigError::invalid_request(format!("{words}: {}", list_text(&wrong))))
     };
-    refuse_any(needs_restart, "Cannot update these configs dynamically")?;
-    refuse_any(
+    reject_matching(needs_restart, "Cannot update these configs dynamically")?;
+    reject_matching(
         needs_listener_form,
         "These security configs can be dynamically updated only per-listener using the listener prefix",
     )?;
@@ -242,7 +242,7 @@ fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props)
         Value::parse(key, text)?;
     }
     if scope == Scope::Cluster {
-        refuse_any(
+        reject_matching(
             needs_one_broker,
             "Cannot update these configs at default cluster level, broker id must be specified",
         )?;
@@ -252,7 +252,7 @@ fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props)
         Scope::Cluster => combine(file, new, &layers.broker)?,
     };
     reconfigure::check(file.originals(), layers, &originals, &settings, &node)?;
-    refuse_unbuilt(new, &node, &file.node)
+    reject_unsupported(new, &node, &file.node)
 }
 
 fn has_duplicates(mut elements: Vec<String>) -> bool {
@@ -263,7 +263,7 @@ fn has_duplicates(mut elements: Vec<String>) -> bool {
 }
 
 /// Rejects the unsupported values that are also rejected in `server.properties`.
-fn refuse_unbuilt(new: &Props, node: &NodeConfig, file: &NodeConfig) -> Result<(), ConfigError> {
+fn reject_unsupported(new: &Props, node: &NodeConfig, file: &NodeConfig) -> Result<(), ConfigError> {
     for (name, text) in new {
         let Some(key) = dynamic_key(name) else { continue };
         let value = Value::parse(key, text)?;

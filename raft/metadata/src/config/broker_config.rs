@@ -52,13 +52,13 @@ impl BrokerConfig {
     pub fn read(layers: &Layers) -> BrokerConfig {
         let listeners = layers.node.listeners.iter().map(|endpoint| ListenerLimits {
             name: endpoint.name.clone(),
-            connections_max: of_listener(
+            connections_max: listener_limit(
                 &layers.originals,
                 &layers.settings,
                 &endpoint.name,
                 "max.connections",
             ),
-            connection_creation_rate_max: of_listener(
+            connection_creation_rate_max: listener_limit(
                 &layers.originals,
                 &layers.settings,
                 &endpoint.name,
@@ -78,7 +78,7 @@ impl BrokerConfig {
 
 /// A limit of one listener. The plain key limits the broker as a whole, and each listener that has no limit
 /// of its own.
-pub(super) fn of_listener(originals: &Props, settings: &Settings, listener: &str, key: &str) -> i32 {
+pub(super) fn listener_limit(originals: &Props, settings: &Settings, listener: &str, key: &str) -> i32 {
     let name = format!("listener.name.{}.{key}", listener.to_lowercase());
     let text = originals.get(&name);
     match text.zip(keys::BROKER.get(key)).map(|(text, key)| Value::parse(key, text)) {

@@ -53,13 +53,13 @@ impl Layers {
         let broker = applicable(broker, Scope::Broker);
         let attempt = |cluster: &Props, broker: &Props| {
             combine(file, cluster, broker)
-                .and_then(|combined| keeps_advertised(file, &combined.2).map(|()| combined))
+                .and_then(|combined| check_advertised_listeners(file, &combined.2).map(|()| combined))
         };
         let mut ignored = None;
         let resolved = attempt(&cluster, &broker).or_else(|error| {
             ignored = Some(error);
-            let cluster = fitting(&cluster, |part| attempt(part, &Props::new()).is_ok());
-            attempt(&cluster, &fitting(&broker, |part| attempt(&cluster, part).is_ok()))
+            let cluster = valid_subset(&cluster, |part| attempt(part, &Props::new()).is_ok());
+            attempt(&cluster, &valid_subset(&broker, |part| attempt(&cluster, part).is_ok()))
         });
         let (originals, settings, node) = resolved
             .unwrap_or_else(|_| (file.originals().clone(), file.settings().clone(), file.node.clone()));
@@ -106,7 +106,7 @@ impl Layers {
 
 /// Returns the whole layer if it is valid, or else its valid keys. Keys outside the table, such as listener
 /// overrides, are tried together, because their number is unbounded.
-fn fitting(layer: &Props, fits: impl Fn(&Props) -> bool) -> Props {
+fn valid_subset(layer: &Props, fits: impl Fn(&Props) -> bool) -> Props {
     if fits(layer) {
         return layer.clone();
     }
@@ -124,7 +124,7 @@ fn fitting(layer: &Props, fits: impl Fn(&Props) -> bool) -> Props {
 
 /// Checks that every advertised listener stays open. An older dynamic `listeners` value would lack a listener
 /// that was added to `server.properties` later.
-fn keeps_advertised(file: &StaticConfig, node: &NodeConfig) -> Result<(), ConfigError> {
+fn check_advertised_listeners(file: &StaticConfig, node: &NodeConfig) -> Result<(), ConfigError> {
     let is_open = |name: &str| node.listeners.iter().any(|listener| listener.name == name);
     match file.node.advertised_broker.iter().find(|listener| !is_open(&listener.name)) {
         None => Ok(()),
@@ -143,8 +143,8 @@ pub(super) fn combine(
     broker: &Props,
 ) -> Result<(Props, Settings, NodeConfig), ConfigError> {
     let mut originals = file.originals().clone();
-    lay_over(&mut originals, cluster);
-    lay_over(&mut originals, broker);
+    overlay(&mut originals, cluster);
+    overlay(&mut originals, broker);
     let settings = Settings::parse(&keys::BROKER, &originals)?;
     let node = relations::check(&originals, &settings)?;
     Ok((originals, settings, node))
@@ -152,7 +152,7 @@ pub(super) fn combine(
 
 /// Each key removes its synonyms from the lower layer, so that the upper layer wins even with a
 /// lower-priority synonym.
-fn lay_over(below: &mut Props, layer: &Props) {
+fn overlay(below: &mut Props, layer: &Props) {
     for (name, value) in layer {
         for synonym in keys::broker_synonyms(name) {
             below.remove(synonym);

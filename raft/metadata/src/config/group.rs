@@ -128,8 +128,8 @@ impl GroupConfig {
             let value: i32 = settings.read(bound.key);
             let min: Option<i32> = bound.min.map(|key| layers.settings.read(key));
             let max: Option<i32> = bound.max.map(|key| layers.settings.read(key));
-            let drawn = value.min(max.unwrap_or(i32::MAX)).max(min.unwrap_or(i32::MIN));
-            settings.set(bound.key, Some(super::value::Value::Int(drawn)));
+            let clamped = value.min(max.unwrap_or(i32::MAX)).max(min.unwrap_or(i32::MIN));
+            settings.set(bound.key, Some(super::value::Value::Int(clamped)));
         }
         GroupConfig::read(&settings)
     }

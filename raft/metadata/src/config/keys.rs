@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_is_found_by_its_name_and_no_name_stands_twice() {
+    fn config_key_names_are_unique() {
         for table in TABLES {
             for (at, key) in table.keys().iter().enumerate() {
                 assert_eq!(table.position(key.name), Some(at), "{}", key.name);
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_override_stands_for_its_plain_key() {
+    fn a_listener_override_resolves_to_its_base_key() {
         assert_eq!(
             broker_synonyms_with_base("listener.name.a.ssl.keystore.location"),
             ["listener.name.a.ssl.keystore.location", "ssl.keystore.location"]
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_key_is_accepted_with_its_known_values_only() {
+    fn a_plugin_key_accepts_only_built_in_classes() {
         let key = BROKER.get("create.topic.policy.class.name").unwrap();
         assert!(refusal(key, policy::CLASS).is_none());
         assert!(refusal(key, "com.example.Policy").is_some());

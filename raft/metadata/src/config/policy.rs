@@ -37,7 +37,7 @@ pub struct TopicPolicies {
 
 /// The requested settings of a topic. Counts come from the request or from the broker's defaults.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Asked<'a> {
+pub struct TopicSpec<'a> {
     pub partitions: Option<i64>,
     pub replicas: Option<i64>,
     pub configs: &'a [(&'a str, &'a str)],
@@ -131,7 +131,7 @@ impl TopicPolicies {
     ///
     /// # Errors
     /// The message for POLICY_VIOLATION.
-    pub fn check(&self, topic: &str, asked: Asked<'_>) -> Result<(), String> {
+    pub fn check(&self, topic: &str, requested: TopicSpec<'_>) -> Result<(), String> {
         if self.excluded.iter().any(|pattern| pattern.compiled.is_match(topic)) {
             return Ok(());
         }
@@ -145,12 +145,12 @@ impl TopicPolicies {
             return Err(format!("The topic {topic} does not match any of the configured policies"));
         };
         let config = |key: &str| {
-            asked.configs.iter().find(|(name, _)| *name == key).map(|(_, value)| java::trim(value))
+            requested.configs.iter().find(|(name, _)| *name == key).map(|(_, value)| java::trim(value))
         };
         let number = |key: &str| config(key).and_then(java::parse_long);
         for (what, value, allowed) in [
-            ("number of partitions", asked.partitions, &policy.partitions),
-            ("replication factor", asked.replicas, &policy.replicas),
+            ("number of partitions", requested.partitions, &policy.partitions),
+            ("replication factor", requested.replicas, &policy.replicas),
             ("min.insync.replicas", number("min.insync.replicas"), &policy.min_isr),
             ("retention.ms", number("retention.ms"), &policy.retention_ms),
         ] {
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_keeps_to_the_first_policy_that_its_name_matches() {
+    fn the_first_matching_topic_policy_applies() {
         let policies = read(
             "topic.policy.enable=true topic.policy.exclude.patterns=__.*,free \
              topic.policy.global.topic.name.pattern=[a-z_.]+ topic.policies=rest,orders \
@@ -193,8 +193,8 @@ mod tests {
              topic.policy.orders.allowed.cleanup.policies=compact",
         )
         .unwrap();
-        let of = |replicas, configs| Asked { partitions: Some(1), replicas: Some(replicas), configs };
-        let allows = |topic, asked| policies.check(topic, asked).is_ok();
+        let of = |replicas, configs| TopicSpec { partitions: Some(1), replicas: Some(replicas), configs };
+        let allows = |topic, requested| policies.check(topic, requested).is_ok();
         assert!(allows("__Any", of(1, &[])) && allows("free", of(1, &[("cleanup.policy", "x")])));
         assert!(!allows("Upper", of(3, &[])));
         assert!(allows("orders", of(1, &[])) && !allows("orders.new", of(1, &[])));
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_told_and_what_is_not_on_checks_nothing() {
+    fn invalid_topic_policies_fail_only_when_enabled() {
         assert_eq!(read("topic.policies=a").unwrap(), TopicPolicies::default());
         assert!(read("topic.policy.enable=true topic.policies=a").is_err());
         assert!(read("topic.policy.enable=true topic.policies=a topic.policy.a.pattern=(?=x)").is_err());

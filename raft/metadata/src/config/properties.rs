@@ -152,8 +152,8 @@ impl Reader<'_> {
             return false;
         }
         loop {
-            let goes_on = self.natural_line(out);
-            if !goes_on {
+            let continues = self.natural_line(out);
+            if !continues {
                 return true;
             }
             while self.text.get(self.at).is_some_and(|b| is_blank(*b)) {
@@ -344,13 +344,13 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_knows_its_line() {
+    fn entries_have_their_line_numbers() {
         let lines: Vec<u32> = parse(b"# c\na=1\\\n2\n\nb=3").unwrap().iter().map(|e| e.line).collect();
         assert_eq!(lines, [2, 5]);
     }
 
     #[test]
-    fn what_is_written_reads_back() {
+    fn properties_round_trip() {
         let odd = [" a b ", "=:#!\\", "\t\n\r\u{c}", "\u{e9}\u{1f600}", "", "plain", "\\u0041"];
         for key in odd {
             for value in odd {
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn any_bytes_are_read_or_refused() {
+    fn random_properties_do_not_panic() {
         let mut rng = protocol::Rng::new(3);
         let alphabet = b"\\\\\\u0a=: \t\n\r#!x\xff\x00";
         for _ in 0..20_000 {

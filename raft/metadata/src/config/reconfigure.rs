@@ -5,7 +5,7 @@
 //! the same.
 
 use super::Props;
-use super::broker_config::of_listener;
+use super::broker_config::listener_limit;
 use super::dynamic::{Layers, needs_listener_form};
 use super::error::ConfigError;
 use super::key::Listener;
@@ -14,7 +14,7 @@ use super::listener::{Endpoint, protocol_of};
 use super::relations::NodeConfig;
 use super::settings::Settings;
 
-fn refuse(reason: &str) -> Result<(), ConfigError> {
+fn reject(reason: &str) -> Result<(), ConfigError> {
     Err(ConfigError::invalid_request(format!(
         "Invalid value org.apache.kafka.common.config.ConfigException: {reason} for configuration Invalid dynamic \
          configuration"
@@ -32,7 +32,7 @@ pub(super) fn check(
     let reporters: Vec<String> = settings.read("metric.reporters");
     let is_known = |name: &String| name == "org.apache.kafka.common.metrics.JmxReporter";
     if now.settings.read::<Vec<String>>("metric.reporters") != reporters && !reporters.iter().all(is_known) {
-        return refuse(
+        return reject(
             "Validation of dynamic config update of Set(metric.reporters) failed with class class \
              kafka.server.DynamicMetricsReporters",
         );
@@ -45,27 +45,27 @@ pub(super) fn check(
     let (from, to): (i32, i32) =
         (now.settings.read("log.cleaner.threads"), settings.read("log.cleaner.threads"));
     if to < from / 2 {
-        return refuse(&format!(
+        return reject(&format!(
             "Log cleaner threads cannot be reduced to less than half the current value {from}"
         ));
     }
     if to > from.saturating_mul(2) {
-        return refuse(&format!(
+        return reject(&format!(
             "Log cleaner threads cannot be increased to more than double the current value {from}"
         ));
     }
     check_listeners(file, now, originals, node)?;
     for endpoint in node.listeners.iter().filter(|endpoint| !node.is_controller_listener(&endpoint.name)) {
         let limit = |key: &str| {
-            let from = of_listener(&now.originals, &now.settings, &endpoint.name, key);
-            (from, of_listener(originals, settings, &endpoint.name, key))
+            let from = listener_limit(&now.originals, &now.settings, &endpoint.name, key);
+            (from, listener_limit(originals, settings, &endpoint.name, key))
         };
         let (from, to) = limit("num.network.threads");
         check_pool("num.network.threads", from, to)?;
         for key in ["max.connections", "max.connection.creation.rate"] {
             let (from, to) = limit(key);
             if from != to && to <= 0 {
-                return refuse(&format!("Invalid {key} {to}"));
+                return reject(&format!("Invalid {key} {to}"));
             }
         }
     }
@@ -86,7 +86,7 @@ fn check_listeners(
     }
     let is_named = |listeners: &[Endpoint], name: &str| listeners.iter().any(|other| other.name == name);
     if !now.node.advertised_broker.iter().all(|endpoint| is_named(&node.listeners, &endpoint.name)) {
-        return refuse(&format!(
+        return reject(&format!(
             "Advertised listeners '{}' must be a subset of listeners '{}'",
             names(&now.node.advertised_broker),
             names(&node.listeners)
@@ -94,14 +94,14 @@ fn check_listeners(
     }
     for Endpoint { name, .. } in node.listeners.iter().filter(|e| is_named(&now.node.listeners, &e.name)) {
         // The static config has the settings with which the listener was opened.
-        if settled(originals, name) != settled(file, name) {
-            return refuse(&format!(
+        if fixed_listener_configs(originals, name) != fixed_listener_configs(file, name) {
+            return reject(&format!(
                 "Configs cannot be updated dynamically for existing listener ListenerName({name}), restart broker or \
                  create a new listener for update"
             ));
         }
         if protocol_of(&node.protocols, name) != protocol_of(&now.node.protocols, name) {
-            return refuse(&format!(
+            return reject(&format!(
                 "Security protocol cannot be updated for existing listener ListenerName({name})"
             ));
         }
@@ -115,7 +115,7 @@ fn names(listeners: &[Endpoint]) -> String {
 }
 
 /// Returns the listener's overrides that cannot change while it is open.
-fn settled<'a>(props: &'a Props, listener: &str) -> Vec<(&'a str, &'a str)> {
+fn fixed_listener_configs<'a>(props: &'a Props, listener: &str) -> Vec<(&'a str, &'a str)> {
     let prefix = format!("listener.name.{}.", listener.to_lowercase());
     let own = props.iter().filter_map(|(name, value)| Some((name.strip_prefix(&prefix)?, value.as_str())));
     let may_change = |name: &str| {
@@ -138,5 +138,5 @@ fn check_pool(pool: &str, from: i32, to: i32) -> Result<(), ConfigError> {
     } else {
         return Ok(());
     };
-    refuse(&format!("Dynamic thread count update validation failed for {pool}={to}, value should {bound}"))
+    reject(&format!("Dynamic thread count update validation failed for {pool}={to}, value should {bound}"))
 }

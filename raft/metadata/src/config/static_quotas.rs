@@ -13,9 +13,9 @@ use super::settings::Settings;
 /// The plugin's class.
 pub const CLASS: &str = "io.strimzi.kafka.quotas.StaticQuotaCallback";
 /// The prefix of the keys for the plugin's admin client.
-const OF_CLIENT: &str = "client.quota.callback.static.kafka.";
+const ADMIN_CLIENT_PREFIX: &str = "client.quota.callback.static.kafka.";
 /// The prefix of the fallback settings for when that admin client gets no response.
-const OF_FALLBACK: &str = "client.quota.callback.static.throttle.factor.";
+const FALLBACK_PREFIX: &str = "client.quota.callback.static.throttle.factor.";
 
 /// Quotas of all clients together.
 #[derive(Clone, PartialEq, Debug)]
@@ -84,7 +84,7 @@ impl StaticQuotas {
 
 /// Whether this is a plugin key that has no effect in Corelog.
 pub fn is_idle(key: &str) -> bool {
-    key.starts_with(OF_CLIENT) || key.starts_with(OF_FALLBACK)
+    key.starts_with(ADMIN_CLIENT_PREFIX) || key.starts_with(FALLBACK_PREFIX)
 }
 
 #[cfg(test)]
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn one_kind_of_limit_holds_for_storage_as_long_as_it_is_looked_at() {
+    fn the_storage_check_uses_either_a_byte_or_a_ratio_limit() {
         const BYTES: &str = "storage.per.volume.limit.min.available.bytes=5";
         const PART: &str = "storage.per.volume.limit.min.available.ratio=0.1";
         let least = |text: &str| read(text).map(|quotas| quotas.and_then(|quotas| quotas.least_free));

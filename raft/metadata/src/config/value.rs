@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn text_of_any_size_and_content_is_refused_or_read_but_never_a_panic() {
+    fn random_config_values_do_not_panic() {
         let mut rng = protocol::Rng::new(7);
         let bytes = b"-+.,:;@[]%*=TPHMSDdeE0123456789 \t\"\\\xc3\xa9";
         let keys: Vec<_> = crate::config::keys::BROKER.keys().iter().collect();

@@ -25,7 +25,7 @@ const SLICE_COUNT_MAX: usize = 4_096;
 /// Requests whose matching has not ended; further ones are rejected with a retriable error.
 const PENDING_COUNT_MAX: usize = 64;
 /// The response lists an ACL once for each filter that matches it.
-const ROWS_COUNT_MAX: usize = 10 * RECORDS_PER_REQUEST_MAX;
+const MATCHES_COUNT_MAX: usize = 10 * RECORDS_PER_REQUEST_MAX;
 
 /// A request whose matching has begun.
 pub(super) struct AclDeletion {
@@ -37,7 +37,7 @@ pub(super) struct AclDeletion {
     matching: Vec<DeleteAclsMatchingAcl<'static>>,
     from: Uuid,
     ids: BTreeSet<Uuid>,
-    rows_count: usize,
+    matches_count: usize,
     pub(super) throttle_ms: i32,
 }
 
@@ -58,7 +58,7 @@ impl Turn<'_> {
             matching: Vec::new(),
             from: Uuid::ZERO,
             ids: BTreeSet::new(),
-            rows_count: 0,
+            matches_count: 0,
             throttle_ms: 0,
         };
         deletion.advance(self.state()).unwrap_or_else(|| {
@@ -78,24 +78,24 @@ impl Active {
         let proposed = outcome.and_then(|Outcome { records, response }| {
             self.propose(settings, records, None, effects).map(|()| response)
         });
-        let mut response = proposed.unwrap_or_else(|refusal| deletion.reject(&refusal));
+        let mut response = proposed.unwrap_or_else(|error| deletion.reject(&error));
         response.set_throttle_time_ms(deletion.throttle_ms);
-        self.answer(now, token, response, effects);
+        self.respond_when_committed(now, token, response, effects);
     }
 
     pub(super) fn abort_acl_deletions(&self, effects: &mut Vec<Effect>) {
-        let refusal = Refusal::bare(ErrorCode::NotController);
+        let error = Refusal::bare(ErrorCode::NotController);
         let abort = |(token, deletion): &(Token, AclDeletion)| Effect::Answer {
             token: *token,
-            response: deletion.reject(&refusal),
+            response: deletion.reject(&error),
         };
         effects.extend(self.acl_deletions.iter().map(abort));
     }
 }
 
 impl AclDeletion {
-    fn reject(&self, refusal: &Refusal) -> Response {
-        Request::DeleteAcls(&self.request).refuse(refusal)
+    fn reject(&self, error: &Refusal) -> Response {
+        Request::DeleteAcls(&self.request).refuse(error)
     }
 
     /// Matches one slice; `None` if more remain.
@@ -110,10 +110,10 @@ impl AclDeletion {
                 budget -= 1;
                 if filter.matches(acl) {
                     self.ids.insert(*id);
-                    self.matching.push(row_of(acl));
-                    self.rows_count += 1;
+                    self.matching.push(matching_acl(acl));
+                    self.matches_count += 1;
                 }
-                if self.ids.len() > RECORDS_PER_REQUEST_MAX || self.rows_count > ROWS_COUNT_MAX {
+                if self.ids.len() > RECORDS_PER_REQUEST_MAX || self.matches_count > MATCHES_COUNT_MAX {
                     return Some(Err(too_large()));
                 }
             }
@@ -141,7 +141,7 @@ fn filter_of<'a>(filter: &'a DeleteAclsFilter<'_>) -> AclFilter<'a> {
     }
 }
 
-fn row_of(acl: &Acl) -> DeleteAclsMatchingAcl<'static> {
+fn matching_acl(acl: &Acl) -> DeleteAclsMatchingAcl<'static> {
     DeleteAclsMatchingAcl {
         error_code: 0,
         error_message: None,

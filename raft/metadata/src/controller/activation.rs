@@ -49,7 +49,7 @@ impl Controller {
             tokens: super::tokens::Tokens::new(settings, &state, now.mono),
             acl_deletions: VecDeque::new(),
             event_log: super::EventLog::default(),
-            moved_at: now.mono,
+            progressed_at: now.mono,
             extended_at: now.mono,
             idle_at: timer((settings.idle_interval_ms > 0).then_some(settings.idle_interval_ms)),
             balance_at: timer(settings.imbalance_check_ms),

@@ -59,12 +59,12 @@ macro_rules! apis {
         impl Request<'_> {
             /// Decodes a body and passes the request to the callback. Returns false for another API, a
             /// malformed body, or a request on which Kafka closes the connection.
-            pub fn decode(key: ApiKey, version: i16, body: &[u8], hand: impl FnOnce(Request<'_>)) -> bool {
+            pub fn decode(key: ApiKey, version: i16, body: &[u8], on_request: impl FnOnce(Request<'_>)) -> bool {
                 let mut reader = Reader::new(body);
                 match key {
                     $(ApiKey::$name => match wire::$module::$request::decode(&mut reader, version) {
                         Ok(request) if Request::$name(&request).is_known() => {
-                            hand(Request::$name(&request));
+                            on_request(Request::$name(&request));
                             true
                         }
                         _ => false,
@@ -103,9 +103,9 @@ macro_rules! apis {
             }
 
             /// Visits every error code in the response.
-            pub fn each_error_code(&self, see: &mut dyn FnMut(i16)) {
+            pub fn each_error_code(&self, visit: &mut dyn FnMut(i16)) {
                 match self {
-                    $(Self::$name(response) => response.each_error_code(see),)*
+                    $(Self::$name(response) => response.each_error_code(visit),)*
                 }
             }
 
@@ -170,7 +170,7 @@ impl Turn<'_> {
         }
         // The co-located broker sends its requests in-process. A remote client that used its id could block
         // its registration, fence it or shut it down.
-        if request.speaker() == Some(self.settings.node.0) && !caller.is_own {
+        if request.sender_id() == Some(self.settings.node.0) && !caller.is_own {
             return Outcome::read(request.refuse(&Refusal::bare(ErrorCode::ClusterAuthorizationFailed)));
         }
         let done = match request {
@@ -199,7 +199,7 @@ impl Turn<'_> {
             Request::RenewDelegationToken(r) => Ok(self.renew_token(caller, r)),
             Request::ExpireDelegationToken(r) => Ok(self.expire_token(caller, r)),
         };
-        let mut outcome = done.unwrap_or_else(|refusal| Outcome::read(request.refuse(&refusal)));
+        let mut outcome = done.unwrap_or_else(|error| Outcome::read(request.refuse(&error)));
         outcome.response.set_throttle_time_ms(self.throttle_ms.max(caller.throttle_ms));
         outcome
     }
@@ -220,7 +220,7 @@ impl Request<'_> {
     }
 
     /// Returns the node id that an inter-node request claims as its sender.
-    fn speaker(&self) -> Option<i32> {
+    fn sender_id(&self) -> Option<i32> {
         match self {
             Self::BrokerRegistration(r) => Some(r.broker_id),
             Self::BrokerHeartbeat(r) => Some(r.broker_id),
@@ -234,9 +234,9 @@ impl Request<'_> {
 
     /// Builds a response that fails the whole request, as Kafka's `getErrorResponse` does.
     #[must_use]
-    pub fn refuse(&self, refusal: &Refusal) -> Response {
-        let error_code = refusal.code.code();
-        let error_message = message(refusal);
+    pub fn refuse(&self, error: &Refusal) -> Response {
+        let error_code = error.code.code();
+        let error_message = message(error);
         match self {
             Self::BrokerRegistration(_) => {
                 Response::BrokerRegistration(wire::broker_registration::BrokerRegistrationResponse {
@@ -421,7 +421,7 @@ impl Request<'_> {
                     ..Default::default()
                 })
             }
-            Self::CreateDelegationToken(_) => Response::CreateDelegationToken(failed_creation(refusal)),
+            Self::CreateDelegationToken(_) => Response::CreateDelegationToken(failed_creation(error)),
             Self::RenewDelegationToken(_) => {
                 Response::RenewDelegationToken(wire::renew_delegation_token::RenewDelegationTokenResponse {
                     error_code,
@@ -436,14 +436,14 @@ impl Request<'_> {
             ),
             Self::CreateAcls(r) => {
                 use wire::create_acls as m;
-                let row = m::AclCreationResult { error_code, error_message };
-                let results = vec![row; r.creations.len()];
+                let entry = m::AclCreationResult { error_code, error_message };
+                let results = vec![entry; r.creations.len()];
                 Response::CreateAcls(m::CreateAclsResponse { results, ..Default::default() })
             }
             Self::DeleteAcls(r) => {
                 use wire::delete_acls as m;
-                let row = m::DeleteAclsFilterResult { error_code, error_message, ..Default::default() };
-                let filter_results = vec![row; r.filters.len()];
+                let entry = m::DeleteAclsFilterResult { error_code, error_message, ..Default::default() };
+                let filter_results = vec![entry; r.filters.len()];
                 Response::DeleteAcls(m::DeleteAclsResponse { filter_results, ..Default::default() })
             }
             Self::AlterUserScramCredentials(r) => {
@@ -467,9 +467,9 @@ impl Request<'_> {
 
 impl Response {
     /// Turns a pending response into an error response when its records cannot be confirmed as committed.
-    pub(super) fn fail(&mut self, refusal: &Refusal) {
-        let code = refusal.code.code();
-        let text = message(refusal);
+    pub(super) fn fail(&mut self, error: &Refusal) {
+        let code = error.code.code();
+        let text = message(error);
         match self {
             Self::BrokerRegistration(r) => {
                 *r = wire::broker_registration::BrokerRegistrationResponse {
@@ -550,7 +550,7 @@ impl Response {
                 (r.error_code, r.error_message) = (code, text);
                 r.results.clear();
             }
-            Self::CreateDelegationToken(r) => *r = failed_creation(refusal),
+            Self::CreateDelegationToken(r) => *r = failed_creation(error),
             Self::RenewDelegationToken(r) => (r.error_code, r.expiry_timestamp_ms) = (code, 0),
             Self::ExpireDelegationToken(r) => (r.error_code, r.expiry_timestamp_ms) = (code, 0),
             Self::CreateAcls(r) => {
@@ -579,15 +579,13 @@ impl Response {
 }
 
 /// As in Kafka, the error response names no real principal.
-fn failed_creation(
-    refusal: &Refusal,
-) -> wire::create_delegation_token::CreateDelegationTokenResponse<'static> {
-    super::tokens::rejected_creation(&Default::default(), 1, "User:ANONYMOUS", refusal.code)
+fn failed_creation(error: &Refusal) -> wire::create_delegation_token::CreateDelegationTokenResponse<'static> {
+    super::tokens::rejected_creation(&Default::default(), 1, "User:ANONYMOUS", error.code)
 }
 
 /// Returns the value for a response's `error_message` field.
-pub(super) fn message(refusal: &Refusal) -> Option<Cow<'static, str>> {
-    refusal.message.clone()
+pub(super) fn message(error: &Refusal) -> Option<Cow<'static, str>> {
+    error.message.clone()
 }
 
 /// The size budget for the error messages of one response. A request entry of a few bytes can produce a
@@ -602,8 +600,8 @@ const TEXTS_SIZE_MAX: usize = 1 << 20;
 
 impl Texts {
     /// Returns the next entry's error message, if it has one that fits the budget.
-    pub fn of(&mut self, refusal: Option<&Refusal>) -> Option<Cow<'static, str>> {
-        let text = refusal?.message.as_ref()?;
+    pub fn of(&mut self, error: Option<&Refusal>) -> Option<Cow<'static, str>> {
+        let text = error?.message.as_ref()?;
         if text.len() > (TEXTS_SIZE_MAX - self.size).min(i16::MAX as usize) {
             return None;
         }

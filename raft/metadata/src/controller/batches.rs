@@ -15,15 +15,15 @@ use raft::control::record_size_max;
 /// Encodes `records` for the metadata.version `level` and groups them into batches.
 pub(super) fn encode(records: &[Record], level: MetadataVersion) -> Result<Vec<Vec<Bytes>>, Refusal> {
     // Kafka returns the same error code, and its leader also resigns.
-    let refusal = |text: &'static str| Refusal::new(ErrorCode::UnknownServerError, text);
+    let error = |text: &'static str| Refusal::new(ErrorCode::UnknownServerError, text);
     let mut batches = Vec::new();
     let (mut values, mut size): (Vec<Bytes>, usize) = (Vec::with_capacity(records.len()), BATCH_OVERHEAD);
     // The last index at which the batch may be split.
     let mut cut = 0;
     for record in records {
         let mut value = Vec::new();
-        record.encode(level, &mut value).map_err(|_| refusal("The metadata log cannot hold the change."))?;
-        if stands_alone(record) {
+        record.encode(level, &mut value).map_err(|_| error("The metadata log cannot hold the change."))?;
+        if is_self_contained(record) {
             cut = values.len();
         }
         size += record_size_max(&value);
@@ -32,7 +32,7 @@ pub(super) fn encode(records: &[Record], level: MetadataVersion) -> Result<Vec<V
             let rest = values.split_off(cut);
             size = rest.iter().map(|value| record_size_max(value)).sum::<usize>() + BATCH_OVERHEAD;
             if cut == 0 || size > raft::BATCH_BYTES_MAX {
-                return Err(refusal("The change is larger than a batch of the metadata log may be."));
+                return Err(error("The change is larger than a batch of the metadata log may be."));
             }
             batches.push(std::mem::replace(&mut values, rest));
             cut = 0;
@@ -44,7 +44,7 @@ pub(super) fn encode(records: &[Record], level: MetadataVersion) -> Result<Vec<V
     Ok(batches)
 }
 
-fn stands_alone(record: &Record) -> bool {
+fn is_self_contained(record: &Record) -> bool {
     matches!(
         record,
         Record::PartitionChange(_)
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_ends_only_in_front_of_what_stands_for_itself() {
+    fn batches_split_only_before_self_contained_records() {
         assert_eq!(cut(&[]), Some(vec![]));
         assert_eq!(cut(&vec![config(30_000); 270]), Some(vec![270]));
         assert_eq!(cut(&vec![config(30_000); 290]), None);
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_record_holds_is_refused() {
+    fn oversized_records_are_rejected() {
         assert_eq!(cut(&[config(32_768)]), None);
         assert_eq!(cut(&[change(3_000_000)]), None);
     }

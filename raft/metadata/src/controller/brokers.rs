@@ -257,8 +257,8 @@ impl Turn<'_> {
         let has_elr = self.level().has_elr();
         let is_gone = |dir| !directory::is_reserved(dir) && !dirs.contains(&dir);
         let is_lost = |p: &Partition| has_elr && (!clean || p.directory_of(id).is_some_and(is_gone));
-        let remove = Move { remove: Some(id), ..Move::default() };
-        let unclean = Move { unclean: Some(id), ..Move::default() };
+        let remove = BrokerTransition { remove: Some(id), ..BrokerTransition::default() };
+        let unclean = BrokerTransition { unclean: Some(id), ..BrokerTransition::default() };
         let mut records = self.partitions_after(remove, |p| p.isr.contains(&id) && !is_lost(p));
         records.extend(self.partitions_after(unclean, |p| p.isr.contains(&id) && is_lost(p)));
         records.extend(self.partitions_after(unclean, |p| p.elr.contains(&id) && is_lost(p)));
@@ -382,8 +382,10 @@ impl Turn<'_> {
     /// Records that take a broker out of every ISR and fence it.
     pub(super) fn fence(&mut self, id: BrokerId) -> Vec<Record> {
         let Some(broker) = self.active.broker(id).cloned() else { return Vec::new() };
-        let mut records =
-            self.partitions_after(Move { remove: Some(id), ..Move::default() }, |p| p.isr.contains(&id));
+        let mut records = self
+            .partitions_after(BrokerTransition { remove: Some(id), ..BrokerTransition::default() }, |p| {
+                p.isr.contains(&id)
+            });
         let change = BrokerChange { fenced: Some(true), ..BrokerChange::of(id, broker.epoch) };
         records.push(Record::BrokerChange(Box::new(change)));
         records
@@ -393,9 +395,10 @@ impl Turn<'_> {
     pub(super) fn unfence(&mut self, broker: &Broker) -> Vec<Record> {
         let change = BrokerChange { fenced: Some(false), ..BrokerChange::of(broker.id, broker.epoch) };
         let mut records = vec![Record::BrokerChange(Box::new(change))];
-        records.extend(
-            self.partitions_after(Move { add: Some(broker.id), ..Move::default() }, |p| !p.has_leader()),
-        );
+        records.extend(self.partitions_after(
+            BrokerTransition { add: Some(broker.id), ..BrokerTransition::default() },
+            |p| !p.has_leader(),
+        ));
         records
     }
 
@@ -408,7 +411,10 @@ impl Turn<'_> {
             records.push(Record::BrokerChange(Box::new(change)));
         }
         records.extend(
-            self.partitions_after(Move { remove: Some(id), ..Move::default() }, |p| p.isr.contains(&id)),
+            self.partitions_after(
+                BrokerTransition { remove: Some(id), ..BrokerTransition::default() },
+                |p| p.isr.contains(&id),
+            ),
         );
         records
     }
@@ -420,8 +426,11 @@ impl Turn<'_> {
             return Vec::new();
         }
         let id = broker.id;
-        let lies_there = |p: &Partition| p.directories.iter().any(|dir| gone.contains(dir));
-        let mut records = self.partitions_after(Move { remove: Some(id), ..Move::default() }, lies_there);
+        let is_in_failed_dir = |p: &Partition| p.directories.iter().any(|dir| gone.contains(dir));
+        let mut records = self.partitions_after(
+            BrokerTransition { remove: Some(id), ..BrokerTransition::default() },
+            is_in_failed_dir,
+        );
         let online: Vec<Uuid> = broker.log_dirs.iter().copied().filter(|d| !gone.contains(d)).collect();
         if !online.is_empty() {
             let change = BrokerChange { log_dirs: Some(online), ..BrokerChange::of(id, broker.epoch) };
@@ -433,7 +442,7 @@ impl Turn<'_> {
     /// Returns the changes to the partitions selected by `concerned` after a broker joins or leaves.
     pub(super) fn partitions_after(
         &self,
-        moved: Move,
+        moved: BrokerTransition,
         concerned: impl Fn(&Partition) -> bool,
     ) -> Vec<Record> {
         let mut records = Vec::new();
@@ -455,7 +464,7 @@ impl Turn<'_> {
         topic: &Topic,
         index: PartitionIndex,
         partition: &Partition,
-        moved: Move,
+        moved: BrokerTransition,
         rules: &TopicRules,
     ) -> Option<Record> {
         let gone = |r: BrokerId| Some(r) == moved.remove || Some(r) == moved.unclean;
@@ -574,7 +583,7 @@ impl Turn<'_> {
             let text = format!("Broker ID {id} is not currently registered");
             return Err(Refusal::new(ErrorCode::BrokerIdNotRegistered, text));
         };
-        let gone = Move { remove: Some(id), ..Move::default() };
+        let gone = BrokerTransition { remove: Some(id), ..BrokerTransition::default() };
         let mut records = self.partitions_after(gone, |p| p.isr.contains(&id));
         records.extend(self.partitions_after(gone, |p| p.elr.contains(&id)));
         records.push(Record::UnregisterBroker { id, epoch: broker.epoch });
@@ -610,7 +619,7 @@ impl Turn<'_> {
 
 /// A change in a broker's availability.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Move {
+pub(super) struct BrokerTransition {
     /// This broker leaves every ISR and loses its leaderships.
     pub(super) remove: Option<BrokerId>,
     /// This broker becomes an acceptable leader.

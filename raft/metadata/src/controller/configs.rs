@@ -13,7 +13,7 @@ use crate::config::alter::{self, Change, Changes, Writes};
 use crate::config::dynamic::{Layers, Scope};
 use crate::config::error::{Code, ConfigError};
 use crate::config::java::split_list;
-use crate::config::policy::Asked;
+use crate::config::policy::TopicSpec;
 use crate::image::{ConfigMap, Image};
 use crate::records::{Record, Resource, ResourceKind};
 use crate::topics::name_error;
@@ -63,15 +63,15 @@ impl Turn<'_> {
         check_count(request.resources.len())?;
         let mut records = Vec::new();
         let repeated = repeated(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
-        let mut answered = BTreeSet::new();
+        let mut reported = BTreeSet::new();
         let mut texts = Texts::default();
         let mut responses = Vec::with_capacity(request.resources.len());
-        for asked in &request.resources {
-            let resource = resource(asked.resource_type, &asked.resource_name);
-            if repeated.contains(&resource) && !answered.insert(resource.clone()) {
+        for requested in &request.resources {
+            let resource = resource(requested.resource_type, &requested.resource_name);
+            if repeated.contains(&resource) && !reported.insert(resource.clone()) {
                 continue;
             }
-            let changes: Vec<Change<'_>> = (asked.configs.iter())
+            let changes: Vec<Change<'_>> = (requested.configs.iter())
                 .map(|c| Change { key: &c.name, op: c.config_operation, value: c.value.as_deref() })
                 .collect();
             let outcome = if repeated.contains(&resource) {
@@ -82,8 +82,8 @@ impl Turn<'_> {
             responses.push(incremental::AlterConfigsResourceResponse {
                 error_code: outcome.as_ref().err().map_or(0, |r| r.code.code()),
                 error_message: texts.of(outcome.as_ref().err()),
-                resource_type: asked.resource_type,
-                resource_name: own(&asked.resource_name),
+                resource_type: requested.resource_type,
+                resource_name: own(&requested.resource_name),
             });
             records.extend(outcome.into_iter().flatten());
         }
@@ -99,16 +99,16 @@ impl Turn<'_> {
         check_count(request.resources.len())?;
         let mut records = Vec::new();
         let repeated = repeated(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
-        let mut answered = BTreeSet::new();
+        let mut reported = BTreeSet::new();
         let mut texts = Texts::default();
         let mut responses = Vec::with_capacity(request.resources.len());
-        for asked in &request.resources {
-            let resource = resource(asked.resource_type, &asked.resource_name);
-            if repeated.contains(&resource) && !answered.insert(resource.clone()) {
+        for requested in &request.resources {
+            let resource = resource(requested.resource_type, &requested.resource_name);
+            if repeated.contains(&resource) && !reported.insert(resource.clone()) {
                 continue;
             }
             let values: Vec<(&str, Option<&str>)> =
-                asked.configs.iter().map(|c| (&*c.name, c.value.as_deref())).collect();
+                requested.configs.iter().map(|c| (&*c.name, c.value.as_deref())).collect();
             let outcome = if repeated.contains(&resource) {
                 Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate resource."))
             } else {
@@ -117,8 +117,8 @@ impl Turn<'_> {
             responses.push(whole::AlterConfigsResourceResponse {
                 error_code: outcome.as_ref().err().map_or(0, |r| r.code.code()),
                 error_message: texts.of(outcome.as_ref().err()),
-                resource_type: asked.resource_type,
-                resource_name: own(&asked.resource_name),
+                resource_type: requested.resource_type,
+                resource_name: own(&requested.resource_name),
             });
             records.extend(outcome.into_iter().flatten());
         }
@@ -180,7 +180,8 @@ impl Turn<'_> {
                 if policies.on_alter {
                     let set = writes.iter().filter_map(|(key, value)| Some((&**key, value.as_deref()?)));
                     let configs: Vec<(&str, &str)> = set.collect();
-                    let checked = policies.check(name, Asked { configs: &configs, ..Asked::default() });
+                    let checked =
+                        policies.check(name, TopicSpec { configs: &configs, ..TopicSpec::default() });
                     checked.map_err(|why| Refusal::new(ErrorCode::PolicyViolation, why))?;
                 }
                 writes
@@ -226,9 +227,9 @@ impl Turn<'_> {
         let elr = self.state().features.elr_enabled();
         // A request that no broker has validated is validated against this node's static config.
         // `cordoned.log.dirs` has its own check.
-        let is_judged = caller.is_forwarded
+        let is_validated = caller.is_forwarded
             || matches!(changes, Changes::Incremental([only]) if only.key == CORDONED && !name.is_empty());
-        let alter = |scope, has_file: bool| match has_file || !is_judged {
+        let alter = |scope, has_file: bool| match has_file || !is_validated {
             true => alter::alter_broker(file, layers, elr, scope, existing, changes),
             false => alter::alter_other_broker(elr, scope, existing, changes),
         };

@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_leader_is_followed_by_the_first_replica_in_sync() {
+    fn the_first_isr_replica_replaces_a_lost_leader() {
         check("1|1 2 3||", &Case { alive: &[2, 3], ..CASE }, &[2, 3], "2@6|2 3||");
         check("1|1 3||", &Case { alive: &[2, 3], ..CASE }, &[3], "3@6|3|1|");
         check("2|1 2 3||", &CASE, &[1, 2, 3], "nothing");
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn below_min_isr_whoever_leaves_stays_eligible() {
+    fn replicas_leaving_below_min_isr_join_the_elr() {
         check("1|1 2 3||", &Case { alive: &[1], ..CASE }, &[1], "1@5|1|2 3|");
         check("1|1|2 3|", &Case { alive: &[2], ..CASE }, &[], "2@6|2|1 3|");
         check("1|1 2|3|", &CASE, &[1, 2], "1@5|1 2||");
@@ -390,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn the_only_replica_in_sync_leaves_an_empty_isr_and_is_remembered() {
+    fn the_last_isr_member_becomes_the_last_known_leader() {
         // A single node writes these changes on shutdown and restart.
         check("1|1||", &Case { alive: &[], min_isr: 1, ..CASE }, &[], "-1@6||1|1");
         check("-1||1|1", &Case { alive: &[1], min_isr: 1, ..CASE }, &[], "1@6|1||");

@@ -49,8 +49,8 @@ impl Turn<'_> {
             };
             match self.update_feature(&update.feature, update.max_version_level, direction, &proposed) {
                 Ok(new) => records.extend(new),
-                Err(refusal) => {
-                    failed = Some(refusal);
+                Err(error) => {
+                    failed = Some(error);
                     break;
                 }
             }
@@ -74,10 +74,10 @@ impl Turn<'_> {
                     .collect(),
                 ..Default::default()
             },
-            Some(refusal) => {
-                let text = refusal.message.as_deref().unwrap_or_default();
+            Some(error) => {
+                let text = error.message.as_deref().unwrap_or_default();
                 let all = Refusal::new(
-                    refusal.code,
+                    error.code,
                     format!(
                         "The update failed for all features since the following feature had an error: {text}"
                     ),
@@ -108,7 +108,7 @@ impl Turn<'_> {
         if level < 0 {
             return Err(invalid("A feature version cannot be less than 0."));
         }
-        if let Some(reason) = self.why_not_supported(name, level) {
+        if let Some(reason) = self.unsupported_reason(name, level) {
             return Err(invalid(&reason));
         }
         let known = feature(name).ok_or_else(|| invalid(&format!("Feature {name} not found.")))?;
@@ -148,7 +148,7 @@ impl Turn<'_> {
         }
         let mut records = vec![Record::FeatureLevel { name: name.to_owned(), level }];
         if name == ELR_VERSION && level > current {
-            records.extend(self.one_minimum_for_all());
+            records.extend(self.unify_min_isr());
         }
         Ok(records)
     }
@@ -173,7 +173,7 @@ impl Turn<'_> {
     }
 
     /// Returns Kafka's error message if any node does not support the level.
-    fn why_not_supported(&self, name: &str, level: i16) -> Option<String> {
+    fn unsupported_reason(&self, name: &str, level: i16) -> Option<String> {
         let check = |who: String, range: Option<(i16, i16)>| match range.unwrap_or((0, 0)) {
             (0, 0) if level == 0 => None,
             (0, 0) => Some(format!("{who} does not support this feature.")),
@@ -214,7 +214,7 @@ impl Turn<'_> {
 
     /// ELR needs one `min.insync.replicas` for all brokers, so this removes per-broker values and sets a
     /// cluster default.
-    fn one_minimum_for_all(&self) -> Vec<Record> {
+    fn unify_min_isr(&self) -> Vec<Record> {
         let state = self.state();
         let mut records: Vec<Record> = state
             .configured(ResourceKind::BROKER)

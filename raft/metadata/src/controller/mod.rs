@@ -244,7 +244,7 @@ struct Active {
     acl_deletions: VecDeque<(Token, acl_deletion::AclDeletion)>,
     event_log: EventLog,
     /// When the committed offset last advanced, or the first pending response began to wait.
-    moved_at: Mono,
+    progressed_at: Mono,
     /// Sessions have been extended for a log stall up to this time.
     extended_at: Mono,
     idle_at: Mono,
@@ -396,9 +396,9 @@ impl Controller {
                         }
                         outcome.response
                     }
-                    Err(refusal) => request.refuse(&refusal),
+                    Err(error) => request.refuse(&error),
                 };
-                active.answer(now.mono, token, response, effects);
+                active.respond_when_committed(now.mono, token, response, effects);
             }
             Event::LogEnds { end } => {
                 if let Some(active) = &mut self.active {
@@ -409,7 +409,7 @@ impl Controller {
                 if let Some(active) = &mut self.active {
                     active.maybe_extend_sessions(now.mono);
                     if end > active.committed {
-                        (active.committed, active.moved_at) = (end, now.mono);
+                        (active.committed, active.progressed_at) = (end, now.mono);
                     }
                     while let Some((_, size)) = active.uncommitted.pop_front_if(|(upto, _)| *upto <= end) {
                         active.uncommitted_size -= size;
@@ -574,14 +574,20 @@ impl Active {
         debug_assert!(proposed.is_ok(), "{proposed:?}");
     }
 
-    fn answer(&mut self, now: Mono, token: Token, response: Response, effects: &mut Vec<Effect>) {
+    fn respond_when_committed(
+        &mut self,
+        now: Mono,
+        token: Token,
+        response: Response,
+        effects: &mut Vec<Effect>,
+    ) {
         // Even a read-only response may depend on uncommitted records.
         if self.next <= self.committed {
             effects.push(Effect::Answer { token, response });
             return;
         }
         if self.waiting.is_empty() {
-            self.moved_at = now;
+            self.progressed_at = now;
         }
         self.waiting.push_back((self.next, token, response));
     }
@@ -593,8 +599,8 @@ impl Active {
     /// Extends sessions while the log is stalled, as on a full or busy disk. A broker cannot send its next
     /// heartbeat until the pending one completes, so it must not be fenced for that delay.
     fn maybe_extend_sessions(&mut self, now: Mono) {
-        if !self.waiting.is_empty() && now >= self.moved_at.after_ms(STALL_MS) {
-            let since = std::mem::replace(&mut self.extended_at, now).max(self.moved_at);
+        if !self.waiting.is_empty() && now >= self.progressed_at.after_ms(STALL_MS) {
+            let since = std::mem::replace(&mut self.extended_at, now).max(self.progressed_at);
             self.sessions.values_mut().for_each(|session| session.extend(since, now));
         }
     }

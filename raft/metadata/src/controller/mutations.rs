@@ -28,7 +28,7 @@ pub(super) type Buckets = BTreeMap<Payer, Bucket>;
 impl Turn<'_> {
     /// Charges `count` partition mutations to the client's quota. From request version `strict_from` on, the
     /// request is rejected while the quota is exceeded.
-    pub(super) fn mutate(
+    pub(super) fn charge_mutation_quota(
         &mut self,
         caller: &Caller<'_>,
         strict_from: i16,
@@ -56,15 +56,15 @@ impl Turn<'_> {
         let grown = bucket.tokens + rate * now.since(bucket.filled_at).as_secs_f64();
         (bucket.tokens, bucket.filled_at) = (grown.min(most), now);
         let is_strict = caller.version >= strict_from;
-        let is_refused = is_strict && bucket.tokens < 0.0;
-        if !is_refused {
+        let is_rejected = is_strict && bucket.tokens < 0.0;
+        if !is_rejected {
             bucket.tokens -= count as f64;
         }
-        if is_refused || !is_strict && bucket.tokens < 0.0 {
+        if is_rejected || !is_strict && bucket.tokens < 0.0 {
             let wait_ms = (-bucket.tokens / rate * 1000.0).round().min(f64::from(i32::MAX)) as i32;
             self.throttle_ms = self.throttle_ms.max(wait_ms);
         }
-        match is_refused {
+        match is_rejected {
             true => Err(Refusal::new(
                 ErrorCode::ThrottlingQuotaExceeded,
                 "The throttling quota has been exceeded.",

@@ -3,9 +3,9 @@
 //! assignment (AssignReplicasToDirs, version 0).
 
 use super::api::{Caller, Response, Texts, own};
-use super::brokers::{Move, TopicRules};
+use super::brokers::{BrokerTransition, TopicRules};
 use super::election::{Election, Target};
-use super::topics::{check_timeout, coded, too_large};
+use super::topics::{check_timeout, too_large, with_default_message};
 use super::{
     ELECTIONS_PER_TIMER_MAX, Outcome, RECORDS_PER_REQUEST_MAX, REPLICAS_PER_REQUEST_MAX, Refusal, Turn,
 };
@@ -121,31 +121,31 @@ impl Turn<'_> {
         let mut records = Vec::new();
         let mut results = Vec::new();
         let mut texts = Texts::default();
-        let mut row = |index: PartitionIndex, refusal: Option<&Refusal>| PartitionResult {
+        let mut entry = |index: PartitionIndex, error: Option<&Refusal>| PartitionResult {
             partition_id: index.0,
-            error_code: refusal.map_or(0, |r| r.code.code()),
-            error_message: texts.of(refusal),
+            error_code: error.map_or(0, |r| r.code.code()),
+            error_message: texts.of(error),
         };
         match &request.topic_partitions {
-            Some(asked) => {
-                for asked in asked {
-                    let indexes = asked.partitions.iter().copied().map(PartitionIndex);
-                    let partition_result = match self.state().topic_named(&asked.topic) {
+            Some(requested) => {
+                for requested in requested {
+                    let indexes = requested.partitions.iter().copied().map(PartitionIndex);
+                    let partition_result = match self.state().topic_named(&requested.topic) {
                         Some(topic) => {
                             let rules = self.topic_rules(topic);
                             let elect = |index| {
                                 let outcome = self.elect_one(topic, &rules, index, election, &mut records);
-                                row(index, outcome.err().as_ref())
+                                entry(index, outcome.err().as_ref())
                             };
                             indexes.map(elect).collect()
                         }
                         None => {
-                            let text = format!("No such topic as {}", asked.topic);
+                            let text = format!("No such topic as {}", requested.topic);
                             let unknown = Refusal::new(ErrorCode::UnknownTopicOrPartition, text);
-                            indexes.map(|index| row(index, Some(&unknown))).collect()
+                            indexes.map(|index| entry(index, Some(&unknown))).collect()
                         }
                     };
-                    results.push(ReplicaElectionResult { topic: own(&asked.topic), partition_result });
+                    results.push(ReplicaElectionResult { topic: own(&requested.topic), partition_result });
                 }
             }
             // Cover all partitions, and omit those with ELECTION_NOT_NEEDED from the response.
@@ -156,8 +156,8 @@ impl Turn<'_> {
                     let rules = self.topic_rules(&topic);
                     for index in topic.partitions.keys() {
                         match self.elect_one(&topic, &rules, *index, election, &mut records) {
-                            Err(refusal) if refusal.code == ErrorCode::ElectionNotNeeded => {}
-                            outcome => result.partition_result.push(row(*index, outcome.err().as_ref())),
+                            Err(error) if error.code == ErrorCode::ElectionNotNeeded => {}
+                            outcome => result.partition_result.push(entry(*index, outcome.err().as_ref())),
                         }
                     }
                     results.push(result);
@@ -188,15 +188,17 @@ impl Turn<'_> {
             _ => partition.has_preferred_leader(),
         };
         if done {
-            return Err(coded(ErrorCode::ElectionNotNeeded));
+            return Err(with_default_message(ErrorCode::ElectionNotNeeded));
         }
         match self.elect(topic, index, partition, election, rules) {
             Some(change) => {
                 records.push(Record::PartitionChange(Box::new(change)));
                 Ok(())
             }
-            None if election == Election::Unclean => Err(coded(ErrorCode::EligibleLeadersNotAvailable)),
-            None => Err(coded(ErrorCode::PreferredLeaderNotAvailable)),
+            None if election == Election::Unclean => {
+                Err(with_default_message(ErrorCode::EligibleLeadersNotAvailable))
+            }
+            None => Err(with_default_message(ErrorCode::PreferredLeaderNotAvailable)),
         }
     }
 
@@ -214,10 +216,10 @@ impl Turn<'_> {
         self.check_epoch(broker, BrokerEpoch(request.broker_epoch))?;
         let mut records = Vec::new();
         let mut topics = Vec::with_capacity(request.topics.len());
-        for asked in &request.topics {
-            let topic = self.state().topic(asked.topic_id).filter(|_| !asked.topic_id.is_zero());
+        for requested in &request.topics {
+            let topic = self.state().topic(requested.topic_id).filter(|_| !requested.topic_id.is_zero());
             let rules = topic.map(|t| self.topic_rules(t));
-            let partitions = asked.partitions.iter().map(|p| {
+            let partitions = requested.partitions.iter().map(|p| {
                 let outcome = match (topic, &rules) {
                     (Some(topic), Some(rules)) => {
                         self.alter_one(broker, caller.version, topic, rules, p, &mut records)
@@ -241,7 +243,7 @@ impl Turn<'_> {
                     },
                 }
             });
-            topics.push(ResponseTopicData { topic_id: asked.topic_id, partitions: partitions.collect() });
+            topics.push(ResponseTopicData { topic_id: requested.topic_id, partitions: partitions.collect() });
         }
         let response = AlterPartitionResponse { topics, ..Default::default() };
         Ok(Outcome { records, response: Response::AlterPartition(response) })
@@ -253,21 +255,21 @@ impl Turn<'_> {
         version: i16,
         topic: &Topic,
         rules: &TopicRules,
-        asked: &RequestPartitionData,
+        requested: &RequestPartitionData,
         records: &mut Vec<Record>,
     ) -> Result<Partition, ErrorCode> {
-        let index = PartitionIndex(asked.partition_index);
+        let index = PartitionIndex(requested.partition_index);
         let partition = topic.partitions.get(&index).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let isr: Vec<(BrokerId, BrokerEpoch)> = if version < 3 {
-            asked.new_isr.iter().map(|id| (BrokerId(*id), BrokerEpoch::NONE)).collect()
+            requested.new_isr.iter().map(|id| (BrokerId(*id), BrokerEpoch::NONE)).collect()
         } else {
-            asked
+            requested
                 .new_isr_with_epochs
                 .iter()
                 .map(|s| (BrokerId(s.broker_id), BrokerEpoch(s.broker_epoch)))
                 .collect()
         };
-        let recovery = self.check_alter(broker, partition, asked, &isr)?;
+        let recovery = self.check_alter(broker, partition, requested, &isr)?;
         let change = self.change(topic, index, partition, rules, |target| {
             if rules.unclean {
                 target.election = Election::Unclean;
@@ -288,12 +290,12 @@ impl Turn<'_> {
         &self,
         broker: BrokerId,
         partition: &Partition,
-        asked: &RequestPartitionData,
+        requested: &RequestPartitionData,
         isr: &[(BrokerId, BrokerEpoch)],
     ) -> Result<LeaderRecovery, ErrorCode> {
-        let epoch = LeaderEpoch(asked.leader_epoch);
+        let epoch = LeaderEpoch(requested.leader_epoch);
         // A broker that knows a higher epoch has seen a newer controller.
-        if epoch > partition.leader_epoch || asked.partition_epoch > partition.partition_epoch {
+        if epoch > partition.leader_epoch || requested.partition_epoch > partition.partition_epoch {
             return Err(ErrorCode::NotController);
         }
         if epoch < partition.leader_epoch {
@@ -302,7 +304,7 @@ impl Turn<'_> {
         if broker != partition.leader {
             return Err(ErrorCode::InvalidRequest);
         }
-        if asked.partition_epoch < partition.partition_epoch {
+        if requested.partition_epoch < partition.partition_epoch {
             return Err(ErrorCode::InvalidUpdateVersion);
         }
         let distinct: BTreeSet<BrokerId> = isr.iter().map(|(id, _)| *id).collect();
@@ -315,7 +317,7 @@ impl Turn<'_> {
             return Err(ErrorCode::InvalidRequest);
         }
         let recovery =
-            LeaderRecovery::from_wire(asked.leader_recovery_state).ok_or(ErrorCode::InvalidRequest)?;
+            LeaderRecovery::from_wire(requested.leader_recovery_state).ok_or(ErrorCode::InvalidRequest)?;
         if recovery == LeaderRecovery::Recovering
             && (isr.len() > 1 || partition.recovery == LeaderRecovery::Recovered)
         {
@@ -351,11 +353,11 @@ impl Turn<'_> {
         }
         // Check the totals before placement, so that a request cannot force a large allocation.
         let (mut added, mut replicas) = (0_i64, 0_i64);
-        for asked in &request.topics {
-            let partitions = self.state().topic_named(&asked.name).map(|topic| &topic.partitions);
+        for requested in &request.topics {
+            let partitions = self.state().topic_named(&requested.name).map(|topic| &topic.partitions);
             let present = partitions.map_or(0, |partitions| partitions.len());
             let each = partitions.and_then(|all| all.values().next()).map_or(0, |first| first.replicas.len());
-            let count = i64::from(asked.count).saturating_sub(present as i64).max(0);
+            let count = i64::from(requested.count).saturating_sub(present as i64).max(0);
             added += count;
             replicas = replicas.saturating_add(count.saturating_mul(each as i64));
         }
@@ -364,13 +366,13 @@ impl Turn<'_> {
             return Err(Refusal::new(ErrorCode::PolicyViolation, text));
         }
         let mut texts = Texts::default();
-        let mut row = |name: &str, refusal: Option<&Refusal>| CreatePartitionsTopicResult {
+        let mut entry = |name: &str, error: Option<&Refusal>| CreatePartitionsTopicResult {
             name: own(name),
-            error_code: refusal.map_or(0, |r| r.code.code()),
-            error_message: texts.of(refusal),
+            error_code: error.map_or(0, |r| r.code.code()),
+            error_message: texts.of(error),
         };
         let twice = Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name.");
-        let mut results: Vec<_> = duplicates.iter().map(|name| row(name, Some(&twice))).collect();
+        let mut results: Vec<_> = duplicates.iter().map(|name| entry(name, Some(&twice))).collect();
         let mut records = Vec::new();
         for topic in request.topics.iter().filter(|t| !duplicates.contains(&*t.name)) {
             let outcome = if (caller.allows)(AclOperation::Alter, ResourceType::Topic, &topic.name) {
@@ -378,7 +380,7 @@ impl Turn<'_> {
             } else {
                 Err(Refusal::bare(ErrorCode::TopicAuthorizationFailed))
             };
-            results.push(row(&topic.name, outcome.err().as_ref()));
+            results.push(entry(&topic.name, outcome.err().as_ref()));
         }
         if request.validate_only {
             records.clear();
@@ -390,44 +392,44 @@ impl Turn<'_> {
     fn grow(
         &mut self,
         caller: &Caller<'_>,
-        asked: &CreatePartitionsTopic<'_>,
+        requested: &CreatePartitionsTopic<'_>,
         records: &mut Vec<Record>,
     ) -> Result<(), Refusal> {
         let topic = self
             .state()
-            .topic_named(&asked.name)
+            .topic_named(&requested.name)
             .cloned()
             .ok_or(Refusal::bare(ErrorCode::UnknownTopicOrPartition))?;
         let present = topic.partitions.len() as i32;
         let invalid = |text| Err(Refusal::new(ErrorCode::InvalidPartitions, text));
-        if asked.count == present {
+        if requested.count == present {
             return invalid(format!("Topic already has {present} partition(s)."));
         }
-        if asked.count < present {
+        if requested.count < present {
             return invalid(format!(
                 "The topic {} currently has {present} partition(s); {} would not be an increase.",
-                asked.name, asked.count
+                requested.name, requested.count
             ));
         }
-        self.protect_remote_metadata(&asked.name)?;
-        let additional = (asked.count - present) as usize;
+        self.protect_remote_metadata(&requested.name)?;
+        let additional = (requested.count - present) as usize;
         let replication = topic.partitions.values().next().map_or(1, |p| p.replicas.len());
-        let partitions = match &asked.assignments {
-            Some(rows) if rows.len() != additional => {
+        let partitions = match &requested.assignments {
+            Some(entries) if entries.len() != additional => {
                 let text = format!(
                     "Attempted to add {additional} additional partition(s), but only {} assignment(s) were specified.",
-                    rows.len()
+                    entries.len()
                 );
                 return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, text));
             }
-            Some(rows) => (rows.iter().zip(present..))
-                .map(|(row, index)| self.assigned_partition(index, &row.broker_ids, Some(replication)))
+            Some(entries) => (entries.iter().zip(present..))
+                .map(|(entry, index)| self.assigned_partition(index, &entry.broker_ids, Some(replication)))
                 .collect::<Result<Vec<_>, _>>()?,
             None => self
                 .place(additional, i16::try_from(replication).unwrap_or(i16::MAX))
                 .map_err(|reason| Refusal::new(ErrorCode::InvalidReplicationFactor, reason))?,
         };
-        self.mutate(caller, 3, additional)?;
+        self.charge_mutation_quota(caller, 3, additional)?;
         records.extend(partitions.into_iter().zip(present..).map(|(partition, index)| Record::Partition {
             topic: topic.id,
             index: PartitionIndex(index),
@@ -455,10 +457,10 @@ impl Turn<'_> {
         let mut directories = Vec::with_capacity(request.directories.len());
         for dir in &request.directories {
             let online = broker.has_online_dir(dir.id);
-            let topics = dir.topics.iter().map(|asked| {
-                let topic = self.state().topic(asked.topic_id);
+            let topics = dir.topics.iter().map(|requested| {
+                let topic = self.state().topic(requested.topic_id);
                 let rules = topic.map(|t| self.topic_rules(t));
-                let partitions = asked.partitions.iter().map(|p| {
+                let partitions = requested.partitions.iter().map(|p| {
                     let index = PartitionIndex(p.partition_index);
                     let code = match (topic, &rules) {
                         (Some(topic), Some(rules)) => match topic.partitions.get(&index) {
@@ -479,7 +481,7 @@ impl Turn<'_> {
                     };
                     dirs::ResponsePartitionData { partition_index: index.0, error_code: code.code() }
                 });
-                dirs::ResponseTopicData { topic_id: asked.topic_id, partitions: partitions.collect() }
+                dirs::ResponseTopicData { topic_id: requested.topic_id, partitions: partitions.collect() }
             });
             directories.push(dirs::ResponseDirectoryData { id: dir.id, topics: topics.collect() });
         }
@@ -519,7 +521,7 @@ impl Turn<'_> {
     }
 
     fn replicas_offline(&self, id: BrokerId, which: &BTreeSet<(Uuid, PartitionIndex)>) -> Vec<Record> {
-        let moved = Move { remove: Some(id), ..Move::default() };
+        let moved = BrokerTransition { remove: Some(id), ..BrokerTransition::default() };
         let one = |(topic, index): &(Uuid, PartitionIndex)| {
             let topic = self.state().topic(*topic)?;
             let partition = topic.partitions.get(index)?;

@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_placed_is_refused_in_kafkas_words() {
+    fn impossible_placement_returns_kafkas_message() {
         let err = |list: &[(i32, Option<&str>, bool)], n| {
             place(brokers(list).into_iter(), 1, n, &mut Rng::new(0)).unwrap_err()
         };

@@ -46,25 +46,25 @@ impl Turn<'_> {
     ) -> Result<Outcome, Refusal> {
         let mut records = Vec::new();
         // The response has one entry per entity. A duplicate is ignored and sets that entry's error.
-        let mut rows: Vec<(QuotaEntity, Result<(), Refusal>)> = Vec::with_capacity(request.entries.len());
-        let mut places = BTreeMap::new();
+        let mut results: Vec<(QuotaEntity, Result<(), Refusal>)> = Vec::with_capacity(request.entries.len());
+        let mut indexes = BTreeMap::new();
         for entry in &request.entries {
             let parts = entry.entity.iter();
             let entity = QuotaEntity::new(
                 parts.map(|p| (p.entity_type.to_string(), p.entity_name.as_deref().map(str::to_owned))),
             );
-            if let Some(&place) = places.get(&entity) {
+            if let Some(&index) = indexes.get(&entity) {
                 let text = format!("Ignoring duplicate entity {entity:?}");
-                let row: &mut (_, _) = &mut rows[place];
-                row.1 = Err(Refusal::new(ErrorCode::InvalidRequest, text));
+                let result: &mut (_, _) = &mut results[index];
+                result.1 = Err(Refusal::new(ErrorCode::InvalidRequest, text));
                 continue;
             }
-            places.insert(entity.clone(), rows.len());
+            indexes.insert(entity.clone(), results.len());
             let outcome = self.alter_quotas(&entity, entry).map(|new| records.extend(new));
-            rows.push((entity, outcome));
+            results.push((entity, outcome));
         }
         let mut texts = Texts::default();
-        let entries = rows.into_iter().map(|(entity, outcome)| ResponseEntryData {
+        let entries = results.into_iter().map(|(entity, outcome)| ResponseEntryData {
             error_code: outcome.as_ref().err().map_or(0, |r| r.code.code()),
             error_message: texts.of(outcome.as_ref().err()),
             entity: (entity.parts().iter())
@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quota_is_a_number_that_its_type_in_kafka_holds() {
+    fn quota_values_must_fit_their_kafka_type() {
         let keys =
             [("request_percentage", false), ("producer_byte_rate", true), ("connection_creation_rate", true)];
         let check = |value| keys.map(|(key, _)| check_quota(&keys, key, value).is_ok());

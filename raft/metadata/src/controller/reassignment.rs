@@ -35,13 +35,13 @@ impl Turn<'_> {
         let mut changed = BTreeSet::new();
         let mut responses = Vec::with_capacity(request.topics.len());
         let mut texts = Texts::default();
-        let mut row = |index: i32, refusal: Option<&Refusal>| ReassignablePartitionResponse {
+        let mut entry = |index: i32, error: Option<&Refusal>| ReassignablePartitionResponse {
             partition_index: index,
-            error_code: refusal.map_or(0, |r| r.code.code()),
-            error_message: texts.of(refusal),
+            error_code: error.map_or(0, |r| r.code.code()),
+            error_message: texts.of(error),
         };
-        for asked in &request.topics {
-            let partitions = match self.state().topic_named(&asked.name) {
+        for requested in &request.topics {
+            let partitions = match self.state().topic_named(&requested.name) {
                 Some(topic) => {
                     let rules = self.topic_rules(topic);
                     let reassign = |p: &ReassignablePartition| {
@@ -50,7 +50,7 @@ impl Turn<'_> {
                         let may_resize = request.allow_replication_factor_change;
                         let index = PartitionIndex(p.partition_index);
                         let outcome = self.reassign(topic, &rules, index, wanted.as_deref(), may_resize);
-                        let refusal = outcome.and_then(|change| {
+                        let error = outcome.and_then(|change| {
                             // Two changes computed from the same state could conflict.
                             if change.is_some() && !changed.insert((topic.id, index)) {
                                 return Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate partition."));
@@ -58,17 +58,17 @@ impl Turn<'_> {
                             records.extend(change.map(|c| Record::PartitionChange(Box::new(c))));
                             Ok(())
                         });
-                        row(index.0, refusal.err().as_ref())
+                        entry(index.0, error.err().as_ref())
                     };
-                    asked.partitions.iter().map(reassign).collect()
+                    requested.partitions.iter().map(reassign).collect()
                 }
                 None => {
-                    let text = format!("Unable to find a topic named {}.", asked.name);
+                    let text = format!("Unable to find a topic named {}.", requested.name);
                     let unknown = Refusal::new(ErrorCode::UnknownTopicOrPartition, text);
-                    asked.partitions.iter().map(|p| row(p.partition_index, Some(&unknown))).collect()
+                    requested.partitions.iter().map(|p| entry(p.partition_index, Some(&unknown))).collect()
                 }
             };
-            responses.push(ReassignableTopicResponse { name: own(&asked.name), partitions });
+            responses.push(ReassignableTopicResponse { name: own(&requested.name), partitions });
         }
         if records.len() > RECORDS_PER_REQUEST_MAX {
             return Err(too_large());
@@ -192,9 +192,9 @@ impl Turn<'_> {
                     add(topic, topic.partitions.iter().filter_map(|(i, p)| ongoing(*i, p)).collect());
                 }
             }
-            Some(asked) => {
+            Some(requested) => {
                 for (topic, indexes) in
-                    asked.iter().filter_map(|t| Some((state.topic_named(&t.name)?, &t.partition_indexes)))
+                    requested.iter().filter_map(|t| Some((state.topic_named(&t.name)?, &t.partition_indexes)))
                 {
                     let found = indexes.iter().filter_map(|i| {
                         let index = PartitionIndex(*i);

@@ -40,10 +40,10 @@ impl Turn<'_> {
         let mut texts = Texts::default();
         let mut results = Vec::with_capacity(request.creations.len());
         for creation in &request.creations {
-            if let Err(refusal) = check_creation(creation, self.level().has_cidr_acls()) {
+            if let Err(error) = check_creation(creation, self.level().has_cidr_acls()) {
                 results.push(AclCreationResult {
-                    error_code: refusal.code.code(),
-                    error_message: texts.of(Some(&refusal)),
+                    error_code: error.code.code(),
+                    error_message: texts.of(Some(&error)),
                 });
                 continue;
             }
@@ -129,8 +129,8 @@ impl Turn<'_> {
         Ok(ScramKey { mechanism, user: user.to_owned() })
     }
 
-    fn delete_scram(&self, asked: &scram::ScramCredentialDeletion<'_>) -> Result<Record, Refusal> {
-        let key = self.check_scram(&asked.name, asked.mechanism)?;
+    fn delete_scram(&self, requested: &scram::ScramCredentialDeletion<'_>) -> Result<Record, Refusal> {
+        let key = self.check_scram(&requested.name, requested.mechanism)?;
         if !self.state().scram.contains_key(&key) {
             let text = "Attempt to delete a user credential that does not exist";
             return Err(Refusal::new(ErrorCode::ResourceNotFound, text));
@@ -138,22 +138,22 @@ impl Turn<'_> {
         Ok(Record::RemoveScram { key })
     }
 
-    fn upsert_scram(&self, asked: &scram::ScramCredentialUpsertion<'_>) -> Result<Record, Refusal> {
-        let key = self.check_scram(&asked.name, asked.mechanism)?;
+    fn upsert_scram(&self, requested: &scram::ScramCredentialUpsertion<'_>) -> Result<Record, Refusal> {
+        let key = self.check_scram(&requested.name, requested.mechanism)?;
         let unacceptable = |text: &'static str| Err(Refusal::new(ErrorCode::UnacceptableCredential, text));
-        if asked.iterations < *ITERATIONS.start() {
+        if requested.iterations < *ITERATIONS.start() {
             return unacceptable("Too few iterations");
         }
-        if asked.iterations > *ITERATIONS.end() {
+        if requested.iterations > *ITERATIONS.end() {
             return unacceptable("Too many iterations");
         }
         let hash = Hash::by_code(key.mechanism).expect("`check_scram` knows the mechanism");
-        let (stored_key, server_key) = scram_keys(hash, &asked.salted_password);
+        let (stored_key, server_key) = scram_keys(hash, &requested.salted_password);
         let credential = ScramCredential {
-            salt: asked.salt.to_vec(),
+            salt: requested.salt.to_vec(),
             stored_key,
             server_key,
-            iterations: asked.iterations,
+            iterations: requested.iterations,
         };
         Ok(Record::ScramCredential { key, credential: Arc::new(credential) })
     }

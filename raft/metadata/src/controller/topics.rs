@@ -9,7 +9,7 @@ use super::election::new_partition;
 use super::placement::{self, Usable};
 use super::{Outcome, RECORDS_PER_REQUEST_MAX, REPLICAS_PER_REQUEST_MAX, Refusal, Turn, undelete};
 use crate::config::alter;
-use crate::config::policy::Asked;
+use crate::config::policy::TopicSpec;
 use crate::config::topic::created_configs;
 use crate::image::ConfigMap;
 use crate::records::{Record, Resource};
@@ -47,18 +47,18 @@ impl Turn<'_> {
         }
         let all = caller.allows_cluster(AclOperation::Create);
         let allowed = |name: &str| all || (caller.allows)(AclOperation::Create, ResourceType::Topic, name);
-        let mut refused: Vec<(&str, Refusal)> = Vec::new();
+        let mut rejected: Vec<(&str, Refusal)> = Vec::new();
         let mut wanted = Vec::new();
         for name in &duplicates {
-            refused.push((name, Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name.")));
+            rejected.push((name, Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name.")));
         }
         for topic in request.topics.iter().filter(|t| !duplicates.contains(&*t.name)) {
             let name = &*topic.name;
             if name == CLUSTER_METADATA_TOPIC {
                 let text = format!("Creation of internal topic {CLUSTER_METADATA_TOPIC} is prohibited.");
-                refused.push((name, Refusal::new(ErrorCode::InvalidRequest, text)));
+                rejected.push((name, Refusal::new(ErrorCode::InvalidRequest, text)));
             } else if !allowed(name) {
-                refused
+                rejected
                     .push((name, Refusal::new(ErrorCode::TopicAuthorizationFailed, "Authorization failed.")));
             } else {
                 wanted.push(topic);
@@ -67,24 +67,25 @@ impl Turn<'_> {
         self.check_totals(&wanted)?;
         let colliding = self.colliding_topics(&wanted);
         let mut texts = Texts::default();
-        let mut refused_topic = |name: &str, refusal: &Refusal| CreatableTopicResult {
+        let mut rejected_topic = |name: &str, error: &Refusal| CreatableTopicResult {
             name: own(name),
-            error_code: refusal.code.code(),
-            error_message: texts.of(Some(refusal)),
+            error_code: error.code.code(),
+            error_message: texts.of(Some(error)),
             ..Default::default()
         };
         let mut records = Vec::new();
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in wanted {
-            match self.create_topic(caller, topic, undelete::asked(request), &colliding, &mut records) {
+            match self.create_topic(caller, topic, undelete::requested_id(request), &colliding, &mut records)
+            {
                 Ok(result) => topics.push(result),
-                Err(refusal) => topics.push(refused_topic(&topic.name, &refusal)),
+                Err(error) => topics.push(rejected_topic(&topic.name, &error)),
             }
             if records.len() > RECORDS_PER_REQUEST_MAX {
                 return Err(too_large());
             }
         }
-        topics.extend(refused.iter().map(|(name, refusal)| refused_topic(name, refusal)));
+        topics.extend(rejected.iter().map(|(name, error)| rejected_topic(name, error)));
         if request.validate_only {
             records.clear();
         }
@@ -137,9 +138,9 @@ impl Turn<'_> {
             let (id, configs, partitions) = self.undeleted(name, id)?;
             (Some(id), configs, partitions)
         } else {
-            let asked: Vec<(&str, Option<&str>)> =
+            let requested: Vec<(&str, Option<&str>)> =
                 topic.configs.iter().map(|c| (&*c.name, c.value.as_deref())).collect();
-            let configs = alter::create_topic(&self.active.layers, &asked)?;
+            let configs = alter::create_topic(&self.active.layers, &requested)?;
             let partitions = if topic.assignments.is_empty() {
                 self.place_topic(topic)?
             } else {
@@ -149,7 +150,7 @@ impl Turn<'_> {
             (None, configs, partitions)
         };
         let resource = Resource::topic(name);
-        self.mutate(caller, 6, partitions.len())?;
+        self.charge_mutation_quota(caller, 6, partitions.len())?;
         let id = id.unwrap_or_else(|| Uuid::random(self.rng));
         let mut result =
             CreatableTopicResult { name: own(name), topic_id: id, error_message: None, ..Default::default() };
@@ -189,15 +190,15 @@ impl Turn<'_> {
             (None, -1) => i64::from(self.settings.default_replication),
             (None, replicas) => i64::from(replicas),
         };
-        let asked = if policies.on_create {
-            Asked { partitions: Some(partitions as i64), replicas: Some(replicas), configs: &configs }
+        let requested = if policies.on_create {
+            TopicSpec { partitions: Some(partitions as i64), replicas: Some(replicas), configs: &configs }
         } else if policies.on_alter && !configs.is_empty() {
-            Asked { configs: &configs, ..Asked::default() }
+            TopicSpec { configs: &configs, ..TopicSpec::default() }
         } else {
             return Ok(());
         };
         let name = &*topic.name;
-        policies.check(name, asked).map_err(|why| Refusal::new(ErrorCode::PolicyViolation, why))
+        policies.check(name, requested).map_err(|why| Refusal::new(ErrorCode::PolicyViolation, why))
     }
 
     fn check_new_name(&self, name: &str, colliding: &BTreeMap<String, Arc<str>>) -> Result<(), Refusal> {
@@ -424,90 +425,109 @@ impl Turn<'_> {
         if !request.topics.is_empty() || !request.topic_names.is_empty() {
             check_timeout(request.timeout_ms)?;
         }
-        let mut rows: Vec<(Option<&str>, Uuid, Refusal)> = Vec::new();
+        let mut entries: Vec<(Option<&str>, Uuid, Refusal)> = Vec::new();
         let invalid = |text: &'static str| Refusal::new(ErrorCode::InvalidRequest, text);
         let (mut names, mut ids) = (Counted::default(), Counted::default());
         request.topic_names.iter().for_each(|name| names.add(&**name));
         for topic in &request.topics {
             match (topic.name.as_deref(), topic.topic_id) {
                 (None, Uuid::ZERO) => {
-                    rows.push((None, Uuid::ZERO, invalid("Neither topic name nor id were specified.")));
+                    entries.push((None, Uuid::ZERO, invalid("Neither topic name nor id were specified.")));
                 }
                 (None, id) => ids.add(id),
                 (Some(name), Uuid::ZERO) => names.add(name),
                 (Some(name), id) => {
-                    rows.push((Some(name), id, invalid("You may not specify both topic name and topic id.")));
+                    entries.push((
+                        Some(name),
+                        id,
+                        invalid("You may not specify both topic name and topic id."),
+                    ));
                 }
             }
         }
-        rows.extend(names.repeated().map(|name| (Some(name), Uuid::ZERO, invalid("Duplicate topic name."))));
-        rows.extend(ids.repeated().map(|id| (None, id, invalid("Duplicate topic id."))));
+        entries
+            .extend(names.repeated().map(|name| (Some(name), Uuid::ZERO, invalid("Duplicate topic name."))));
+        entries.extend(ids.repeated().map(|id| (None, id, invalid("Duplicate topic id."))));
 
         let all = caller.allows_cluster(AclOperation::Delete);
         let may = |operation, name: &str| all || (caller.allows)(operation, ResourceType::Topic, name);
         let state = &self.active.state;
         // The topics to delete, with their names for the response.
-        let mut doomed: BTreeMap<Uuid, &str> = BTreeMap::new();
+        let mut to_delete: BTreeMap<Uuid, &str> = BTreeMap::new();
         for id in ids.once() {
             match state.topic(id) {
-                None => rows.push((None, id, coded(ErrorCode::UnknownTopicId))),
+                None => entries.push((None, id, with_default_message(ErrorCode::UnknownTopicId))),
                 Some(topic) if !may(AclOperation::Delete, &topic.name) => {
                     let shown = may(AclOperation::Describe, &topic.name).then_some(&*topic.name);
-                    rows.push((shown, id, coded(ErrorCode::TopicAuthorizationFailed)));
+                    entries.push((shown, id, with_default_message(ErrorCode::TopicAuthorizationFailed)));
                 }
                 Some(topic) => {
-                    doomed.insert(id, &topic.name);
+                    to_delete.insert(id, &topic.name);
                 }
             }
         }
         for name in names.once() {
             let topic = state.topic_named(name);
             if !may(AclOperation::Describe, name) {
-                rows.push((Some(name), Uuid::ZERO, coded(ErrorCode::TopicAuthorizationFailed)));
+                entries.push((
+                    Some(name),
+                    Uuid::ZERO,
+                    with_default_message(ErrorCode::TopicAuthorizationFailed),
+                ));
             } else if let Some(topic) = topic {
                 if !may(AclOperation::Delete, name) {
-                    rows.push((Some(name), Uuid::ZERO, coded(ErrorCode::TopicAuthorizationFailed)));
-                } else if doomed.remove(&topic.id).is_some() || ids.is_repeated(&topic.id) {
+                    entries.push((
+                        Some(name),
+                        Uuid::ZERO,
+                        with_default_message(ErrorCode::TopicAuthorizationFailed),
+                    ));
+                } else if to_delete.remove(&topic.id).is_some() || ids.is_repeated(&topic.id) {
                     let text = "The provided topic name maps to an ID that was already supplied.";
-                    rows.push((Some(name), topic.id, invalid(text)));
+                    entries.push((Some(name), topic.id, invalid(text)));
                 } else {
-                    doomed.insert(topic.id, name);
+                    to_delete.insert(topic.id, name);
                 }
             } else {
-                rows.push((Some(name), Uuid::ZERO, coded(ErrorCode::UnknownTopicOrPartition)));
+                entries.push((
+                    Some(name),
+                    Uuid::ZERO,
+                    with_default_message(ErrorCode::UnknownTopicOrPartition),
+                ));
             }
         }
-        if doomed.len() > RECORDS_PER_REQUEST_MAX {
+        if to_delete.len() > RECORDS_PER_REQUEST_MAX {
             return Err(too_large());
         }
         let mut texts = Texts::default();
-        let mut responses: Vec<_> = rows
+        let mut responses: Vec<_> = entries
             .into_iter()
-            .map(|(name, topic_id, refusal)| DeletableTopicResult {
+            .map(|(name, topic_id, error)| DeletableTopicResult {
                 name: name.map(own),
                 topic_id,
-                error_code: refusal.code.code(),
-                error_message: texts.of(Some(&refusal)),
+                error_code: error.code.code(),
+                error_message: texts.of(Some(&error)),
             })
             .collect();
-        let sized = doomed.into_iter().map(|(id, name)| {
+        let sized = to_delete.into_iter().map(|(id, name)| {
             let count = state.topic(id).map_or(0, |topic| topic.partitions.len());
             (id, own(name), count)
         });
-        let doomed: Vec<_> = sized.collect();
-        let mut records = Vec::with_capacity(doomed.len());
-        for (topic_id, name, count) in doomed {
-            let refusal =
-                self.protect_remote_metadata(&name).and_then(|()| self.mutate(caller, 5, count)).err();
-            if refusal.is_none() {
+        let to_delete: Vec<_> = sized.collect();
+        let mut records = Vec::with_capacity(to_delete.len());
+        for (topic_id, name, count) in to_delete {
+            let error = self
+                .protect_remote_metadata(&name)
+                .and_then(|()| self.charge_mutation_quota(caller, 5, count))
+                .err();
+            if error.is_none() {
                 self.remember_deleted(topic_id);
                 records.push(Record::RemoveTopic { id: topic_id });
             }
             responses.push(DeletableTopicResult {
                 name: Some(name),
                 topic_id,
-                error_code: refusal.as_ref().map_or(0, |refusal| refusal.code.code()),
-                error_message: texts.of(refusal.as_ref()),
+                error_code: error.as_ref().map_or(0, |error| error.code.code()),
+                error_message: texts.of(error.as_ref()),
             });
         }
         // Sort, so that the order does not reveal whether an unauthorized topic exists.
@@ -545,7 +565,7 @@ impl<K: Ord + Copy> Counted<K> {
 }
 
 /// Builds an error with a default message, for cases where Kafka returns one.
-pub(super) fn coded(code: ErrorCode) -> Refusal {
+pub(super) fn with_default_message(code: ErrorCode) -> Refusal {
     let text = match code {
         ErrorCode::UnknownTopicId => "This server does not host this topic ID.",
         ErrorCode::UnknownTopicOrPartition => "This server does not host this topic-partition.",

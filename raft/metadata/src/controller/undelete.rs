@@ -31,7 +31,7 @@ pub(super) struct Deleted {
 }
 
 /// Returns the value of [`UNDELETE`] if it is the only config of the request's only topic.
-pub(super) fn asked<'a>(request: &'a CreateTopicsRequest<'_>) -> Option<&'a str> {
+pub(super) fn requested_id<'a>(request: &'a CreateTopicsRequest<'_>) -> Option<&'a str> {
     let [topic] = &request.topics[..] else { return None };
     let [config] = &topic.configs[..] else { return None };
     config.value.as_deref().filter(|_| config.name == UNDELETE)
@@ -63,7 +63,7 @@ impl Turn<'_> {
         caller: &Caller<'_>,
         request: &CreateTopicsRequest<'_>,
     ) -> Option<Outcome> {
-        let id = Uuid::parse(asked(request)?)?;
+        let id = Uuid::parse(requested_id(request)?)?;
         let is_query = request.validate_only && request.topics[0].name.is_empty();
         if !is_query || !caller.allows_cluster(AclOperation::ClusterAction) {
             return None;
@@ -103,23 +103,25 @@ impl Turn<'_> {
         name: &str,
         id: &str,
     ) -> Result<(Uuid, ConfigMap, Vec<Partition>), Refusal> {
-        let is_meant =
+        let is_match =
             |topic: &Topic| *topic.name == *name && (id.is_empty() || Uuid::parse(id) == Some(topic.id));
-        let meant = self.active.deleted.topics.iter().filter(|(topic, ..)| is_meant(topic));
+        let candidates = self.active.deleted.topics.iter().filter(|(topic, ..)| is_match(topic));
         // A topic that was deleted twice is restored from its last deletion.
         let mut ids = BTreeSet::new();
-        let meant: Vec<_> =
-            meant.rev().filter(|(topic, .., until)| ids.insert(topic.id) && self.now.mono < *until).collect();
-        if meant.len() > 1 {
+        let candidates: Vec<_> = candidates
+            .rev()
+            .filter(|(topic, .., until)| ids.insert(topic.id) && self.now.mono < *until)
+            .collect();
+        if candidates.len() > 1 {
             let ids: Vec<String> =
-                meant.iter().rev().take(10).map(|(topic, ..)| topic.id.to_string()).collect();
+                candidates.iter().rev().take(10).map(|(topic, ..)| topic.id.to_string()).collect();
             let text = format!(
                 "Several topics '{name}' were deleted. Their ids for --topic-id, oldest first: {}",
                 ids.join(" ")
             );
             return Err(Refusal::new(ErrorCode::InvalidRequest, text));
         }
-        let Some((topic, configs, deleted_at, _)) = meant.first() else {
+        let Some((topic, configs, deleted_at, _)) = candidates.first() else {
             let text = format!(
                 "Topic '{name}' was not deleted by this controller within log.segment.delete.delay.ms."
             );

@@ -94,7 +94,7 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("segment.ms", By(segments_end_by_their_records_times)),
     (
         "unclean.leader.election.enable",
-        In(CONTROLLER, "a_replica_that_is_not_in_sync_leads_once_its_topic_allows_it"),
+        In(CONTROLLER, "unclean_leader_election_enable_elects_an_out_of_sync_replica"),
     ),
 ];
 

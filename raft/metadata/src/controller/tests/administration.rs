@@ -99,7 +99,7 @@ fn configs_are_changed_by_resource() {
 }
 
 #[test]
-fn the_minimum_in_sync_is_one_for_all_brokers_while_replicas_stay_eligible() {
+fn elr_requires_a_cluster_level_min_insync_replicas() {
     let mut s = Script::with_brokers(2);
     let replicas = CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![1, 2] };
     s.create(&[CreatableTopic { assignments: vec![replicas], ..topic("t", -1, -1) }]).committed();
@@ -117,7 +117,7 @@ fn the_minimum_in_sync_is_one_for_all_brokers_while_replicas_stay_eligible() {
             answer 8 4 "1" 40 Broker-level min.insync.replicas cannot be altered while ELR is enabled.
         "#]]);
     // A replica that leaves the ISR now joins the ELR. Changing the topic's minimum clears the ELR.
-    s.beat(2, |r| r.want_fence = true)
+    s.heartbeat(2, |r| r.want_fence = true)
         .alter(vec![changes(2, "t", &[("min.insync.replicas", 0, Some("1"))])])
         .committed()
         .expect(&expect![[r#"
@@ -139,10 +139,10 @@ fn the_minimum_in_sync_is_one_for_all_brokers_while_replicas_stay_eligible() {
 fn producer_ids_are_given_out_in_blocks_to_registered_brokers() {
     let mut s = Script::with_brokers(1);
     let epoch = s.controller.state().unwrap().brokers.get(&BrokerId(1)).unwrap().epoch.0;
-    let ask = |broker_epoch| AllocateProducerIdsRequest { broker_id: 1, broker_epoch };
-    s.request(0, Request::AllocateProducerIds(&ask(epoch)))
-        .request(0, Request::AllocateProducerIds(&ask(epoch)))
-        .request(0, Request::AllocateProducerIds(&ask(epoch + 1)))
+    let send = |broker_epoch| AllocateProducerIdsRequest { broker_id: 1, broker_epoch };
+    s.request(0, Request::AllocateProducerIds(&send(epoch)))
+        .request(0, Request::AllocateProducerIds(&send(epoch)))
+        .request(0, Request::AllocateProducerIds(&send(epoch + 1)))
         .committed()
         .expect(&expect![[r#"
             propose @9
@@ -156,7 +156,7 @@ fn producer_ids_are_given_out_in_blocks_to_registered_brokers() {
 }
 
 #[test]
-fn the_leader_changes_the_isr_and_is_told_what_it_became() {
+fn alter_partition_returns_the_new_isr() {
     let mut s = Script::with_brokers(3);
     let replicas = CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![1, 2, 3] };
     s.create(&[CreatableTopic { assignments: vec![replicas], ..topic("t", -1, -1) }]).committed();
@@ -164,12 +164,12 @@ fn the_leader_changes_the_isr_and_is_told_what_it_became() {
     let state = s.controller.state().unwrap();
     let epochs: Vec<i64> = state.brokers.values().map(|b| b.epoch.0).collect();
     let topic_id = state.topic_named("t").unwrap().id;
-    let ask = |s: &mut Script,
-               broker: i32,
-               leader_epoch,
-               partition_epoch,
-               isr: &[i32],
-               change: &dyn Fn(&mut RequestPartitionData)| {
+    let send = |s: &mut Script,
+                broker: i32,
+                leader_epoch,
+                partition_epoch,
+                isr: &[i32],
+                change: &dyn Fn(&mut RequestPartitionData)| {
         let mut partition = RequestPartitionData {
             partition_index: 0,
             leader_epoch,
@@ -190,19 +190,19 @@ fn the_leader_changes_the_isr_and_is_told_what_it_became() {
         };
         s.request(3, Request::AlterPartition(&request));
     };
-    ask(&mut s, 1, 0, 0, &[1, 2], &|_| {});
-    ask(&mut s, 1, 0, 0, &[1], &|_| {});
-    ask(&mut s, 1, 0, 2, &[1], &|_| {});
-    ask(&mut s, 1, 1, 1, &[1], &|_| {});
-    ask(&mut s, 2, 0, 1, &[2], &|_| {});
-    ask(&mut s, 1, 0, 1, &[2, 3], &|_| {});
-    ask(&mut s, 1, 0, 1, &[1, 1], &|_| {});
-    ask(&mut s, 1, 0, 1, &[1, 9], &|_| {});
-    ask(&mut s, 1, 0, 1, &[], &|_| {});
-    ask(&mut s, 1, 0, 1, &[1], &|p| p.leader_recovery_state = 1);
-    ask(&mut s, 1, 0, 1, &[1], &|p| p.partition_index = 4);
-    ask(&mut s, 1, 0, 1, &[1, 3], &|p| p.new_isr_with_epochs[1].broker_epoch = 1);
-    ask(&mut s, 1, 0, 1, &[1, 2, 3], &|_| {});
+    send(&mut s, 1, 0, 0, &[1, 2], &|_| {});
+    send(&mut s, 1, 0, 0, &[1], &|_| {});
+    send(&mut s, 1, 0, 2, &[1], &|_| {});
+    send(&mut s, 1, 1, 1, &[1], &|_| {});
+    send(&mut s, 2, 0, 1, &[2], &|_| {});
+    send(&mut s, 1, 0, 1, &[2, 3], &|_| {});
+    send(&mut s, 1, 0, 1, &[1, 1], &|_| {});
+    send(&mut s, 1, 0, 1, &[1, 9], &|_| {});
+    send(&mut s, 1, 0, 1, &[], &|_| {});
+    send(&mut s, 1, 0, 1, &[1], &|p| p.leader_recovery_state = 1);
+    send(&mut s, 1, 0, 1, &[1], &|p| p.partition_index = 4);
+    send(&mut s, 1, 0, 1, &[1, 3], &|p| p.new_isr_with_epochs[1].broker_epoch = 1);
+    send(&mut s, 1, 0, 1, &[1, 2, 3], &|_| {});
     s.committed().expect(&expect![[r#"
         propose @15
           Change 0 isr [1, 2]
@@ -225,7 +225,7 @@ fn the_leader_changes_the_isr_and_is_told_what_it_became() {
 }
 
 #[test]
-fn topics_grow_and_leaders_are_elected_on_demand() {
+fn create_partitions_and_elect_leaders_validate_each_entry() {
     let mut s = Script::with_brokers(2);
     let replicas = CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![1, 2] };
     s.create(&[CreatableTopic { assignments: vec![replicas], ..topic("t", -1, -1) }]).committed();
@@ -266,7 +266,7 @@ fn topics_grow_and_leaders_are_elected_on_demand() {
         answer 13 "t" 44 Excessively large number of additional partitions per request.
         answer 14 "t" ok
     "#]]);
-    s.beat(1, |r| r.want_fence = true).beat(1, |_| {}).committed();
+    s.heartbeat(1, |r| r.want_fence = true).heartbeat(1, |_| {}).committed();
     s.effects.clear();
     let elect = |s: &mut Script, election_type, partitions: Option<Vec<i32>>| {
         let topic_partitions =
@@ -290,7 +290,7 @@ fn replicas_move_by_reassignment_and_back() {
     let replicas = CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![1, 2] };
     s.create(&[CreatableTopic { assignments: vec![replicas], ..topic("t", -1, -1) }]).committed();
     s.effects.clear();
-    let ask = |s: &mut Script, replicas: Option<Vec<i32>>, may_resize| {
+    let send = |s: &mut Script, replicas: Option<Vec<i32>>, may_resize| {
         let partitions = vec![ReassignablePartition { partition_index: 0, replicas }];
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: 1000,
@@ -300,11 +300,11 @@ fn replicas_move_by_reassignment_and_back() {
         s.request(1, Request::AlterPartitionReassignments(&request));
         s.request(0, Request::ListPartitionReassignments(&ListPartitionReassignmentsRequest::default()));
     };
-    ask(&mut s, None, true);
-    ask(&mut s, Some(vec![3, 1, 2]), false);
-    ask(&mut s, Some(vec![3, 1]), true);
-    ask(&mut s, None, true);
-    ask(&mut s, Some(vec![2, 1]), true);
+    send(&mut s, None, true);
+    send(&mut s, Some(vec![3, 1, 2]), false);
+    send(&mut s, Some(vec![3, 1]), true);
+    send(&mut s, None, true);
+    send(&mut s, Some(vec![2, 1]), true);
     s.committed().expect(&expect![[r#"
         answer 8 85 -
         answer 9 []
@@ -326,9 +326,9 @@ fn replicas_move_by_reassignment_and_back() {
 }
 
 #[test]
-fn levels_change_on_request_alone_and_never_lose_metadata() {
+fn update_features_rejects_unsupported_or_lossy_changes() {
     let mut s = Script::with_brokers(1);
-    let ask = |s: &mut Script, feature: &'static str, level, upgrade_type| {
+    let send = |s: &mut Script, feature: &'static str, level, upgrade_type| {
         let update = FeatureUpdateKey {
             feature: feature.into(),
             max_version_level: level,
@@ -339,17 +339,17 @@ fn levels_change_on_request_alone_and_never_lose_metadata() {
             UpdateFeaturesRequest { timeout_ms: 1000, feature_updates: vec![update], validate_only: false };
         s.request(2, Request::UpdateFeatures(&request));
     };
-    ask(&mut s, "group.version", 99, 1);
-    ask(&mut s, "group.version", 1, 1);
-    ask(&mut s, "transaction.version", 1, 1);
-    ask(&mut s, "transaction.version", 1, 2);
-    ask(&mut s, "transaction.version", 2, 2);
-    ask(&mut s, "metadata.version", 30, 2);
-    ask(&mut s, "metadata.version", 30, 3);
-    ask(&mut s, "nonsense", 1, 1);
-    ask(&mut s, "transaction.version", -1, 1);
-    ask(&mut s, "eligible.leader.replicas.version", 0, 2);
-    ask(&mut s, "eligible.leader.replicas.version", 1, 1);
+    send(&mut s, "group.version", 99, 1);
+    send(&mut s, "group.version", 1, 1);
+    send(&mut s, "transaction.version", 1, 1);
+    send(&mut s, "transaction.version", 1, 2);
+    send(&mut s, "transaction.version", 2, 2);
+    send(&mut s, "metadata.version", 30, 2);
+    send(&mut s, "metadata.version", 30, 3);
+    send(&mut s, "nonsense", 1, 1);
+    send(&mut s, "transaction.version", -1, 1);
+    send(&mut s, "eligible.leader.replicas.version", 0, 2);
+    send(&mut s, "eligible.leader.replicas.version", 1, 1);
     s.committed().expect(&expect![[r#"
         answer 3 95 The update failed for all features since the following feature had an error: Invalid update version 99 for feature group.version. Local controller 1 only supports versions 0-1
         answer 4 95 The update failed for all features since the following feature had an error: Invalid update version 1 for feature group.version. Broker 1 does not support this feature.
@@ -416,7 +416,7 @@ fn quotas_are_set_by_entity() {
 }
 
 #[test]
-fn a_broker_tells_where_its_replicas_lie_and_which_dirs_are_gone() {
+fn replicas_in_offline_log_dirs_leave_the_isr() {
     let mut s = Script::with_brokers(2);
     let replicas = |index| CreatableReplicaAssignment { partition_index: index, broker_ids: vec![1, 2] };
     s.create(&[CreatableTopic { assignments: vec![replicas(0), replicas(1)], ..topic("t", -1, -1) }])
@@ -447,7 +447,7 @@ fn a_broker_tells_where_its_replicas_lie_and_which_dirs_are_gone() {
           Change 1 isr [2] leader 2
         answer 6 ok; 3 -; ok
     "#]]);
-    s.beat(1, |r| r.offline_log_dirs = vec![Uuid([101; 16])]).committed().expect(&expect![[r#"
+    s.heartbeat(1, |r| r.offline_log_dirs = vec![Uuid([101; 16])]).committed().expect(&expect![[r#"
         propose @16
           Change 0 isr [2] leader 2
         answer 7 ok caught up true fenced false shut down false
@@ -455,7 +455,7 @@ fn a_broker_tells_where_its_replicas_lie_and_which_dirs_are_gone() {
 }
 
 #[test]
-fn a_replica_whose_log_dir_was_left_out_leads_again_from_the_one_it_is_put_in() {
+fn assign_replicas_to_dirs_restores_an_offline_leader() {
     let mut s = Script::with_brokers(1);
     s.create(&[topic("t", 1, 1)]).committed();
     s.effects.clear();
@@ -490,7 +490,7 @@ fn a_replica_whose_log_dir_was_left_out_leads_again_from_the_one_it_is_put_in() 
 }
 
 #[test]
-fn a_broker_that_is_gone_for_good_is_taken_out_of_every_partition() {
+fn unregister_broker_removes_it_from_every_isr() {
     let mut s = Script::with_brokers(2);
     let replicas = CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![2, 1] };
     s.create(&[CreatableTopic { assignments: vec![replicas], ..topic("t", -1, -1) }]).committed();
@@ -513,7 +513,7 @@ fn a_broker_that_is_gone_for_good_is_taken_out_of_every_partition() {
 }
 
 #[test]
-fn access_control_entries_are_made_once_and_deleted_by_filter() {
+fn acls_are_created_once_and_deleted_by_filter() {
     let mut s = Script::with_brokers(1);
     let creation = |name: &'static str, operation| AclCreation {
         resource_type: 2,
@@ -582,7 +582,7 @@ fn access_control_entries_are_made_once_and_deleted_by_filter() {
 }
 
 #[test]
-fn of_a_password_only_what_scram_keeps_is_written() {
+fn alter_user_scram_credentials_writes_only_valid_changes() {
     let mut s = Script::with_brokers(1);
     let upsertion = |name: &'static str, mechanism, iterations| ScramCredentialUpsertion {
         name: name.into(),
@@ -592,11 +592,11 @@ fn of_a_password_only_what_scram_keeps_is_written() {
         salted_password: vec![7; 32].into(),
     };
     let delete = |name: &'static str, mechanism| ScramCredentialDeletion { name: name.into(), mechanism };
-    let ask = |s: &mut Script, deletions, upsertions| {
+    let send = |s: &mut Script, deletions, upsertions| {
         let request = AlterUserScramCredentialsRequest { deletions, upsertions };
         s.request(0, Request::AlterUserScramCredentials(&request));
     };
-    ask(
+    send(
         &mut s,
         vec![delete("missing", 1)],
         vec![
@@ -609,7 +609,7 @@ fn of_a_password_only_what_scram_keeps_is_written() {
             upsertion("other", 3, 4096),
         ],
     );
-    ask(&mut s, vec![delete("user", 1)], vec![]);
+    send(&mut s, vec![delete("user", 1)], vec![]);
     s.committed().expect(&expect![[r#"
         propose @9
           ScramCredential { key: ScramKey { mechanism: 1, user: "user" }, credential: ScramCredential { iterations: 4096, .. } }
@@ -625,7 +625,7 @@ fn without_replica_in_sync() -> Script {
     let mut s = Script::with_brokers(2);
     s.create(&[topic("t", 1, 2)]).committed();
     for (id, is_fenced) in [(2, true), (1, true), (2, false)] {
-        s.beat(id, |r| r.want_fence = is_fenced).committed();
+        s.heartbeat(id, |r| r.want_fence = is_fenced).committed();
     }
     s
 }
@@ -635,12 +635,12 @@ fn leader_of_t(s: &Script) -> Option<i32> {
 }
 
 #[test]
-fn a_replica_that_is_not_in_sync_leads_once_its_topic_allows_it() {
+fn unclean_leader_election_enable_elects_an_out_of_sync_replica() {
     let mut s = without_replica_in_sync();
     for (allowed, leader) in [("false", -1), ("true", 2)] {
         s.alter(vec![changes(2, "t", &[("unclean.leader.election.enable", 0, Some(allowed))])]);
         for _ in 0..=s.controller.settings.unclean_check_ms / 2_000 {
-            s.wait(2_000).beat(2, |_| {}).committed();
+            s.wait(2_000).heartbeat(2, |_| {}).committed();
         }
         assert_eq!(leader_of_t(&s), Some(leader));
     }
@@ -649,18 +649,18 @@ fn a_replica_that_is_not_in_sync_leads_once_its_topic_allows_it() {
 #[test]
 fn a_topic_is_undeleted_only_under_a_leader_that_was_in_sync() {
     let mut s = without_replica_in_sync();
-    s.beat(1, |_| {}).committed();
+    s.heartbeat(1, |_| {}).committed();
     let delete =
         DeleteTopicsRequest { topic_names: vec!["t".into()], timeout_ms: 1000, ..Default::default() };
     s.request(5, Request::DeleteTopics(&delete)).committed();
     let mut again = [topic("t", -1, -1)];
     again[0].configs = vec![CreatableTopicConfig { name: undelete::UNDELETE.into(), value: Some("".into()) }];
     for (is_fenced, leader) in [(true, None), (false, Some(1))] {
-        s.beat(1, |r| r.want_fence = is_fenced).create(&again).committed();
+        s.heartbeat(1, |r| r.want_fence = is_fenced).create(&again).committed();
         assert_eq!(leader_of_t(&s), leader);
     }
     s.request(5, Request::DeleteTopics(&delete)).committed().wait(10_000).committed();
-    s.register(1, 77, -1).committed().beat(1, |_| {}).committed().create(&again).committed();
+    s.register(1, 77, -1).committed().heartbeat(1, |_| {}).committed().create(&again).committed();
     assert!(s.controller.state().is_some_and(|state| state.alive_brokers().any(|broker| broker.id.0 == 1)));
     assert_eq!(leader_of_t(&s), None, "the broker has restarted");
 }

@@ -106,12 +106,12 @@ fn config_changes_are_logged_without_sensitive_or_unknown_values() {
 fn fencing_registration_and_elections_are_logged_with_their_reasons() {
     let mut s = replicated();
     assert!(s.register(4, 4, -1).logged().starts_with("registered new broker: broker=4 epoch="));
-    s.wait(5_000).beat(1, |_| {}).beat(3, |_| {}).committed().wait(5_000);
-    s.register(2, 9, -1).beat(2, |_| {}).propose_isr(vec![3, 2]);
-    s.beat(3, |r| r.want_shut_down = true);
+    s.wait(5_000).heartbeat(1, |_| {}).heartbeat(3, |_| {}).committed().wait(5_000);
+    s.register(2, 9, -1).heartbeat(2, |_| {}).propose_isr(vec![3, 2]);
+    s.heartbeat(3, |r| r.want_shut_down = true);
     let epoch = s.broker(2).epoch;
     s.event(Event::BrokerGone { id: BrokerId(2), epoch });
-    s.register(2, 10, epoch.0).beat(2, |_| {});
+    s.register(2, 10, epoch.0).heartbeat(2, |_| {});
     s.request(0, Request::UnregisterBroker(&UnregisterBrokerRequest { broker_id: 3 }));
     expect![[r#"
         partition leader changed: partition=t-0 leader=3 leader.epoch=1 isr=3 previous.leader=2 previous.isr=2,3 election=clean reason=broker session timed out broker=2
@@ -152,7 +152,7 @@ fn fencing_a_broker_of_100_000_partitions_logs_a_bounded_number_of_messages() {
     for name in ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k"] {
         s.create(&[topic(name, 9_092, 2)]).logged();
     }
-    s.beat(2, |r| r.want_fence = true);
+    s.heartbeat(2, |r| r.want_fence = true);
     let logged = s.logged();
     assert_eq!(logged.lines().count(), 1_001);
     assert!(logged.ends_with("partitions=100012 reason=broker requested fencing\n"));
@@ -182,7 +182,7 @@ fn suppressed_messages_are_summarised_when_their_minute_ends() {
 #[test]
 fn heartbeats_log_nothing_and_a_resignation_marks_uncommitted_changes() {
     let mut s = replicated();
-    assert_eq!(s.wait(1_000).beat(2, |_| {}).logged(), "");
+    assert_eq!(s.wait(1_000).heartbeat(2, |_| {}).logged(), "");
     s.create(&[topic("u", 1, 1)]).event(Event::Resigned);
     assert!(s.logged().ends_with("reason=CreateTopics committed=unknown\n"));
 }

@@ -22,11 +22,11 @@ fn a_single_node_writes_what_kafka_writes_at_first_start_clean_stop_and_restart(
         }),
     )
     .register(1, 1, -1)
-    .beat(1, |r| {
+    .heartbeat(1, |r| {
         r.current_metadata_offset = 5;
         r.cordoned_log_dirs = Some(vec![]);
     })
-    .beat(1, |r| r.cordoned_log_dirs = Some(vec![]))
+    .heartbeat(1, |r| r.cordoned_log_dirs = Some(vec![]))
     .committed()
     .expect(&expect![[r#"
             propose @7
@@ -50,9 +50,9 @@ fn a_single_node_writes_what_kafka_writes_at_first_start_clean_stop_and_restart(
         answer 5 "t" ok 2x1
     "#]]);
     // In a controlled shutdown the broker first loses its leaderships and is then fenced.
-    s.beat(1, |r| r.want_shut_down = true)
+    s.heartbeat(1, |r| r.want_shut_down = true)
         .committed()
-        .beat(1, |r| r.want_shut_down = true)
+        .heartbeat(1, |r| r.want_shut_down = true)
         .committed()
         .expect(&expect![[r#"
             propose @14
@@ -67,8 +67,11 @@ fn a_single_node_writes_what_kafka_writes_at_first_start_clean_stop_and_restart(
     // The broker can restart immediately, because its controlled shutdown ended the old session.
     let epoch = s.controller.state().unwrap().brokers.get(&BrokerId(1)).unwrap().epoch.0;
     s.event(Event::Resigned);
-    s.elected().register(1, 2, epoch).beat(1, |r| r.cordoned_log_dirs = Some(vec![])).committed().expect(
-        &expect![[r#"
+    s.elected()
+        .register(1, 2, epoch)
+        .heartbeat(1, |r| r.cordoned_log_dirs = Some(vec![]))
+        .committed()
+        .expect(&expect![[r#"
         propose @19
           RegisterBroker 1 epoch 19 fenced true
         propose @20
@@ -78,8 +81,7 @@ fn a_single_node_writes_what_kafka_writes_at_first_start_clean_stop_and_restart(
           BrokerChange 1 v3 0 cordoned
         answer 8 ok epoch 19
         answer 9 ok caught up true fenced false shut down false
-    "#]],
-    );
+    "#]]);
     let state = s.controller.state().unwrap();
     let partition = state.partition(state.topic_named("t").unwrap().id, protocol::PartitionIndex(0)).unwrap();
     assert_eq!(
@@ -92,7 +94,7 @@ fn a_single_node_writes_what_kafka_writes_at_first_start_clean_stop_and_restart(
 #[test]
 fn a_broker_that_was_fenced_at_its_stop_registers_at_once_after_a_restart() {
     let mut s = Script::with_brokers(1);
-    s.beat(1, |r| r.want_shut_down = true).committed();
+    s.heartbeat(1, |r| r.want_shut_down = true).committed();
     let epoch = s.controller.state().unwrap().brokers.get(&BrokerId(1)).unwrap().epoch.0;
     s.event(Event::Resigned);
     s.effects.clear();
@@ -125,7 +127,7 @@ fn after_a_kill_the_old_session_must_end_and_the_leader_recovers() {
           Change 0 isr [] elr [1] last known elr [1] leader -1
           BrokerChange 1 v0 fenced=true
     "#]]);
-    s.register(1, 2, -1).beat(1, |_| {}).committed().expect(&expect![[r#"
+    s.register(1, 2, -1).heartbeat(1, |_| {}).committed().expect(&expect![[r#"
         propose @32
           Change 0 elr []
           RegisterBroker 1 epoch 32 fenced true
@@ -138,14 +140,14 @@ fn after_a_kill_the_old_session_must_end_and_the_leader_recovers() {
 }
 
 #[test]
-fn a_silent_broker_is_fenced_once_and_its_partitions_go_to_others() {
+fn session_expiry_fences_a_broker_once() {
     let mut s = Script::with_brokers(3);
     let replicas =
         |list: &[i32]| CreatableReplicaAssignment { partition_index: 0, broker_ids: list.to_vec() };
     s.create(&[CreatableTopic { assignments: vec![replicas(&[2, 3, 1])], ..topic("t", -1, -1) }]).committed();
     s.effects.clear();
     s.now.mono = s.now.mono.after_ms(8_000);
-    s.beat(1, |_| {}).beat(3, |_| {}).committed();
+    s.heartbeat(1, |_| {}).heartbeat(3, |_| {}).committed();
     s.effects.clear();
     s.wait(1_001).expect(&expect![[r#"
         propose @15
@@ -159,14 +161,14 @@ fn a_silent_broker_is_fenced_once_and_its_partitions_go_to_others() {
           NoOp
     "#]]);
     // The same incarnation is unfenced. It regains leadership on the rebalance timer.
-    s.beat(2, |_| {}).expect(&expect![[r#"
+    s.heartbeat(2, |_| {}).expect(&expect![[r#"
         propose @19
           BrokerChange 2 v0 fenced=false
     "#]]);
 }
 
 #[test]
-fn answers_leave_when_their_records_are_committed_and_not_after_losing_the_lead() {
+fn responses_wait_for_a_commit_or_fail_on_resignation() {
     let mut s = Script::with_brokers(1);
     s.create(&[topic("a", 1, 1)]).create(&[topic("a", 1, 1)]).expect(&expect![[r#"
         propose @9
@@ -190,10 +192,10 @@ fn answers_leave_when_their_records_are_committed_and_not_after_losing_the_lead(
 }
 
 #[test]
-fn registrations_are_refused_with_kafkas_codes() {
+fn invalid_broker_registrations_get_kafkas_errors() {
     let mut s = Script::with_brokers(1);
     s.register(1, 9, -1);
-    let ask = |s: &mut Script, change: &dyn Fn(&mut BrokerRegistrationRequest<'static>)| {
+    let send = |s: &mut Script, change: &dyn Fn(&mut BrokerRegistrationRequest<'static>)| {
         let mut request = BrokerRegistrationRequest {
             broker_id: 2,
             cluster_id: CLUSTER.into(),
@@ -204,15 +206,15 @@ fn registrations_are_refused_with_kafkas_codes() {
         change(&mut request);
         s.request(4, Request::BrokerRegistration(&request));
     };
-    ask(&mut s, &|r| r.cluster_id = "other".into());
-    ask(&mut s, &|r| r.log_dirs.clear());
-    ask(&mut s, &|r| r.log_dirs = vec![Uuid::ZERO]);
-    ask(&mut s, &|r| r.log_dirs = vec![Uuid([50; 16]); 2]);
-    ask(&mut s, &|r| r.log_dirs = vec![Uuid([101; 16])]);
-    ask(&mut s, &|r| r.is_migrating_zk_broker = true);
-    ask(&mut s, &|_| {});
+    send(&mut s, &|r| r.cluster_id = "other".into());
+    send(&mut s, &|r| r.log_dirs.clear());
+    send(&mut s, &|r| r.log_dirs = vec![Uuid::ZERO]);
+    send(&mut s, &|r| r.log_dirs = vec![Uuid([50; 16]); 2]);
+    send(&mut s, &|r| r.log_dirs = vec![Uuid([101; 16])]);
+    send(&mut s, &|r| r.is_migrating_zk_broker = true);
+    send(&mut s, &|_| {});
     s.denied = vec!["kafka-cluster"];
-    ask(&mut s, &|_| {});
+    send(&mut s, &|_| {});
     s.expect(&expect![[r#"
         answer 3 101 - epoch -1
         answer 4 104 - epoch -1
@@ -227,7 +229,7 @@ fn registrations_are_refused_with_kafkas_codes() {
 }
 
 #[test]
-fn topics_are_checked_one_by_one() {
+fn create_topics_validates_each_topic() {
     let mut s = Script::with_brokers(2);
     let config = |name: &'static str, value: Option<&'static str>| CreatableTopicConfig {
         name: name.into(),
@@ -304,7 +306,7 @@ fn topics_are_checked_one_by_one() {
 }
 
 #[test]
-fn no_broker_is_fenced_for_a_silence_that_is_the_logs() {
+fn a_metadata_log_stall_does_not_fence_brokers() {
     let mut s = Script::with_brokers(1);
     let is_fenced = |s: &Script| {
         s.controller
@@ -313,7 +315,7 @@ fn no_broker_is_fenced_for_a_silence_that_is_the_logs() {
             .is_none_or(|broker| broker.fenced)
     };
     // The heartbeat response waits for an earlier uncommitted record.
-    s.wait(500).beat(1, |_| {});
+    s.wait(500).heartbeat(1, |_| {});
     for _ in 0..4 {
         s.wait(9_500);
     }
@@ -340,7 +342,7 @@ impl Script {
 }
 
 #[test]
-fn names_that_collide_are_found_wherever_they_part() {
+fn create_topics_detects_dot_and_underscore_collisions() {
     let mut s = Script::with_brokers(1);
     let one = |name| topic(name, 1, 1);
     assert_eq!(s.created(&["a.b.c", "a_d", "_x", "b.a", "xy"].map(one)), [0; 5]);
@@ -350,7 +352,7 @@ fn names_that_collide_are_found_wherever_they_part() {
 }
 
 #[test]
-fn no_request_has_more_placed_or_looked_at_than_the_log_would_take() {
+fn oversized_topic_requests_get_policy_violation() {
     let mut s = Script::with_brokers(50);
     assert_eq!(s.created(&[topic("wide", 9_000, 50)]), [44]);
     assert_eq!(s.created(&[topic("all", 100, 50)]), [0]);
@@ -429,7 +431,7 @@ fn a_transaction_left_open_is_aborted_and_the_bootstrap_written_again() {
 }
 
 #[test]
-fn a_second_election_leaves_no_request_without_an_answer() {
+fn reelection_fails_pending_requests() {
     let mut s = Script::with_brokers(1);
     s.create(&[topic("a", 1, 1)]);
     s.effects.clear();
@@ -439,7 +441,7 @@ fn a_second_election_leaves_no_request_without_an_answer() {
 }
 
 #[test]
-fn bootstrap_records_that_do_not_fit_are_left_out() {
+fn invalid_bootstrap_records_are_skipped() {
     let mut s = Script::new();
     s.controller.settings.bootstrap =
         vec![feature("metadata.version", 33), Record::RemoveTopic { id: Uuid([1; 16]) }];
@@ -453,7 +455,7 @@ fn bootstrap_records_that_do_not_fit_are_left_out() {
 
 /// The log's disk is full, and clients time out and retry.
 #[test]
-fn what_waits_to_be_committed_has_a_bound() {
+fn the_uncommitted_backlog_is_bounded() {
     let mut s = Script::with_brokers(1);
     s.controller.settings.uncommitted_size_max = 10_000;
     let create = |s: &mut Script, name: String, is_own: bool| {
@@ -491,16 +493,16 @@ impl Script {
 }
 
 #[test]
-fn a_heartbeat_that_is_refused_for_that_bound_keeps_its_session() {
+fn a_heartbeat_rejected_for_backlog_renews_the_session() {
     let mut s = Script::with_brokers(2);
     s.controller.settings.uncommitted_size_max = 0;
     s.is_own = false;
-    s.wait(5_000).beat(2, |_| {}).wait(5_000);
+    s.wait(5_000).heartbeat(2, |_| {}).wait(5_000);
     assert_eq!((s.broker(1).fenced, s.broker(2).fenced), (true, false));
 }
 
 #[test]
-fn only_the_run_that_is_gone_is_fenced_and_the_next_one_registers_at_once() {
+fn broker_exit_ends_only_the_session_of_its_epoch() {
     let mut s = Script::with_brokers(2);
     let (id, epoch) = (BrokerId(2), s.broker(2).epoch);
     s.event(Event::BrokerGone { id, epoch: protocol::BrokerEpoch(epoch.0 - 1) });
@@ -511,9 +513,9 @@ fn only_the_run_that_is_gone_is_fenced_and_the_next_one_registers_at_once() {
 }
 
 #[test]
-fn the_former_controllers_broker_has_what_is_left_of_its_session_and_at_least_a_quarter() {
+fn the_former_controllers_broker_keeps_a_quarter_session() {
     let mut s = Script::with_brokers(2);
-    s.wait(8_000).beat(1, |_| {}).beat(2, |_| {}).committed();
+    s.wait(8_000).heartbeat(1, |_| {}).heartbeat(2, |_| {}).committed();
     s.event(Event::LastHeard { id: BrokerId(2), at: protocol::Mono(0) });
     assert!(!s.wait(2_000).broker(2).fenced);
     s.wait(1_000);

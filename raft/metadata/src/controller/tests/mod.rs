@@ -201,7 +201,7 @@ impl Script {
         self.request(4, Request::BrokerRegistration(&request))
     }
 
-    fn beat(&mut self, id: i32, change: impl FnOnce(&mut BrokerHeartbeatRequest)) -> &mut Self {
+    fn heartbeat(&mut self, id: i32, change: impl FnOnce(&mut BrokerHeartbeatRequest)) -> &mut Self {
         let epoch =
             self.controller.state().and_then(|s| s.brokers.get(&BrokerId(id))).map_or(-1, |b| b.epoch.0);
         let mut request = BrokerHeartbeatRequest {
@@ -224,7 +224,7 @@ impl Script {
         let mut script = Self::new();
         script.elected();
         for id in 1..=count {
-            script.register(id, id as u8, -1).beat(id, |_| {});
+            script.register(id, id as u8, -1).heartbeat(id, |_| {});
         }
         script.committed();
         script.effects.clear();
@@ -244,7 +244,7 @@ impl Script {
                 Effect::Log(_) => unreachable!("log messages are kept apart"),
                 Effect::RaiseQuorum { base, .. } => writeln!(text, "raise quorum @{base}").unwrap(),
                 Effect::Answer { token, response } => {
-                    writeln!(text, "answer {} {}", token.0, answer(&response)).unwrap()
+                    writeln!(text, "answer {} {}", token.0, format_response(&response)).unwrap()
                 }
             }
         }
@@ -323,12 +323,12 @@ fn show_change(c: &PartitionChange) -> String {
     text
 }
 
-fn answer(response: &Response) -> String {
+fn format_response(response: &Response) -> String {
     let error = |code: i16, message: Option<&str>| match code {
         0 => "ok".to_owned(),
         code => format!("{code} {}", message.unwrap_or("-")),
     };
-    let rows: Vec<String> = match response {
+    let entries: Vec<String> = match response {
         Response::CreateDelegationToken(r) => vec![r.error_code.to_string()],
         Response::RenewDelegationToken(r) => vec![r.error_code.to_string()],
         Response::ExpireDelegationToken(r) => vec![r.error_code.to_string()],
@@ -358,14 +358,14 @@ fn answer(response: &Response) -> String {
             .map(|t| format!("{:?} {}", t.name, error(t.error_code, t.error_message.as_deref())))
             .collect(),
         Response::AlterPartition(r) => {
-            let rows = r.topics.iter().flat_map(|t| &t.partitions).map(|p| match p.error_code {
+            let entries = r.topics.iter().flat_map(|t| &t.partitions).map(|p| match p.error_code {
                 0 => format!(
                     "isr {:?} leader {} epochs {} {}",
                     p.isr, p.leader_id, p.leader_epoch, p.partition_epoch
                 ),
                 code => code.to_string(),
             });
-            std::iter::once(error(r.error_code, None)).chain(rows).collect()
+            std::iter::once(error(r.error_code, None)).chain(entries).collect()
         }
         Response::AlterPartitionReassignments(r) => (r.responses.iter())
             .flat_map(|t| &t.partitions)
@@ -422,7 +422,7 @@ fn answer(response: &Response) -> String {
             r.entries.iter().map(|e| error(e.error_code, e.error_message.as_deref())).collect()
         }
     };
-    rows.join("; ")
+    entries.join("; ")
 }
 
 fn topic(name: &'static str, partitions: i32, replication: i16) -> CreatableTopic<'static> {

@@ -17,10 +17,10 @@ fn pair() -> Script {
 
 /// Both brokers have stopped cleanly, and broker 1 registers with these log dirs; the partition was in dir
 /// 101.
-fn back_with(dirs: &[u8]) -> Script {
+fn restarted_with(dirs: &[u8]) -> Script {
     let mut s = pair();
     for id in [1, 2] {
-        s.beat(id, |r| (r.want_fence, r.want_shut_down) = (true, true));
+        s.heartbeat(id, |r| (r.want_fence, r.want_shut_down) = (true, true));
     }
     let epoch = s.broker(1).epoch.0;
     s.register_with(1, 9, epoch, dirs).committed();
@@ -46,11 +46,11 @@ fn assign(s: &mut Script, topic: &str, broker_id: i32, id: Uuid) {
 }
 
 #[test]
-fn a_log_dir_that_is_left_out_costs_only_the_replicas_in_it() {
-    let mut s = back_with(&[101, 50]);
-    s.beat(1, |_| {}).create(&[topic("elsewhere", 1, 1)]);
+fn removing_a_log_dir_drops_only_its_replicas_from_the_elr() {
+    let mut s = restarted_with(&[101, 50]);
+    s.heartbeat(1, |_| {}).create(&[topic("elsewhere", 1, 1)]);
     place(&mut s, "elsewhere", 1, 50);
-    s.beat(1, |r| (r.want_fence, r.want_shut_down) = (true, true));
+    s.heartbeat(1, |r| (r.want_fence, r.want_shut_down) = (true, true));
     let epoch = s.broker(1).epoch.0;
     s.register_with(1, 10, epoch, &[101]).committed();
     let elsewhere = s.controller.state().unwrap().topic_named("elsewhere").unwrap();
@@ -59,16 +59,16 @@ fn a_log_dir_that_is_left_out_costs_only_the_replicas_in_it() {
 }
 
 #[test]
-fn a_clean_stop_counts_for_nothing_once_the_log_dir_is_left_out() {
-    assert_eq!(partition(&back_with(&[101, 50])).elr, [BrokerId(1), BrokerId(2)]);
-    assert_eq!(partition(&back_with(&[50])).elr, [BrokerId(2)]);
+fn a_removed_log_dir_counts_as_an_unclean_shutdown() {
+    assert_eq!(partition(&restarted_with(&[101, 50])).elr, [BrokerId(1), BrokerId(2)]);
+    assert_eq!(partition(&restarted_with(&[50])).elr, [BrokerId(2)]);
 }
 
 #[test]
-fn nobody_is_elected_by_the_heartbeat_that_tells_of_its_failed_log_dir() {
-    let mut s = back_with(&[101, 50]);
+fn a_heartbeat_does_not_elect_replicas_in_its_offline_log_dirs() {
+    let mut s = restarted_with(&[101, 50]);
     for _ in 0..2 {
-        s.beat(1, |r| r.offline_log_dirs = vec![Uuid([101; 16])]);
+        s.heartbeat(1, |r| r.offline_log_dirs = vec![Uuid([101; 16])]);
     }
     assert_eq!((s.broker(1).fenced, partition(&s).leader), (false, BrokerId::NONE));
 }
@@ -78,7 +78,7 @@ fn stalls_of_the_log_extend_a_session_by_their_length_and_no_more() {
     let mut s = pair();
     for _ in 0..3 {
         assert!(!s.broker(2).fenced);
-        s.wait(4_000).beat(1, |_| {}).wait(1_500).committed();
+        s.wait(4_000).heartbeat(1, |_| {}).wait(1_500).committed();
     }
     assert!(s.broker(2).fenced);
 }
@@ -94,7 +94,7 @@ fn a_partition_is_reassigned_once_in_a_request() {
 }
 
 #[test]
-fn a_partition_from_before_log_dirs_keeps_one_for_each_replica() {
+fn a_migrating_partition_keeps_one_directory_per_replica() {
     let old = Partition { directories: vec![directory::MIGRATING; 2], ..partition(&pair()).clone() };
     let replicas = Some([1, 2, 3].map(BrokerId).to_vec());
     let change = PartitionChange { replicas, ..PartitionChange::of(Uuid::ZERO, protocol::PartitionIndex(0)) };
@@ -103,22 +103,22 @@ fn a_partition_from_before_log_dirs_keeps_one_for_each_replica() {
 
 #[test]
 fn the_last_leader_is_not_elected_with_an_empty_disk() {
-    let mut s = back_with(&[101]);
+    let mut s = restarted_with(&[101]);
     s.wait(10_000).register(1, 10, -1).register_with(2, 11, -1, &[60]).committed();
     assert_eq!((&partition(&s).elr[..], &partition(&s).last_known_elr[..]), (&[][..], &[BrokerId(2)][..]));
-    s.beat(2, |_| {});
+    s.heartbeat(2, |_| {});
     place(&mut s, "t", 2, 60);
-    s.beat(1, |_| {});
+    s.heartbeat(1, |_| {});
     assert_eq!((partition(&s).directories[1], partition(&s).leader), (Uuid([60; 16]), BrokerId::NONE));
 }
 
 #[test]
 fn the_last_leader_is_elected_when_every_replica_got_a_new_disk() {
-    let mut s = back_with(&[101]);
+    let mut s = restarted_with(&[101]);
     s.wait(10_000).register_with(1, 10, -1, &[50]).register_with(2, 11, -1, &[60]).committed();
     for id in [1, 2] {
         assign(&mut s, "t", id, directory::LOST);
-        s.beat(id, |_| {});
+        s.heartbeat(id, |_| {});
     }
     assert_eq!(
         (partition(&s).leader, &partition(&s).last_known_elr[..]),
@@ -136,7 +136,7 @@ fn the_last_leader_is_elected_when_it_returns_from_the_lost_directory() {
     assert_eq!((partition(&s).leader, &partition(&s).isr[..]), (BrokerId(2), &[BrokerId(2)][..]));
     assign(&mut s, "t", 2, directory::LOST);
     s.committed().wait(10_000).register(1, 10, -1).register_with(2, 11, -1, &[102]).committed();
-    s.beat(2, |_| {});
+    s.heartbeat(2, |_| {});
     assert_eq!(partition(&s).leader, BrokerId::NONE);
     place(&mut s, "t", 2, 102);
     assert_eq!(partition(&s).leader, BrokerId(2));

@@ -40,7 +40,7 @@ fn ours(state: &Image, id: BrokerId, what: impl FnOnce(&mut Turn<'_>, &Broker) -
         Event::Elected { epoch: LeaderEpoch(1), end, state, in_transaction: false },
         &mut Vec::new(),
     );
-    let Controller { settings, rng, active, backlog_refusals: _ } = &mut s.controller;
+    let Controller { settings, rng, active, .. } = &mut s.controller;
     let active = active.as_mut().unwrap();
     let broker = Arc::clone(active.broker(id).unwrap());
     let mut turn = Turn::new(settings, rng, active, s.now);
@@ -48,7 +48,7 @@ fn ours(state: &Image, id: BrokerId, what: impl FnOnce(&mut Turn<'_>, &Broker) -
 }
 
 #[test]
-fn partitions_move_as_kafka_moved_them_when_brokers_go_and_come() {
+fn partition_changes_on_broker_transitions_match_kafka() {
     let mut compared = BTreeMap::new();
     for node in ["static-clean", "dynamic-clean", "kafka-4.0-clean", "kafka-3.9-clean", "three-node"] {
         let mut image = Image::empty();
@@ -56,15 +56,15 @@ fn partitions_move_as_kafka_moved_them_when_brokers_go_and_come() {
             for (at, record) in batch.iter().enumerate() {
                 let is_change = |r: &&Record| matches!(r, Record::PartitionChange(_));
                 if let Record::BrokerChange(c) = record {
-                    let behind = changes(batch[at + 1..].iter().take_while(is_change));
+                    let following = changes(batch[at + 1..].iter().take_while(is_change));
                     if c.in_controlled_shutdown == Some(true) {
                         let mine = ours(&image, c.id, |turn, broker| turn.begin_shutdown(broker));
-                        assert_eq!(mine, behind, "{node}: {c:?}");
+                        assert_eq!(mine, following, "{node}: {c:?}");
                         *compared.entry("shutdown").or_insert(0) += mine.len();
                     }
                     if c.fenced == Some(false) {
                         let mine = ours(&image, c.id, |turn, broker| turn.unfence(broker));
-                        assert_eq!(mine, behind, "{node}: {c:?}");
+                        assert_eq!(mine, following, "{node}: {c:?}");
                         *compared.entry("unfence").or_insert(0) += mine.len();
                     }
                 }

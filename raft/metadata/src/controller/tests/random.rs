@@ -71,7 +71,7 @@ fn run(seed: u64) {
     s.elected();
     let mut nodes = [BrokerProcess::default(); BROKERS as usize];
     let mut seen = BTreeMap::new();
-    let mut answered = 0;
+    let mut responses_count = 0;
     for _ in 0..400 {
         let id = 1 + rng.below(BROKERS as u64) as i32;
         let node = &mut nodes[id as usize - 1];
@@ -93,7 +93,7 @@ fn run(seed: u64) {
                 if node.alive {
                     let (fence, stop) = (rng.one_in(12), rng.one_in(12));
                     let dirs = if rng.one_in(30) { vec![Uuid([100 + id as u8; 16])] } else { Vec::new() };
-                    s.beat(id, |r| {
+                    s.heartbeat(id, |r| {
                         r.want_fence = fence;
                         r.want_shut_down = stop;
                         r.offline_log_dirs = dirs;
@@ -154,11 +154,11 @@ fn run(seed: u64) {
         if rng.one_in(2) {
             s.committed();
         }
-        answered += s.effects.drain(..).filter(|e| matches!(e, Effect::Answer { .. })).count();
+        responses_count += s.effects.drain(..).filter(|e| matches!(e, Effect::Answer { .. })).count();
     }
     s.committed();
-    answered += s.effects.drain(..).filter(|e| matches!(e, Effect::Answer { .. })).count();
-    assert_eq!(answered as u64, s.tokens, "every request gets one response");
+    responses_count += s.effects.drain(..).filter(|e| matches!(e, Effect::Answer { .. })).count();
+    assert_eq!(responses_count as u64, s.tokens, "every request gets one response");
 }
 
 /// The leader of a random partition proposes a random ISR.
@@ -187,7 +187,7 @@ fn alter_isr(s: &mut Script, rng: &mut Rng) {
 }
 
 #[test]
-fn no_sequence_of_events_breaks_a_partition_or_loses_an_answer() {
+fn random_events_preserve_controller_invariants() {
     for seed in 0..40 {
         run(seed);
     }
