@@ -1,8 +1,8 @@
-//! When the machine was away: a host that gives a virtual machine less than all of its CPUs' time takes them back in pieces of
-//! many milliseconds, whoever is running. What was under way then says nothing of a server.
+//! Detects host pauses. An oversubscribed host deschedules a virtual CPU for many milliseconds, whichever
+//! thread is running. The latency of a request in flight during a pause does not reflect the server.
 //!
-//! A thread on each CPU goes before all others and sleeps for short times. Where it wakes much too late, nobody on this machine
-//! held it up.
+//! A real-time thread on each CPU sleeps for short intervals. No other thread can delay it, so a very late
+//! wake-up means a pause.
 
 use std::io;
 use std::ops::Range;
@@ -15,7 +15,6 @@ use crate::clock;
 use crate::outcome::Outcome;
 use crate::sys::{self, Cpus};
 
-/// See the module's comment.
 pub struct Watch {
     is_over: Arc<AtomicBool>,
     threads: Vec<JoinHandle<io::Result<Watched>>>,
@@ -23,19 +22,19 @@ pub struct Watch {
 
 #[derive(Clone, Debug, Default)]
 pub struct Watched {
-    /// When one of the CPUs was away, in the time of [`clock::now`].
+    /// The intervals in which a CPU was paused, in the time of [`clock::now`].
     pub absences: Vec<Range<u64>>,
-    /// The 99th percentile of how late the thread woke, on the CPU where that was worst. Like the requests of a fixed rate, the
-    /// wake-ups that fell due during an absence count too.
+    /// The p99 of the wake-up delay on the worst CPU. Wake-ups that were due during a pause count too, like
+    /// the requests of an open loop.
     pub late_p99_us: u64,
 }
 
 const SLEEP: Duration = Duration::from_millis(1);
-/// Later than this is not late by the kernel's own work: it answers packets for 2 ms at a time at most.
+/// A longer delay is not the kernel's own work: it processes packets for at most 2 ms at a time.
 const LATE_NS: u64 = 3_000_000;
 
 impl Watch {
-    /// Watches these CPUs from now on.
+    /// Starts a probe thread on each of `cpus`.
     #[must_use]
     pub fn start(cpus: &[usize]) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
@@ -46,7 +45,7 @@ impl Watch {
         Self { threads: threads.collect(), is_over }
     }
 
-    /// An error where real-time priority is denied.
+    /// Stops the probe. Fails if real-time priority was denied.
     pub fn end(mut self) -> io::Result<Watched> {
         self.is_over.store(true, Ordering::Relaxed);
         let mut all = Watched::default();
@@ -81,7 +80,7 @@ fn watch(cpu: usize, is_over: &AtomicBool) -> io::Result<Watched> {
     Ok(Watched { absences, late_p99_us: lateness.quantile(0.99) })
 }
 
-/// Whether something was under way while the machine was away.
+/// Whether a request was in flight during a pause.
 #[must_use]
 pub fn met(absences: &[Range<u64>], under_way: &Range<u64>) -> bool {
     absences.iter().any(|absence| absence.start < under_way.end && under_way.start < absence.end)

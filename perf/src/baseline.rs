@@ -1,7 +1,8 @@
-//! What makes Kafka a fair baseline: its tuning, and a warm-up that lasts until the JIT compiler is idle.
+//! Makes Kafka a fair baseline: tunes it, and warms it until the JIT compiler is idle.
 //!
-//! A JVM that is pinned from its start compiles for many minutes on the core that is measured. So it is warmed with all CPUs open
-//! to it, in passes over the workloads, and pinned after the first pass in which its compiler threads were nearly idle.
+//! A JVM that is pinned from its start compiles for many minutes on the core that is measured. So it is
+//! warmed with all CPUs open to it, in passes over the workloads, and pinned after the first pass in which
+//! its compiler threads were nearly idle.
 
 use std::fmt;
 use std::fs;
@@ -20,26 +21,25 @@ use crate::work::{self, Shape, Work};
 pub struct Baseline {
     /// No further pass of the warm-up starts after this long.
     pub warm_seconds_max: f64,
-    /// What both brokers get; empty for Kafka's defaults.
+    /// The configs that both brokers get; empty for Kafka's defaults.
     pub tuning: Tuning,
 }
 
 pub type Tuning = &'static [(&'static str, &'static str)];
 
-/// Servers after their warm-up. Only Kafka has one.
+/// Tracks the JIT compiler after the warm-up. Only Kafka is warmed.
 pub struct Warmed {
     warm_up: Option<WarmUp>,
     compiler: Compiler,
 }
 
-/// How a warm-up went.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct WarmUp {
     pub seconds: f64,
     pub passes: usize,
-    /// Of one core, in the last pass.
+    /// The compiler's share of one core in the last pass.
     pub compiler_percent: f64,
-    /// The same while Kafka was pinned and measured.
+    /// The compiler's share of one core while Kafka was pinned and measured.
     pub measured_compiler_percent: f64,
 }
 
@@ -52,7 +52,7 @@ pub struct Compiler {
     elapsed: u64,
 }
 
-/// Its times are nanoseconds on a CPU and nanoseconds waiting for one.
+/// Each pair has the nanoseconds spent on a CPU and the nanoseconds spent waiting for a CPU.
 #[derive(Default)]
 struct CompilerThread {
     pid: u32,
@@ -61,7 +61,8 @@ struct CompilerThread {
     in_intervals: (u64, u64),
 }
 
-/// Thread pools for one core, and socket buffers that the kernel sizes, as the bare server's are, in place of Kafka's 100 KiB.
+/// Thread pools for one core, and socket buffers that the kernel sizes, as the bare server's are, in place of
+/// Kafka's 100 KiB.
 pub const ONE_CORE: Tuning = &[("num.network.threads", "1"), ("num.io.threads", "2"), SEND, RECEIVE];
 /// Kafka reads cold segments in its network threads, so each of four readers and four producers gets its own.
 pub const COLD_READS: Tuning = &[("num.network.threads", "8"), ("num.io.threads", "8"), SEND, RECEIVE];
@@ -74,7 +75,7 @@ const COMPILER_NICENESS: i32 = -6;
 pub(crate) const COMPILER_PERCENT_MAX: f64 = 5.0;
 /// How long a workload runs in a pass.
 const WORK_SECONDS: f64 = 3.0;
-/// Until the files of a deleted topic are gone.
+/// How long it takes until the files of a deleted topic are removed.
 pub(crate) const REMOVAL: Duration = Duration::from_millis(1500);
 
 impl Baseline {
@@ -104,8 +105,9 @@ impl Baseline {
         Ok(warmed)
     }
 
-    /// Repeats `pass`, which runs every measured workload for a few seconds, with all CPUs open to the Kafka nodes among `nodes`.
-    /// Then each goes back to the CPU of its plan. Without a Kafka node `pass` is not called.
+    /// Repeats `pass`, which runs every measured workload for a few seconds, with all CPUs open to the Kafka
+    /// nodes among `nodes`. Then each goes back to the CPU of its plan. Without a Kafka node `pass` is not
+    /// called.
     pub fn warm_on(
         &self,
         nodes: &[&Running],
@@ -131,7 +133,7 @@ impl Baseline {
             let (seconds, percent) = (compiler.elapsed as f64 / 1e9, compiler.percent());
             println!("kafka    warm-up     {seconds:.0} s, compiler threads at {percent:.1} % of a core");
             match result {
-                // A cold JVM may fall too far behind a fixed rate. A warm one that fails is an error.
+                // A cold JVM may fall too far behind a fixed rate. A failure of a warm JVM is an error.
                 Err(error) if percent < COMPILER_PERCENT_MAX => return Err(error),
                 Err(error) => println!("kafka    warm-up     a workload failed: {error}"),
                 Ok(()) => {}
@@ -162,7 +164,7 @@ impl Baseline {
         }
     }
 
-    /// The section of a report, with a row for each start of Kafka.
+    /// Writes the baseline section of a report, with a row for each start of Kafka.
     pub fn put_section(&self, out: &mut impl fmt::Write, warm_ups: &[WarmUp]) -> fmt::Result {
         writeln!(out, "\n## The baseline\n")?;
         if self.tuning.is_empty() {
@@ -219,17 +221,17 @@ impl Baseline {
 }
 
 impl Warmed {
-    /// Runs a measurement, and counts what the compiler uses meanwhile.
+    /// Runs a measurement, and counts the compiler's CPU time during it.
     pub fn during<T>(&mut self, measure: impl FnOnce() -> T) -> T {
         self.compiler.during(measure)
     }
 
-    /// The same for the time between the two calls of a load's `edge`.
+    /// Wraps a load's `on_window`, to count the compiler's CPU time in the measurement window.
     pub fn along_with(&mut self, edge: &mut dyn FnMut(bool)) -> impl FnMut(bool) {
         self.compiler.along_with(edge)
     }
 
-    /// For the report; `None` unless it is Kafka.
+    /// Returns `None` unless the server is Kafka.
     #[must_use]
     pub fn warm_up(&self) -> Option<WarmUp> {
         self.warm_up.map(|warm_up| WarmUp { measured_compiler_percent: self.compiler.percent(), ..warm_up })
@@ -237,7 +239,7 @@ impl Warmed {
 }
 
 impl WarmUp {
-    /// Otherwise the cap has ended it.
+    /// Whether the compiler became idle before the time limit ended the warm-up.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.compiler_percent < COMPILER_PERCENT_MAX
@@ -245,7 +247,8 @@ impl WarmUp {
 }
 
 impl Compiler {
-    /// A JVM that is told of one processor has one thread for each of its two compilers, and never ends them.
+    /// Finds the compiler threads. With `-XX:ActiveProcessorCount=1`, a JVM has one permanent thread for C1
+    /// and one for C2.
     #[must_use]
     pub fn of(pids: &[u32]) -> Self {
         let is_compiler = |name: String| name.starts_with("C1 Compiler") || name.starts_with("C2 Compiler");
@@ -260,7 +263,7 @@ impl Compiler {
         Self { threads, begin: 0, elapsed: 0 }
     }
 
-    /// An interval begins or ends.
+    /// Begins or ends an interval.
     pub fn on_edge(&mut self, is_end: bool) {
         let now = clock::now();
         if is_end {
@@ -277,7 +280,7 @@ impl Compiler {
         }
     }
 
-    /// The `edge` of a load whose measured time is one more interval.
+    /// Wraps a load's `on_window`, so that its measurement window counts as an interval.
     pub fn along_with(&mut self, edge: &mut dyn FnMut(bool)) -> impl FnMut(bool) {
         move |is_end| {
             edge(is_end);
@@ -292,15 +295,15 @@ impl Compiler {
         result
     }
 
-    /// Relative to this process's. Without the privilege the warm-up only takes longer.
+    /// `change` is relative to this process's niceness. Without the privilege the warm-up only takes longer.
     fn set_niceness(&self, change: i32) {
         for thread in &self.threads {
             let _ = sys::set_relative_niceness(thread.id, change);
         }
     }
 
-    /// Of one core, over all intervals, in the JVM that compiled most. The time a thread waited for a CPU is left out, or a starved
-    /// compiler would look idle.
+    /// The compiler's share of one core over all intervals, in the JVM that compiled most. Time spent waiting
+    /// for a CPU is excluded, or a starved compiler would look idle.
     #[must_use]
     pub fn percent(&self) -> f64 {
         let percent = |(ran, waited): (u64, u64)| {
@@ -325,7 +328,7 @@ impl CompilerThread {
 mod tests {
     use super::*;
 
-    /// With passes of 10 s in which the compiler takes these percentages.
+    /// Runs a warm-up with passes of 10 s, in which the compiler uses `percents` of a core.
     fn check(warm_seconds_max: f64, percents: &[f64], expected_row: &str) {
         let baseline = Baseline { warm_seconds_max, tuning: ONE_CORE };
         let mut percents = percents.iter();

@@ -1,4 +1,4 @@
-//! Time as the generator counts it: nanoseconds since the process asked first, and the wall clock for records.
+//! The generator's clocks: monotonic nanoseconds, and the wall clock for record timestamps.
 
 use std::sync::OnceLock;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
@@ -11,7 +11,7 @@ pub fn now() -> u64 {
     BEGIN.get_or_init(Instant::now).elapsed().as_nanos() as u64
 }
 
-/// Seconds since [`now`] said this.
+/// Returns the seconds since `begin`, which is a value of [`now`].
 #[must_use]
 pub fn seconds_since(begin: u64) -> f64 {
     (now() - begin) as f64 / 1e9
@@ -23,5 +23,5 @@ pub fn wall_ms() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }
 
-/// A second.
+/// One second in nanoseconds.
 pub const SECOND: u64 = 1_000_000_000;

@@ -1,8 +1,8 @@
-//! Compaction against Kafka's: the same records into a topic that nobody compacts yet, then a config that asks for it. How much a
-//! core compacts a second, and what small produces feel meanwhile.
+//! Compares log compaction with Kafka's: fills a topic, then sets `cleanup.policy=compact`. Measures the
+//! bytes compacted per CPU second, and the latency of small produces meanwhile.
 //!
-//! A log counts as compacted when `cleaner-offset-checkpoint` says so, which both servers write. Invariant: the records are the same for
-//! every server, to the byte.
+//! A log counts as compacted when `cleaner-offset-checkpoint`, which both servers write, reaches the active
+//! segment. Invariant: every server gets byte-identical records.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -30,48 +30,44 @@ use crate::sys::{self, Cpus};
 use crate::template::{self, Batch, PRODUCE_VERSION, Topic};
 use crate::work::{self, Shape, Work, connect, create_topic, wait_for_end};
 
-/// What is run.
 #[derive(Clone, Debug)]
 pub struct Run {
     pub setup: Setup,
     pub baseline: Baseline,
-    /// What is written into each topic, before compression.
+    /// The size of each topic, before compression.
     pub mib: usize,
     /// How long small produces are measured.
     pub seconds: f64,
 }
 
-/// What a log is made of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Input {
-    /// As a table calls it.
+    /// The label in the report.
     pub title: &'static str,
     value_size: usize,
     codec: Codec,
 }
 
-/// All of them.
 pub const INPUTS: [Input; 3] = [
     Input { title: "values of 100 B", value_size: 100, codec: Codec::None },
     Input { title: "values of 1 KiB", value_size: 1024, codec: Codec::None },
     Input { title: "values of 100 B, lz4", value_size: 100, codec: Codec::Lz4 },
 ];
 
-/// A log that was compacted.
+/// The result of compacting one log.
 #[derive(Clone, Debug)]
 pub struct Compacted {
     pub input: Input,
     /// Bytes of the segments that can be compacted.
     pub before: u64,
-    /// What is left of them.
+    /// Bytes of those segments after compaction.
     pub after: u64,
-    /// Seconds until the last file had its place.
+    /// Seconds until the last cleaned segment was swapped in.
     pub took: f64,
-    /// What the server spent, above what it spends when nothing happens.
+    /// The server's CPU seconds above its idle usage.
     pub cpu: f64,
 }
 
-/// What was seen of one server.
 #[derive(Clone, Debug)]
 pub struct Seen {
     pub server: Server,
@@ -79,12 +75,11 @@ pub struct Seen {
     /// Small produces while nothing else happens, and while a log is compacted.
     pub quiet: (load::Seen, CpuTime),
     pub beside: (load::Seen, CpuTime),
-    /// The part of that time in which the log was really being compacted.
+    /// The share of the `beside` measurement in which the cleaner was running.
     pub covered: f64,
     pub warm_up: Option<WarmUp>,
 }
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -94,27 +89,28 @@ pub struct Report {
 
 /// The cleaner begins at once.
 pub(crate) const BACKOFF: (&str, &str) = ("log.cleaner.backoff.ms", "100");
-/// Corelog writes the cleaner's checkpoint together with this one. The end of a compaction is read from it.
+/// Corelog writes the cleaner checkpoint, which shows the end of a compaction, together with the high
+/// watermark checkpoint.
 pub(crate) const CHECKPOINTS: (&str, &str) = ("replica.high.watermark.checkpoint.interval.ms", "500");
-/// Of each log in Kafka's warm-up.
+/// The size of each log in Kafka's warm-up.
 pub(crate) const WARM_MIB: usize = 64;
 /// Small produces a second.
 const RATE: f64 = 1000.0;
-/// Segments of a log.
+/// Segments per log.
 const SEGMENT_COUNT: usize = 8;
-/// The log that is compacted beside small produces has this many times as much.
+/// The log that is compacted beside small produces is this many times larger.
 const LONG_COUNT: usize = 4;
-/// Of every so many records one has a key of its own.
+/// The average number of records per key.
 const VERSION_COUNT: u64 = 5;
 const BATCH_SIZE: usize = 16 << 10;
 const IN_FLIGHT: usize = 5;
 const PATIENCE: u64 = 120 * SECOND;
-/// Of every record, whatever the day: the input is the same to the byte.
+/// A fixed record timestamp keeps the input byte-identical.
 const TIME: Timestamp = Timestamp(1_790_596_800_000);
-/// What the slowest produces may become.
+/// The goal for the p99 during compaction, as a multiple of the quiet p99.
 const P99_TIMES_MAX: f64 = 2.0;
 
-/// Runs it on Kafka and Corelog, those that are named.
+/// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
     let frame = setup.begin()?;
@@ -144,13 +140,13 @@ fn one_server(run: &Run, server: Server, plan: &Plan, cache: Option<&mut PageCac
         work::delete_topics(&running).map(drop)
     })?;
     let mut connection = connect(running.at)?;
-    // Once: filling it takes as long as a log does.
+    // Fill the page cache only once, because that takes as long as writing a log.
     cache.map_or(Ok(()), PageCache::fill)?;
     let mut log =
         |name: &str, input, mib| Log::fill(&mut connection, &plan.dir.join("data"), name, input, mib << 20);
     let names = ["small", "large", "compressed"].into_iter().zip(INPUTS);
     let logs = names.map(|(name, input)| log(name, input, run.mib)).collect::<io::Result<Vec<_>>>()?;
-    // Compacted for so long that produces can be measured meanwhile.
+    // Compacting this log takes long enough to measure produces meanwhile.
     let long = log("long", INPUTS[0], LONG_COUNT * run.mib)?;
     sys::sync_filesystem(&fs::File::open(&plan.dir)?)?;
 
@@ -170,7 +166,7 @@ fn one_server(run: &Run, server: Server, plan: &Plan, cache: Option<&mut PageCac
         stuck_count: 0,
         time: (SECOND / 4, (seconds * SECOND as f64) as u64),
     };
-    // Not longer than the compaction takes, which does not have the CPU for itself then.
+    // The measurement must end before the compaction does, which now shares its CPU with the produces.
     let seconds = run.seconds.min(0.8 * LONG_COUNT as f64 * compacted[0].took - 0.5).max(0.5);
     load::run_between(&small(seconds), &mut |_| {})?;
     let quiet = measured(&running, |edge| load::run_between(&small(seconds), edge))?;
@@ -188,7 +184,8 @@ fn one_server(run: &Run, server: Server, plan: &Plan, cache: Option<&mut PageCac
     Ok(Seen { server, compacted, quiet, beside, covered, warm_up: warmed.warm_up() })
 }
 
-/// Writes a new log and has it compacted, between `edge(false)` and `edge(true)`. All CPU time of the server counts.
+/// Writes a new log and has it compacted, between `edge(false)` and `edge(true)`. All CPU time of the server
+/// counts.
 pub(crate) fn fill_and_compact(
     running: &Running,
     input: Input,
@@ -205,11 +202,11 @@ pub(crate) fn fill_and_compact(
     compacted
 }
 
-/// A log of one partition that nobody compacts before it is asked for.
+/// A single-partition topic that is not compacted until `enable_compaction`.
 struct Log {
     name: String,
     input: Input,
-    /// The log dir it lies in.
+    /// The log directory.
     data: PathBuf,
 }
 
@@ -257,7 +254,7 @@ impl Log {
         Ok(Self { name: name.to_owned(), input, data: data.to_owned() })
     }
 
-    /// From now on it is to be compacted.
+    /// Sets `cleanup.policy=compact`.
     fn ask(&self, connection: &mut Connection) -> io::Result<()> {
         work::set_config(connection, (work::TOPIC, &self.name), "cleanup.policy", "compact")
     }
@@ -272,7 +269,7 @@ impl Log {
         Ok(Compacted { input: self.input, before, after: self.closed_size()?, took, cpu })
     }
 
-    /// Waits until all that can be compacted is.
+    /// Waits until the cleaner checkpoint reaches the active segment.
     fn wait(&self) -> io::Result<()> {
         let deadline = clock::now() + PATIENCE;
         let active = self.segments()?.last_key_value().map_or(0, |(base, _)| *base);
@@ -294,7 +291,7 @@ impl Log {
         }
     }
 
-    /// Segments by their first offsets; the last one is written to.
+    /// Lists the segments by base offset. The last is the active segment.
     fn segments(&self) -> io::Result<BTreeMap<u64, fs::Metadata>> {
         let mut segments = BTreeMap::new();
         for file in fs::read_dir(self.data.join(format!("{}-0", self.name)))? {
@@ -307,12 +304,12 @@ impl Log {
         Ok(segments)
     }
 
-    /// Bytes of all segments but the one that is written to.
+    /// The size of all segments except the active segment.
     fn closed_size(&self) -> io::Result<u64> {
         Ok(self.segments()?.values().rev().skip(1).map(fs::Metadata::len).sum())
     }
 
-    /// When a closed segment got its name last, in seconds since 1970.
+    /// The Unix time in seconds at which a closed segment was last renamed.
     fn last_change(&self) -> io::Result<f64> {
         let segments = self.segments()?;
         let changes =
@@ -335,20 +332,19 @@ fn wall_seconds() -> f64 {
 }
 
 impl Compacted {
-    /// Megabytes (of a million) that a core compacts in a second.
+    /// MB (10^6 bytes) compacted per CPU second.
     pub(crate) fn rate(&self) -> f64 {
         self.before as f64 / 1e6 / self.cpu.max(0.01)
     }
 }
 
 impl Seen {
-    /// How many times its quiet value the 99th percentile becomes.
+    /// The p99 during compaction divided by the quiet p99.
     fn times(&self) -> f64 {
         let p99 = |seen: &load::Seen| seen.undisturbed.quantile(0.99).max(1) as f64;
         p99(&self.beside.0) / p99(&self.quiet.0)
     }
 
-    /// For a person.
     #[must_use]
     pub fn lines(&self) -> String {
         let mut text = String::new();

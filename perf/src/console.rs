@@ -1,8 +1,9 @@
-//! The web console on a node with 10,000 partitions and 1,000 groups: how long each page waits for its data, and what
-//! producers feel while it is open.
+//! Measures the web console on a node with 10,000 partitions and 1,000 groups: the response time of each
+//! page, and the produce latency while the page is open.
 //!
-//! The node has one CPU, which its only shard shares with the console. Small produces are measured in turns without a console
-//! and with one page open. The turn without it lets the console's caches expire, so each page opens cold.
+//! The node has one CPU, which its only shard shares with the console. Small produces are measured in turns
+//! without a console and with one page open. The turn without it lets the console's caches expire, so each
+//! page opens cold.
 
 use std::fmt::Write as _;
 use std::io::{self, Read, Write};
@@ -29,14 +30,14 @@ pub struct Report {
     pages: Vec<Measured>,
 }
 
-/// Of one page, over all rounds.
+/// The results of one page over all rounds.
 #[derive(Default)]
 struct Measured {
     /// The longest wait for a response, in nanoseconds.
     wait_max: u64,
     /// CPU time of the shard, in nanoseconds: without the page, and with it.
     shard: [u64; 2],
-    /// The produces, likewise.
+    /// The produce latencies: without the page, and with it.
     produces: [Outcome; 2],
 }
 
@@ -52,13 +53,13 @@ const PAGES: [(&str, &[(&str, u64)]); 9] = [
     ("Transactions", &[("transactions", 5)]),
     ("Access", &[("access", 10)]),
 ];
-/// There are as many groups, each with offsets for one topic.
+/// Also the number of groups. Each group has offsets for one topic.
 const TOPICS_COUNT: usize = 1000;
 const PARTITIONS_COUNT: i32 = 10;
 const PRODUCE_RATE: f64 = 5000.0;
-/// As long as most polling intervals, and as the console's caches last.
+/// Equals most polling intervals and the lifetime of the console's caches.
 const TURN_SECONDS: u64 = 5;
-/// Until the first checkpoints of the new partitions are written.
+/// The wait for the first checkpoints of the new partitions.
 const SETTLE: Duration = Duration::from_secs(6);
 const WAIT_MAX: u64 = SECOND;
 const P99_RATIO_MAX: f64 = 1.1;

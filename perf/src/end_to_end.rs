@@ -1,7 +1,7 @@
-//! From a producer to a consumer: requests at a fixed rate, each of one record that bears the time it was due, and a
-//! consumer that waits for them; the latency is from that time to the arrival of the record.
+//! Measures end-to-end latency. A producer sends single records at a fixed rate, each stamped with its due
+//! time, and a consumer long-polls for them. Latency runs from the due time to the record's arrival.
 //!
-//! One thread plays both sides without sleeping, so that no wake-up of its own is measured.
+//! One thread runs both clients and never sleeps, so that its own wake-ups are not measured.
 
 use std::io;
 
@@ -16,20 +16,18 @@ use crate::produce;
 use crate::sys::{Epoll, Ready};
 use crate::template::{self, Batch, Patch, ProduceFrame, Topic};
 
-/// What goes round.
 #[derive(Clone, Debug)]
 pub struct EndToEnd {
-    /// Where.
     pub at: Endpoint,
-    /// Through what; request `i` goes to partition `i` modulo their count.
+    /// Request `i` goes to partition `i` modulo the partition count.
     pub topic: Topic,
     /// A batch of one record.
     pub batch: Batch,
     /// Requests a second.
     pub rate: f64,
-    /// Nanoseconds that are not counted.
+    /// The warm-up, in nanoseconds.
     pub warm: u64,
-    /// Nanoseconds that are.
+    /// The measurement window, in nanoseconds.
     pub counted: u64,
 }
 
@@ -39,15 +37,15 @@ impl Frame for Vec<u8> {
     }
 }
 
-/// Requests without an answer per partition: so many that only a broker that stands still makes the producer wait.
+/// The limit per partition. It is so high that only a stalled broker makes the producer wait.
 const IN_FLIGHT: usize = 256;
-/// How long a waiting fetch waits, as clients do by default.
+/// The consumer's default `fetch.max.wait.ms`.
 const MAX_WAIT_MS: i32 = 500;
 const MAX_BYTES: i32 = 1 << 20;
-/// How long the last records may be under way.
+/// How long the last records may stay in flight after the window ends.
 const GRACE: u64 = 5 * SECOND;
 
-/// Runs it; `edge(false)` is called when the counted time begins and `edge(true)` when it ends.
+/// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
 pub fn run_between(load: &EndToEnd, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
     let epoll = Epoll::new()?;
     let partitions = load.topic.partitions;
@@ -148,7 +146,7 @@ fn ask(
     consumer.flush(epoll)
 }
 
-/// The batches that are whole.
+/// Yields the complete batches, without a partial batch at the end.
 fn whole_batches(records: &[u8]) -> impl Iterator<Item = &[u8]> {
     Batches::new(records).map_while(Result::ok).map(|batch| batch.bytes())
 }

@@ -1,7 +1,7 @@
 //! A listener and how to connect to it, and the generator's socket with or without TLS.
 //!
-//! The handshake and the authentication are the `client` crate's, so every mechanism of the tools works here. A [`Socket`] does
-//! not re-authenticate: a load must end before its SASL session does.
+//! The handshake and the authentication are the `client` crate's, so every mechanism of the tools works here.
+//! A [`Socket`] does not re-authenticate: a load must end before its SASL session does.
 
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -27,18 +27,18 @@ pub struct Socket {
 }
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// No further request is encrypted once this much waits for the socket.
+/// No further request is encrypted once this many bytes wait for the socket.
 const ENCRYPTED_SIZE_MAX: usize = 32 << 10;
 const CIPHERTEXT_SIZE: usize = 128 << 10;
 
 impl Endpoint {
-    /// Secured as Kafka's client properties say.
+    /// Takes the TLS and SASL settings from Kafka's client properties.
     pub fn new(address: &str, props: &Props) -> io::Result<Self> {
         let security = Security::from_properties(props).map_err(io::Error::other)?;
         Ok(Self { address: address.to_owned(), security })
     }
 
-    /// The same from a properties file, with its config providers resolved.
+    /// Reads the client properties from a file, and resolves its config providers.
     pub fn from_file(address: &str, path: &Path) -> io::Result<Self> {
         let load = || {
             let entries = properties::parse(&std::fs::read(path)?).map_err(io::Error::other)?;
@@ -76,8 +76,8 @@ impl Socket {
         Ok(Self { stream, tls, ciphertext })
     }
 
-    /// Returns how many bytes were taken. With TLS they leave with the next call or with [`Self::flush`], and each buffer starts
-    /// a new record, as each request of a real client does.
+    /// Returns how many bytes were taken. With TLS they leave with the next call or with [`Self::flush`], and
+    /// each buffer starts a new record, as each request of a real client does.
     pub fn write(&mut self, buffers: &[IoSlice<'_>]) -> io::Result<usize> {
         let Some(session) = &mut self.tls else { return self.stream.write_vectored(buffers) };
         session.flush(&mut self.stream)?;
@@ -96,8 +96,8 @@ impl Socket {
         self.tls.as_mut().map_or(Ok(()), |session| session.flush(&mut self.stream))
     }
 
-    /// Reads once into `input` after its first `filled` bytes, and returns how many were added. With TLS that may be none, and
-    /// `input` grows to hold all that was decrypted.
+    /// Reads once into `input` after its first `filled` bytes, and returns how many were added. With TLS that
+    /// may be none, and `input` grows to hold all that was decrypted.
     pub fn read(&mut self, input: &mut Vec<u8>, filled: usize) -> io::Result<usize> {
         let room = if self.tls.is_some() { &mut self.ciphertext[..] } else { &mut input[filled..] };
         let size = self.stream.read(room)?;

@@ -1,7 +1,7 @@
-//! The fetching load: every connection reads one partition from its start, in steps of a fixed size, round and round.
+//! The fetch load: each connection reads one partition from its start in fixed-size steps, and wraps around.
 //!
-//! The partition holds batches of one size and record count, so the offset of the next step is known and nothing in an
-//! answer needs to be unpacked: its records field is measured and its first batch's offset compared.
+//! All batches have the same size and record count, so the next fetch offset is known without decoding
+//! records. Only the size of the records and the first base offset are checked.
 
 use std::io;
 
@@ -18,24 +18,20 @@ use crate::produce::Until;
 use crate::sys::{Epoll, Ready};
 use crate::template::{self, FETCH_VERSION, FetchFrame, Topic};
 
-/// What is fetched.
 #[derive(Clone, Debug)]
 pub struct Fetching {
-    /// Where.
     pub at: Endpoint,
-    /// From what; connection `i` reads partition `i` modulo their count.
+    /// Connection `i` reads partition `i` modulo the partition count.
     pub topic: Topic,
-    /// How many connections.
     pub connections: usize,
-    /// Requests without an answer per connection.
+    /// Requests in flight per connection.
     pub in_flight: usize,
-    /// The most an answer may hold; a multiple of the batch size.
+    /// The Fetch request's limit; a multiple of the batch size.
     pub max_bytes: i32,
-    /// Records in an answer of that size.
+    /// Records per full response.
     pub records: u64,
-    /// Answers of that size in a partition.
+    /// Full responses per partition.
     pub answers: u64,
-    /// When it ends.
     pub until: Until,
 }
 
@@ -47,7 +43,7 @@ impl Frame for FetchFrame {
 
 struct Lane {
     pipe: Pipe<FetchFrame>,
-    /// The answer to ask for next.
+    /// The number of Fetch requests sent, which gives the next fetch offset.
     next: u64,
 }
 
@@ -65,7 +61,7 @@ impl Lane {
     }
 }
 
-/// Runs the load to its end; `edge(false)` is called when the counted time begins and `edge(true)` when it ends.
+/// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
 pub fn run_between(load: &Fetching, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
     let epoll = Epoll::new()?;
     let mut lanes = (0..load.connections)
@@ -124,7 +120,7 @@ pub fn run_between(load: &Fetching, edge: &mut dyn FnMut(bool)) -> io::Result<Ou
     Ok(outcome)
 }
 
-/// Reads the answer to a Fetch in the version that is sent.
+/// Decodes a Fetch response, and checks its correlation id and error codes.
 pub(crate) fn decode<'a>(answer: &'a [u8], request: &[u8]) -> io::Result<FetchResponse<'a>> {
     let mut reader = Reader::new(answer);
     let id = read_response_header(&mut reader, ApiKey::Fetch, FETCH_VERSION).map_err(io::Error::other)?;
@@ -140,7 +136,7 @@ pub(crate) fn decode<'a>(answer: &'a [u8], request: &[u8]) -> io::Result<FetchRe
     }
 }
 
-/// The size of the records of an answer about one partition, which begin at an offset.
+/// Returns the size of the records in a single-partition response. They must start at `offset`.
 fn records_size(answer: &[u8], request: &[u8], offset: i64) -> io::Result<usize> {
     let response = decode(answer, request)?;
     let row = response.responses.iter().flat_map(|topic| &topic.partitions).next();

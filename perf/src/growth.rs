@@ -1,9 +1,10 @@
-//! How the cost of a load grows with its size: partitions in a transaction, producers with open offsets in a group, aborted transactions
-//! in a segment, members of a classic group.
+//! How the cost of a load grows with its size: partitions in a transaction, producers with open offsets in a
+//! group, aborted transactions in a segment, members of a classic group.
 //!
-//! Each load runs at two sizes, a factor of ten apart, each on a new node. Linear work costs ten times as much, quadratic work up to a
-//! hundred times. The node's CPU time and its bytes are counted, never the time on the clock. The two nodes take turns round by round, so
-//! that a change in the machine's speed affects both.
+//! Each load runs at two sizes, a factor of ten apart, each on a new node. Linear work costs ten times as
+//! much, quadratic work up to a hundred times. The node's CPU time and its bytes are counted, never the time
+//! on the clock. The two nodes take turns round by round, so that a change in the machine's speed affects
+//! both.
 
 use std::fmt::Write;
 use std::fs;
@@ -42,17 +43,17 @@ const RATIO_MAX: f64 = 12.0;
 
 struct Load {
     title: &'static str,
-    /// What one round does.
+    /// The description of one round, for the report.
     round: &'static str,
     /// The smaller size.
     size: usize,
-    /// One where the load uses only a few partitions. A partition's shard follows from its random topic id, so with two shards a request
-    /// would cross shards on one node and not on the other.
+    /// A load with only a few partitions gets one shard. A partition's shard follows from its random topic
+    /// id, so with two shards a request would cross shards on one node and not on the other.
     shards: &'static str,
     start: fn(&Plan, usize) -> io::Result<(Running, Round)>,
 }
 
-/// Runs one round. Returns the bytes that count beside those of the logs.
+/// Runs one round. Returns the bytes to count in addition to the growth of the logs.
 type Round = Box<dyn FnMut() -> io::Result<usize>>;
 
 const LOADS: [Load; 4] = [
@@ -86,14 +87,13 @@ const LOADS: [Load; 4] = [
     },
 ];
 
-/// What one round costs the node.
+/// The node's cost for one round.
 #[derive(Clone, Copy, Debug)]
 struct Cost {
     cpu_ms: f64,
     bytes: f64,
 }
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -228,7 +228,7 @@ fn aborted_transactions(plan: &Plan, size: usize) -> io::Result<(Running, Round)
         producer.produce(connection, &topic, &[b'v'; 900])?;
         producer.end(connection, false)?;
     }
-    // A record and a marker each.
+    // Each transaction has a record and a marker.
     let end = 2 * size as i64;
     wait_for_end(connection, &topic, end)?;
     node.stop()?;
@@ -275,7 +275,7 @@ fn classic_group(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
     Ok((node, Box::new(move || rebalance(&mut members).map(|()| 0).map_err(io::Error::other))))
 }
 
-/// Up to JoinGroup v3 a member needs no first request for its id.
+/// Uses JoinGroup v3, which needs no extra round trip for MEMBER_ID_REQUIRED.
 fn rebalance(members: &mut [Connection]) -> Result<(), Error> {
     let join = JoinGroupRequest {
         group_id: GROUP.into(),
@@ -335,7 +335,8 @@ fn wait_for_groups(connection: &mut Connection) -> io::Result<()> {
     persist(|| of_code(connection.call(&request, 7)?.error_code))
 }
 
-/// A producer with transactions of version 2 (KIP-890). Each transaction writes at most one batch to a partition.
+/// A producer with transactions of version 2 (KIP-890). Each transaction writes at most one batch to a
+/// partition.
 struct Producer {
     transactional_id: String,
     id: i64,

@@ -1,7 +1,9 @@
-//! What clients cost who do next to nothing: silent connections, and groups of one member that only send heartbeats.
+//! Measures the CPU cost of idle clients: silent connections, and single-member groups that only send
+//! heartbeats.
 //!
-//! One node after the other, so that none finds the caches full of another: without clients and with each protocol of groups, on one shard
-//! and on two. Heartbeats are spread evenly, so that each wakes its node.
+//! The cases are no clients and each group protocol, on one shard and on two. Only one node runs at a time,
+//! so that nodes do not evict each other's CPU caches. Heartbeats are spread evenly, so that each wakes the
+//! node.
 
 use std::fmt::Write;
 use std::io;
@@ -18,14 +20,13 @@ use crate::rig::Setup;
 use crate::servers::{Running, Server};
 use crate::work::{connect, create_topic};
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
     seconds: f64,
-    /// Of each of [`CASES`].
+    /// One entry for each of [`CASES`].
     ran: Vec<Ran>,
-    /// Of the bare server, which is asked as often as a node gets heartbeats: what it costs to wake on this machine.
+    /// The bare server gets requests at the rate of the heartbeats, which shows this machine's wake-up cost.
     bare: Ran,
 }
 
@@ -44,7 +45,8 @@ struct Subject {
     running: Running,
 }
 
-/// The groups of a node, and its shards. A heartbeat wakes one core once, or two cores three times where its group lies on another.
+/// The group protocol and the shard count. A heartbeat causes one wake-up, or three wake-ups on two shards if
+/// its group is on another shard.
 const CASES: [(Option<Protocol>, usize); 6] = [
     (None, 1),
     (Some(Protocol::Classic), 1),
@@ -56,12 +58,12 @@ const CASES: [(Option<Protocol>, usize); 6] = [
 const SILENT_COUNT: usize = 1000;
 const GROUPS_COUNT: usize = 200;
 const HEARTBEAT_INTERVAL: u64 = 3 * SECOND;
-/// Until the first checkpoints behind the joins are written.
+/// The warm-up lasts until the first checkpoints after the joins are written.
 pub(crate) const WARM: u64 = 2 * HEARTBEAT_INTERVAL;
-/// What the clients may cost, in per cent of one CPU.
+/// The goal for the clients' cost, in percent of one CPU.
 const PERCENT_MAX: f64 = 0.5;
 
-/// Measures for so many seconds.
+/// Measures each case for `seconds`.
 pub fn measure(setup: &Setup, seconds: f64) -> io::Result<Report> {
     let frame = setup.begin()?;
     bench::raise_open_files_limit();
@@ -73,7 +75,7 @@ pub fn measure(setup: &Setup, seconds: f64) -> io::Result<Report> {
     Ok(Report { frame, seconds, ran, bare })
 }
 
-/// What a new node runs in each window, with the clients of `protocol` or with none.
+/// Returns a new node's CPU time in each window, with the clients of `protocol` or without clients.
 pub(crate) fn node_cost(
     setup: &Setup,
     protocol: Option<Protocol>,
@@ -82,14 +84,14 @@ pub(crate) fn node_cost(
 ) -> io::Result<Vec<Ran>> {
     let Subject { running, mut groups, mut silent } = Subject::start(setup, protocol, shards)?;
     let ran = cost(&running, windows, |group| groups.get_mut(group).map_or(Ok(()), Members::heartbeat))?;
-    // They were connected all the time.
+    // Check that the silent connections are still open.
     for connection in &mut silent {
         connection.metadata(Some(&[])).map_err(io::Error::other)?;
     }
     Ok(ran)
 }
 
-/// What the bare server runs for as many empty Metadata requests as a node gets heartbeats.
+/// Returns the bare server's CPU time for as many empty Metadata requests as a node gets heartbeats.
 pub(crate) fn bare_cost(setup: &Setup, windows: Windows) -> io::Result<Vec<Ran>> {
     let bare = Server::Bare.start(&setup.plan("bare", None)?)?;
     let mut connection = connect(bare.at)?;

@@ -1,8 +1,8 @@
 //! The load generator, the bare servers and the side-by-side rig.
 //!
-//! The generator speaks the raw protocol over sockets that never block: requests encoded once and patched, latencies
-//! from the time a request was due, one thread. The bare server is the roofline of the same minutes. The rig runs both
-//! beside Corelog and Apache Kafka and writes the table.
+//! The generator speaks the raw protocol over sockets that never block: requests encoded once and patched,
+//! latencies from the time a request was due, one thread. The bare server is the roofline of the same
+//! minutes. The rig runs both beside Corelog and Apache Kafka and writes the table.
 
 pub mod absence;
 pub mod bare;

@@ -1,4 +1,4 @@
-//! The machine a run was made on: what it is, who used its CPUs meanwhile, and the state of its page cache.
+//! The machine of a run: its description, its CPU and memory usage, and the state of its page cache.
 
 use std::fs;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::sys;
 
-/// What a reader has to know to compare numbers.
+/// Describes the hardware, kernel and file system, so that results can be compared.
 #[must_use]
 pub fn environment(dir: &Path) -> Value {
     let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
@@ -30,7 +30,7 @@ pub fn environment(dir: &Path) -> Value {
     })
 }
 
-/// Filesystem, options and device number of the mount a folder lies on.
+/// Returns the file system, options and device number of the mount that contains `dir`.
 fn mount_of(dir: &Path) -> Option<(String, String, String)> {
     let dir = dir.canonicalize().ok()?;
     let mounts = fs::read_to_string("/proc/self/mountinfo").ok()?;
@@ -45,7 +45,7 @@ fn mount_of(dir: &Path) -> Option<(String, String, String)> {
     rows.max_by_key(|row| row.0).map(|(_, filesystem, options, device)| (filesystem, options, device))
 }
 
-/// Kilobytes.
+/// Reads a value of `/proc/meminfo`, in KiB.
 fn meminfo(name: &str) -> u64 {
     let text = fs::read_to_string("/proc/meminfo").unwrap_or_default();
     let line = text.lines().find(|line| line.split(':').next() == Some(name));
@@ -59,16 +59,15 @@ pub struct CpuTime {
     pub server: f64,
     /// This process.
     pub generator: f64,
-    /// All that was not idle.
+    /// The busy time of all CPUs.
     pub busy: f64,
-    /// Taken by the host.
+    /// The time that the host gave to other virtual machines.
     pub steal: f64,
-    /// All of it.
+    /// The sum of busy, idle and steal time.
     pub total: f64,
 }
 
 impl CpuTime {
-    /// Up to now.
     #[must_use]
     pub fn now(server: u32) -> Self {
         let ticks = sys::ticks_per_second() as f64;
@@ -95,7 +94,7 @@ impl CpuTime {
         }
     }
 
-    /// What was spent since.
+    /// Returns the time spent since `before`.
     #[must_use]
     pub fn since(&self, before: &Self) -> Self {
         Self {
@@ -107,13 +106,13 @@ impl CpuTime {
         }
     }
 
-    /// The part that went to neither side, of all there was. The kernel's own threads are in it: write-back above all.
+    /// The share of the total time used by other processes and kernel threads, mostly for write-back.
     #[must_use]
     pub fn foreign_share(&self) -> f64 {
         ((self.busy - self.server - self.generator) / self.total.max(0.01)).max(0.0)
     }
 
-    /// The part that the host took.
+    /// The steal time as a share of the total.
     #[must_use]
     pub fn steal_share(&self) -> f64 {
         self.steal / self.total.max(0.01)
@@ -141,7 +140,7 @@ pub struct Ran {
 }
 
 impl Ran {
-    /// Up to now, of the living threads of a process whose names begin like this.
+    /// Sums the counters of the live threads of `pid` whose names start with `name`.
     #[must_use]
     pub fn of(pid: u32, name: &str) -> Self {
         let mut ran = Self::default();
@@ -157,7 +156,7 @@ impl Ran {
         ran
     }
 
-    /// What came since.
+    /// Returns the increase since `before`.
     #[must_use]
     pub fn since(self, before: Self) -> Self {
         Self {
@@ -166,26 +165,26 @@ impl Ran {
         }
     }
 
-    /// In per cent of one CPU over so many seconds.
+    /// The CPU time in percent of one CPU over `seconds`.
     #[must_use]
     pub fn percent_of(self, seconds: f64) -> f64 {
         100.0 * self.nanos as f64 / 1e9 / seconds
     }
 }
 
-/// Resident memory of a process, in kilobytes.
+/// The resident memory of a process.
 #[must_use]
 pub fn resident_kib(pid: u32) -> u64 {
     status_kib(pid, "VmRSS:")
 }
 
-/// The most that was resident since [`forget_peak`], in kilobytes.
+/// The peak resident memory since [`forget_peak`].
 #[must_use]
 pub fn peak_kib(pid: u32) -> u64 {
     status_kib(pid, "VmHWM:")
 }
 
-/// The peak of a process's resident memory counts from now on.
+/// Resets the peak resident memory of a process.
 pub fn forget_peak(pid: u32) -> io::Result<()> {
     fs::write(format!("/proc/{pid}/clear_refs"), "5")
 }
@@ -196,10 +195,10 @@ fn status_kib(pid: u32, name: &str) -> u64 {
     line.and_then(|line| line.split_whitespace().nth(1)).and_then(|number| number.parse().ok()).unwrap_or(0)
 }
 
-/// Keeps the page cache full of clean pages, so that a write recycles one instead of asking the host for memory that
-/// was given back to it, which is three times as dear.
+/// Keeps the page cache full of clean pages, so that a write recycles a page. Faulting in memory that was
+/// returned to the host costs three times as much.
 ///
-/// The pages are those of a file without blocks: reading its holes fills the cache and costs no disk.
+/// The pages belong to a sparse file: reading it fills the cache and needs no disk space.
 #[derive(Debug)]
 pub struct PageCache {
     path: PathBuf,
@@ -207,14 +206,14 @@ pub struct PageCache {
     at: u64,
 }
 
-/// How little memory stays free.
+/// Filling stops at this much free memory.
 const FREE_KIB: u64 = 1024 * 1024;
 const HOLE_SIZE: u64 = 1 << 40;
-/// How much is read between two looks at what is free.
+/// The bytes read between two checks of the free memory.
 const STEP_SIZE: u64 = 1 << 30;
 
 impl PageCache {
-    /// Nothing is read yet.
+    /// Creates the sparse file, without reading it.
     pub fn new(dir: &Path) -> io::Result<Self> {
         let path = dir.join("hole");
         let file = fs::File::options().create(true).truncate(true).read(true).write(true).open(&path)?;
@@ -222,7 +221,8 @@ impl PageCache {
         Ok(Self { path, file, at: 0 })
     }
 
-    /// Fills what is free, or as much as this process is allowed to have: then reading more frees as much as it takes.
+    /// Fills the free memory. Stops early at the process's memory limit, where reading no longer reduces free
+    /// memory.
     pub fn fill(&mut self) -> io::Result<()> {
         let mut buffer = vec![0; 4 << 20];
         let mut free = meminfo("MemFree");

@@ -140,14 +140,15 @@ fn main() -> ExitCode {
     }
 }
 
-/// A command and its options by name; those without a value get an empty one.
+/// A command and its arguments.
 struct Options<'a> {
     command: &'a str,
     args: &'a [String],
 }
 
 impl<'a> Options<'a> {
-    /// Refuses what the help does not name: an option that is passed over makes a figure say something else.
+    /// Rejects options that the command's help does not list, because ignoring an option would give a
+    /// misleading figure.
     fn new(args: &'a [String]) -> io::Result<Self> {
         let command = args.first().map_or("", String::as_str);
         let help = HELP.split("perf ").skip(1).find(|part| part.split_whitespace().next() == Some(command));
@@ -187,7 +188,7 @@ impl<'a> Options<'a> {
         let built = rig::repository().join("target/release/corelog");
         Ok(Setup {
             servers: self.servers()?,
-            // A folder of this run alone.
+            // Each run has its own folder.
             dir: folder.join(format!("{FOLDER_PREFIX}{}", std::process::id())),
             corelog: self.text("--binary").map_or(built, PathBuf::from),
             kafka: rig::repository().join("tests/compat/peer/kafka"),
@@ -196,7 +197,7 @@ impl<'a> Options<'a> {
         })
     }
 
-    /// Clears away what a run has left behind, then shows and saves what it came to.
+    /// Removes the run's data, then prints and saves its report.
     fn conclude(&self, setup: &Setup, report: io::Result<impl Report>) -> io::Result<()> {
         let removed = std::fs::remove_dir_all(&setup.dir);
         let report = report?;

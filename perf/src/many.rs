@@ -1,8 +1,9 @@
-//! Many partitions: how long until all of a few large topics accept records, what they cost while nothing happens, and how
-//! long a clean stop and the start behind it take. Beside it, what the bare filesystem takes for the same directories.
+//! Measures a broker with many partitions: the time until all accept records, the idle CPU usage, a clean
+//! shutdown and the restart. The reference is the time that the file system alone takes to create the same
+//! directories.
 //!
-//! A steady load is measured on two servers in turn, one with all those partitions and one with sixteen, since the machine's
-//! own latencies change within minutes.
+//! A steady load alternates between this server and a server with 16 partitions, because the machine's own
+//! latency changes within minutes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -29,17 +30,16 @@ use crate::sys;
 use crate::template::{Batch, Topic};
 use crate::work::{connect, create_topic};
 
-/// What is run.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// Corelog and Kafka; the bare filesystem is measured for each.
+    /// The file system's reference time is measured for each selected broker.
     pub setup: Setup,
-    /// For the steady loads.
+    /// The tuning, and the warm-up before the steady loads.
     pub baseline: Baseline,
     pub topics: usize,
-    /// How many of them Kafka gets, which would take ten minutes for ten thousand partitions.
+    /// Kafka gets fewer topics, because it takes ten minutes for 10,000 partitions.
     pub kafka_topics: usize,
-    /// Of each topic.
+    /// Partitions per topic.
     pub partitions: i32,
     /// How long each steady load lasts.
     pub seconds: f64,
@@ -47,29 +47,29 @@ pub struct Run {
     pub rounds: usize,
 }
 
-/// What was seen of one server. Times in seconds.
+/// The results of one server. Times are in seconds.
 #[derive(Clone, Debug)]
 pub struct Seen {
     pub server: Server,
-    /// The bare filesystem: the directories are made, and all is durable.
+    /// The time that the file system alone takes to create and sync the directories.
     pub bare: f64,
-    /// From the request for the first topic to the answer for the last one.
+    /// The time from the first CreateTopics request to the last response.
     pub answered: f64,
-    /// From there on until every partition of a topic has taken a record, in the order in which the topics were made.
+    /// For each topic in order, the time from the first CreateTopics until all its partitions have accepted a
+    /// record.
     pub accepted: Vec<f64>,
-    /// The part of one CPU that is used while nobody asks.
+    /// The share of one CPU that the server uses without requests.
     pub idle: f64,
     /// Small produces at a steady rate on a server with sixteen partitions, round by round.
     pub few: Vec<Outcome>,
-    /// The same over all partitions of a topic, on the server with all of them.
+    /// Small produces to a large topic on the server with many partitions, round by round.
     pub many: Vec<Outcome>,
     pub stop: f64,
-    /// From the start of the process to the first record taken.
+    /// The time from process start to the first acknowledged record.
     pub start: f64,
     pub warm_up: Option<WarmUp>,
 }
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -81,7 +81,7 @@ const RATE: f64 = 1000.0;
 const IDLE: Duration = Duration::from_secs(20);
 const PATIENCE: u64 = 300 * SECOND;
 
-/// Runs it on all servers.
+/// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
     let frame = setup.begin()?;
@@ -190,7 +190,7 @@ pub(crate) fn make_topic(
     }
 }
 
-/// Sends one record to each of the first partitions of a topic until all have taken theirs.
+/// Produces one record to each of a topic's first `partitions` partitions, and retries until all succeed.
 pub(crate) fn accept_all(connection: &mut Connection, name: &str, partitions: i32) -> io::Result<()> {
     const VERSION: i16 = 9;
     let mut batch = BatchBuilder::new(Offset(0));
@@ -229,7 +229,7 @@ fn bare(data: &Path, copy: &Path, begin_of_name: &str) -> io::Result<f64> {
         if dir.file_name().to_string_lossy().starts_with(begin_of_name) {
             for file in fs::read_dir(dir.path())? {
                 let file = file?;
-                // What Kafka keeps ahead of its indexes is a hole.
+                // Kafka's preallocated index files are sparse, so they are copied as empty files.
                 let content = if file.metadata()?.len() < 4096 { fs::read(file.path())? } else { Vec::new() };
                 dirs.entry(dir.file_name()).or_default().push((file.file_name(), content));
             }
@@ -261,7 +261,6 @@ impl Seen {
         self.accepted.iter().copied().fold(self.answered, f64::max)
     }
 
-    /// One line for a person.
     #[must_use]
     pub fn line(&self) -> String {
         format!(

@@ -1,23 +1,22 @@
-//! What one piece of work came to: counts, time, and a histogram of latencies.
+//! The result of one workload: counts, duration and a latency histogram.
 
 use hdrhistogram::Histogram;
 
 use crate::clock::SECOND;
 
-/// See the module's comment. Only what was answered inside the measured time counts.
+/// Only requests that completed inside the measurement window count.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// Requests answered.
     pub requests: u64,
     /// Records written or read.
     pub records: u64,
     /// Bytes of batches written or read.
     pub bytes: u64,
-    /// How long was measured, in nanoseconds.
+    /// The length of the measurement window, in nanoseconds.
     pub elapsed: u64,
     /// In microseconds, 1 us to 60 s, three digits.
     pub latencies: Histogram<u64>,
-    /// How many requests a second there should have been; nothing with a closed loop.
+    /// The requests per second of an open loop; `None` for a closed loop.
     pub target_rate: Option<f64>,
 }
 
@@ -29,7 +28,7 @@ impl Default for Outcome {
 }
 
 impl Outcome {
-    /// Counts one answer; the latency is in nanoseconds.
+    /// Counts one response. `latency` is in nanoseconds.
     pub fn count(&mut self, records: u64, bytes: u64, latency: u64) {
         self.requests += 1;
         self.records += records;
@@ -37,7 +36,7 @@ impl Outcome {
         self.latencies.saturating_record((latency / 1000).max(1));
     }
 
-    /// Takes in what somebody else came to in the same time.
+    /// Adds the outcome of a concurrent load.
     pub fn add(&mut self, other: &Self) {
         self.requests += other.requests;
         self.records += other.records;
@@ -46,27 +45,25 @@ impl Outcome {
         self.latencies.add(&other.latencies).expect("all have the same bounds");
     }
 
-    /// Notes how long requests have waited that were not answered when the time was over: a broker that stands still at the end is
-    /// as slow as at any other time. They do not count as answered.
+    /// Records the latency so far of the requests still pending when the window ends, so that a stall at the
+    /// end is not hidden. They do not count as completed requests.
     pub fn note_waiting(&mut self, now: u64, since: impl Iterator<Item = u64>) {
         for since in since {
             self.latencies.saturating_record((now.saturating_sub(since) / 1000).max(1));
         }
     }
 
-    /// Per second.
     #[must_use]
     pub fn per_second(&self, count: u64) -> f64 {
         count as f64 * SECOND as f64 / self.elapsed.max(1) as f64
     }
 
-    /// Megabytes (of a million) of batches a second.
+    /// MB (10^6 bytes) of batches per second.
     #[must_use]
     pub fn megabytes_per_second(&self) -> f64 {
         self.per_second(self.bytes) / 1e6
     }
 
-    /// Answers a second.
     #[must_use]
     pub fn requests_per_second(&self) -> f64 {
         self.per_second(self.requests)
@@ -78,13 +75,13 @@ impl Outcome {
         self.latencies.value_at_quantile(quantile)
     }
 
-    /// Whether an open loop was held: below 99 % of the rate a latency says nothing.
+    /// Whether an open loop reached 99 % of its rate. Below that, its latencies are meaningless.
     #[must_use]
     pub fn held_rate(&self) -> bool {
         self.target_rate.is_none_or(|target| self.requests_per_second() >= 0.99 * target)
     }
 
-    /// One line for a person.
+    /// Formats a one-line summary.
     #[must_use]
     pub fn line(&self) -> String {
         let held = if self.held_rate() { "" } else { "  RATE NOT HELD" };

@@ -1,8 +1,9 @@
-//! One connection of the generator: a ring of requests that are written together, answered in order and sent again.
+//! A pipelined connection of the generator: a ring of reusable requests, whose responses arrive in order.
 //!
-//! A slot holds a whole frame and is written from where it lies. It knows nothing of what the frames say.
+//! A slot holds a whole frame, which is written without a copy. The pipe does not decode frames.
 //!
-//! Invariants: slots are queued, written and answered in ring order; a slot is free once its answer was taken.
+//! Invariants: slots are queued, written and completed in ring order; a slot is free once its response is
+//! handled.
 
 use std::io::{self, IoSlice};
 
@@ -11,34 +12,32 @@ use crate::sys::Epoll;
 
 /// A frame that can be put on the wire.
 pub trait Frame {
-    /// All of it, its length first.
+    /// The whole frame, including its size prefix.
     fn bytes(&self) -> &[u8];
 }
 
 /// A frame and when it was due.
 #[derive(Debug)]
 pub struct Slot<F> {
-    /// What is sent.
     pub frame: F,
-    /// The time its latency counts from.
+    /// The start time for the request's latency.
     pub since: u64,
-    /// A number of the user's.
+    /// A value for the caller's own use.
     pub mark: u64,
 }
 
-/// See the module's comment.
 #[derive(Debug)]
 pub struct Pipe<F> {
     socket: Socket,
     token: usize,
     slots: Vec<Slot<F>>,
-    /// The slot whose answer comes next.
+    /// The slot whose response comes next.
     oldest: usize,
-    /// Slots queued and not answered.
+    /// The number of queued slots without a response.
     used: usize,
-    /// Of those, the ones that are wholly written.
+    /// The number of used slots that are fully written.
     written: usize,
-    /// Bytes of the first unwritten one that are written.
+    /// The bytes already written of the first incomplete slot.
     partly: usize,
     waits_for_room: bool,
     input: Vec<u8>,
@@ -47,11 +46,11 @@ pub struct Pipe<F> {
 
 /// How many requests one system call writes at most.
 const WRITE_COUNT_MAX: usize = 64;
-/// The receive buffer's first size.
+/// The initial size of the receive buffer.
 const INPUT_SIZE: usize = 256 * 1024;
 
 impl<F: Frame> Pipe<F> {
-    /// Connects and is watched from then on.
+    /// Connects, and registers the socket with `epoll`.
     pub fn connect(at: impl Into<Endpoint>, epoll: &Epoll, token: usize, frames: Vec<F>) -> io::Result<Self> {
         let socket = Socket::connect(&at.into())?;
         epoll.add(&socket.stream, token)?;
@@ -70,18 +69,18 @@ impl<F: Frame> Pipe<F> {
         })
     }
 
-    /// How many requests are not answered.
+    /// The number of pending requests.
     #[must_use]
     pub fn used(&self) -> usize {
         self.used
     }
 
-    /// Since when each request waits that is not answered.
+    /// Yields the start time of each pending request.
     pub fn waiting(&self) -> impl Iterator<Item = u64> {
         (0..self.used).map(|number| self.slots[(self.oldest + number) % self.slots.len()].since)
     }
 
-    /// The next free slot, queued as it is given out: the caller makes its frame before it flushes.
+    /// Queues the next free slot and returns it. The caller must fill in the frame before it flushes.
     pub fn queue(&mut self) -> Option<&mut Slot<F>> {
         if self.used == self.slots.len() {
             return None;
@@ -91,7 +90,7 @@ impl<F: Frame> Pipe<F> {
         Some(&mut self.slots[at])
     }
 
-    /// Writes what is queued, as far as there is room.
+    /// Writes the queued requests until the socket buffer is full.
     pub fn flush(&mut self, epoll: &Epoll) -> io::Result<()> {
         while self.written < self.used {
             let count = (self.used - self.written).min(WRITE_COUNT_MAX);
@@ -138,7 +137,8 @@ impl<F: Frame> Pipe<F> {
         Ok(())
     }
 
-    /// Reads once and hands on every whole answer, without its length, with the slot it answers.
+    /// Reads once. Passes each complete response, without its size prefix, to `on_response` with its
+    /// request's slot.
     pub fn receive(
         &mut self,
         mut answered: impl FnMut(&mut Slot<F>, &[u8]) -> io::Result<()>,

@@ -1,8 +1,8 @@
-//! The producing load: a closed loop that keeps every connection full, or an open loop at a fixed rate whose latencies
-//! count from the time a request was due.
+//! The produce load: a closed loop that keeps every connection full, or an open loop at a fixed rate whose
+//! latencies count from the time a request was due.
 //!
-//! Invariants: a request of an open loop is never left out because an earlier one is late; a connection sends to one
-//! partition, so sequences of an idempotent producer stay in order.
+//! Invariants: a request of an open loop is never left out because an earlier one is late; a connection sends
+//! to one partition, so sequences of an idempotent producer stay in order.
 
 use std::collections::VecDeque;
 use std::io;
@@ -18,35 +18,29 @@ use crate::template::{Batch, Patch, ProduceFrame, Topic};
 /// When a load ends.
 #[derive(Clone, Copy, Debug)]
 pub enum Until {
-    /// After so many nanoseconds, of which the first part is not counted.
+    /// After `warm` nanoseconds of warm-up and `counted` nanoseconds of measurement.
     Time {
-        /// Not counted.
         warm: u64,
-        /// Counted.
         counted: u64,
     },
-    /// After so many requests on each connection, all counted.
+    /// After this many requests on each connection, without a warm-up.
     Count(u64),
 }
 
-/// What is produced.
 #[derive(Clone, Debug)]
 pub struct Producing {
-    /// Where.
     pub at: Endpoint,
-    /// To what; connection `i` sends to partition `i` modulo their count.
+    /// Connection `i` sends to partition `i` modulo the partition count.
     pub topic: Topic,
     /// One batch a request.
     pub batch: Batch,
-    /// How many connections.
     pub connections: usize,
-    /// Requests without an answer per connection.
+    /// Requests in flight per connection.
     pub in_flight: usize,
     /// Producer id and epoch of each connection; empty without idempotence.
     pub producers: Vec<(i64, i16)>,
     /// Requests a second over all connections; `None` is a closed loop.
     pub rate: Option<f64>,
-    /// When it ends.
     pub until: Until,
 }
 
@@ -56,19 +50,19 @@ impl Frame for ProduceFrame {
     }
 }
 
-/// One connection with the requests that are due on it and found no slot yet.
+/// One connection. `late` has the due times of the requests that wait for a free slot.
 struct Lane {
     pipe: Pipe<ProduceFrame>,
     producer: Option<(i64, i16)>,
     sequence: i32,
     late: VecDeque<u64>,
     sent: u64,
-    /// How many it sends at most.
+    /// The producer stops after this many requests.
     sent_max: u64,
 }
 
 impl Lane {
-    /// Sends what is due, or as much as there is room for.
+    /// Sends the requests that are due, up to the in-flight limit. In a closed loop all requests are due.
     fn fill(&mut self, epoll: &Epoll, is_closed: bool) -> io::Result<()> {
         let timestamp = clock::wall_ms();
         while self.sent < self.sent_max && (is_closed || !self.late.is_empty()) {
@@ -83,22 +77,22 @@ impl Lane {
     }
 }
 
-/// Runs the load to its end: what is counted was answered within the measured time.
+/// Runs the load, and counts the responses inside the measurement window.
 pub fn run(load: &Producing) -> io::Result<Outcome> {
     run_between(load, &mut |_| {})
 }
 
-/// The same; `edge(false)` is called when the counted time begins and `edge(true)` when it ends.
+/// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
 pub fn run_between(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
     drive(load, std::slice::from_ref(&load.at), true, edge)
 }
 
-/// The same, but an open loop sleeps between requests and leaves its CPU to other threads.
+/// Like [`run_between`], but an open loop sleeps between requests and leaves its CPU to other threads.
 pub fn run_sleeping(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
     drive(load, std::slice::from_ref(&load.at), false, edge)
 }
 
-/// The same where each partition is led at its place in `leaders`, or all at the only one.
+/// Like [`run_between`] for a cluster. `leaders` has each partition's leader, or one leader for all.
 pub fn run_on(load: &Producing, leaders: &[SocketAddr], edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
     let leaders: Vec<Endpoint> = leaders.iter().map(|&leader| leader.into()).collect();
     drive(load, &leaders, leaders.len() == 1, edge)
@@ -149,7 +143,7 @@ fn drive(
                 due_count += 1;
                 at = begin + (due_count as f64 * SECOND as f64 / rate) as u64;
             }
-            // An open loop does not sleep, so that its sending is never late by a wake-up of its own; but a cluster needs its CPU.
+            // An open loop spins, so that its own wake-ups delay no request, unless it shares its CPU.
             asleep = if spins { 0 } else { at.saturating_sub(clock::now()) };
         }
         for event in epoll.wait_ns(&mut ready, asleep)? {
@@ -193,8 +187,8 @@ fn connect(load: &Producing, leaders: &[Endpoint], epoll: &Epoll, sent_max: u64)
         .collect()
 }
 
-/// The answer to one batch of one partition in the version that is sent has its fields at fixed places: correlation id,
-/// tags, count, topic id, count, partition, error.
+/// Checks a single-partition Produce response. In the generator's version its fields have fixed positions:
+/// correlation id, tags, count, topic id, count, partition, error code.
 pub(crate) fn check(answer: &[u8], request: &[u8]) -> io::Result<()> {
     const ERROR_AT: usize = 4 + 1 + 1 + 16 + 1 + 4;
     let (Some(id), Some(code)) =

@@ -1,8 +1,8 @@
-//! Recovery after kill -9: seconds for each GiB above the recovery point, out of the page cache and from the disk, beside a raw scan
-//! of the same files just before.
+//! Measures log recovery after kill -9, in seconds per GiB after the recovery point, from the page cache and
+//! from disk. The reference is a raw scan of the same files just before.
 //!
-//! Both servers recover the same directory, which idempotent producers have filled. Before each start it loses what the recovery
-//! before has left there: recovery points and snapshots of producers.
+//! Both servers recover the same directory, which idempotent producers have filled. The recovery points and
+//! producer snapshots of the previous recovery are removed before each start.
 
 use std::fmt::Write;
 use std::fs;
@@ -19,19 +19,17 @@ use crate::sys::{self, Cpus};
 use crate::template::{Batch, Topic};
 use crate::work::{connect, create_topic, producer_id, wait_for_end};
 
-/// What is run.
 #[derive(Clone, Debug)]
 pub struct Run {
     pub setup: Setup,
-    /// Each has one segment, nearly full.
+    /// Each partition has one nearly full segment.
     pub partitions: i32,
     pub batch_size: usize,
     pub rounds: usize,
-    /// Kafka takes long to start.
+    /// Kafka gets fewer rounds, because it takes long to start.
     pub kafka_rounds: usize,
 }
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -46,7 +44,7 @@ struct Sample {
     is_cold: bool,
     scan: f64,
     recovery: f64,
-    /// Of the process, until every partition has named its end.
+    /// The time from process start until ListOffsets returns every log end offset.
     start: f64,
 }
 
@@ -54,14 +52,14 @@ struct Sample {
 struct Killed {
     plan: Plan,
     topic: Topic,
-    /// Of each partition.
+    /// The log end offset of each partition.
     end: i64,
 }
 
 const SEGMENT_MIB: usize = 1000;
 const SCAN_READ_SIZE: usize = 1 << 20;
 
-/// Runs it on Corelog and Kafka, those that are named.
+/// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
     let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new() };
@@ -70,7 +68,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     let killed = Killed::fill(run)?;
     for server in setup.brokers() {
         for _ in 0..if server == Server::Kafka { run.kafka_rounds } else { run.rounds } {
-            // The cold start leaves it warm.
+            // The cold start loads the segments into the page cache for the warm start.
             for is_cold in [true, false] {
                 killed.reset(is_cold, cache.as_mut())?;
                 let scan = killed.scan(run.batch_size)?;
@@ -89,7 +87,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 impl Killed {
     fn fill(run: &Run) -> io::Result<Self> {
         let mut plan = run.setup.plan("killed", Some(SERVER_CPU))?;
-        // Kafka waits until the session of its last life is over.
+        // Kafka waits until the session of its previous incarnation has expired.
         plan.settings.push(("broker.session.timeout.ms", "2000".to_owned()));
         plan.settings.push(("broker.heartbeat.interval.ms", "250".to_owned()));
         let running = Server::Corelog.start(&plan)?;
@@ -122,7 +120,7 @@ impl Killed {
         Ok(files)
     }
 
-    /// Everything lies above the recovery point again, and is on the disk.
+    /// Resets the recovery points to 0, deletes the producer snapshots and syncs the files.
     fn reset(&self, is_cold: bool, cache: Option<&mut PageCache>) -> io::Result<()> {
         fs::write(self.plan.dir.join("data/recovery-point-offset-checkpoint"), "0\n0\n")?;
         self.files("snapshot")?.iter().try_for_each(fs::remove_file)?;
@@ -134,7 +132,8 @@ impl Killed {
         Ok(())
     }
 
-    /// How long it takes the server's CPU to read the segments and to compute a checksum for each batch's worth of bytes.
+    /// How long it takes the server's CPU to read the segments and to compute a checksum for each batch's
+    /// worth of bytes.
     fn scan(&self, batch_size: usize) -> io::Result<f64> {
         Cpus::one(SERVER_CPU).enter()?;
         let mut buffer = vec![0; SCAN_READ_SIZE];
@@ -152,7 +151,7 @@ impl Killed {
         Ok(seconds)
     }
 
-    /// Starts a server and kills it again: how long the recovery took, and the whole start.
+    /// Starts a server and kills it again. Returns the seconds of the recovery and of the whole start.
     fn recover(&self, server: Server) -> io::Result<(f64, f64)> {
         let running =
             server.start_until(&self.plan, |at| wait_for_end(&mut connect(at)?, &self.topic, self.end))?;
@@ -162,7 +161,7 @@ impl Killed {
             Server::Bare | Server::Corelog => start,
         };
         running.kill()?;
-        // Both write one when they have read a log to its end.
+        // Both brokers write a producer snapshot after recovering a log.
         if self.files("snapshot")?.len() < self.topic.partitions as usize {
             return Err(io::Error::other(format!("{} has not recovered every log", server.name())));
         }

@@ -1,4 +1,4 @@
-//! What every report has: when and on what machine it was made, a table for people, figures for programs, its files.
+//! The parts common to all reports: the run's time and machine, Markdown tables, JSON figures, and saving.
 
 use std::fmt::Write;
 use std::fs;
@@ -12,7 +12,7 @@ use crate::machine::{self, CpuTime};
 use crate::outcome::Outcome;
 use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION};
 
-/// How a report begins and ends.
+/// When and on which machine a run was made.
 #[derive(Clone, Debug)]
 pub struct Frame {
     began_ms: i64,
@@ -21,39 +21,34 @@ pub struct Frame {
 }
 
 impl Frame {
-    /// Of a run that begins now, with its data in `dir`.
+    /// Describes a run that begins now, with its data in `dir`.
     #[must_use]
     pub fn new(dir: &Path, note: &str) -> Self {
         Self { began_ms: clock::wall_ms(), environment: machine::environment(dir), note: note.to_owned() }
     }
 }
 
-/// See the module's comment.
 pub trait Report {
-    /// What was measured.
     const TITLE: &'static str;
-    /// The name of its files, without the extension.
+    /// The name of the report's files, without the extension.
     const FILE_STEM: &'static str;
 
-    /// Its begin and end.
     fn frame(&self) -> &Frame;
 
-    /// What stands between them: in which way it was measured, and the tables.
+    /// Writes the report's body: the method and the tables.
     fn put_tables(&self, out: &mut String) -> std::fmt::Result;
 
-    /// An object for programs; none where the tables say it all.
+    /// The JSON result; `None` if the tables have all figures.
     fn figures(&self) -> Option<Value> {
         None
     }
 
-    /// For a person.
     fn markdown(&self) -> String {
         let mut text = String::new();
         self.put_markdown(&mut text).expect("writing to a string does not fail");
         text
     }
 
-    /// The same into a text.
     fn put_markdown(&self, out: &mut String) -> std::fmt::Result {
         let Frame { environment, note, .. } = self.frame();
         writeln!(out, "# {}\n", Self::TITLE)?;
@@ -83,7 +78,7 @@ pub trait Report {
     }
 }
 
-/// What a load came to and what was spent on it, for programs.
+/// Converts a load's outcome and CPU time to JSON.
 #[must_use]
 pub fn figures(outcome: &Outcome, cpu: &CpuTime) -> Value {
     let steps = outcome.latencies.iter_quantiles(2);
@@ -103,14 +98,13 @@ pub fn figures(outcome: &Outcome, cpu: &CpuTime) -> Value {
     })
 }
 
-/// Of several rounds, in order.
 #[must_use]
 pub fn sorted(mut values: Vec<f64>) -> Vec<f64> {
     values.sort_by(f64::total_cmp);
     values
 }
 
-/// Of sorted values.
+/// `values` must be sorted.
 #[must_use]
 pub fn median(values: &[f64]) -> Option<f64> {
     let upper = *values.get(values.len() / 2)?;
@@ -118,7 +112,7 @@ pub fn median(values: &[f64]) -> Option<f64> {
     Some((lower + upper) / 2.0)
 }
 
-/// The median of sorted values, and between what they lie.
+/// Formats sorted values as `median (min..max)`.
 #[must_use]
 pub fn range(values: &[f64]) -> String {
     let (Some(middle), Some(&low), Some(&high)) = (median(values), values.first(), values.last()) else {

@@ -13,36 +13,35 @@ use crate::side_by_side::{Report, Sample, Start};
 use crate::sys::Cpus;
 use crate::work::{Shape, Work};
 
-/// What every comparison has: who is compared, and with what.
+/// The servers, binaries and directory of a measurement.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// Who.
     pub servers: Vec<Server>,
-    /// Where data may lie for the time being.
+    /// The temporary data directory.
     pub dir: PathBuf,
     /// Corelog's binary.
     pub corelog: PathBuf,
-    /// Kafka's script.
+    /// The script that fetches and starts Kafka.
     pub kafka: PathBuf,
     /// Whether the page cache is filled first.
     pub preheat: bool,
-    /// What the result should say of itself.
+    /// A note to include in the report.
     pub note: String,
 }
 
 impl Setup {
-    /// Those that are named, without the bare server.
+    /// The selected servers, without the bare server.
     pub fn brokers(&self) -> impl Iterator<Item = Server> {
         self.servers.iter().copied().filter(|server| *server != Server::Bare)
     }
 
-    /// Makes the folder of a run that begins now.
+    /// Creates the data directory, and records the time and the machine.
     pub fn begin(&self) -> io::Result<Frame> {
         std::fs::create_dir_all(&self.dir)?;
         Ok(Frame::new(&self.dir, &self.note))
     }
 
-    /// Of a server with its data in a folder of that name, on one CPU or on all.
+    /// Plans a server with its data in the subfolder `name`, pinned to `cpu` if that is given.
     pub fn plan(&self, name: &str, cpu: Option<usize>) -> io::Result<Plan> {
         Ok(Plan {
             corelog: self.corelog.clone(),
@@ -59,15 +58,12 @@ impl Setup {
     }
 }
 
-/// What is compared, and how long.
 #[derive(Clone, Debug)]
 pub struct Comparison {
     pub setup: Setup,
-    /// At what.
     pub works: Vec<Work>,
-    /// How often.
     pub rounds: usize,
-    /// How long each piece of work is measured.
+    /// How long each workload is measured.
     pub seconds: f64,
     pub baseline: Baseline,
 }
@@ -75,12 +71,12 @@ pub struct Comparison {
 /// The server's CPU and the generator's.
 pub(crate) const SERVER_CPU: usize = 0;
 pub(crate) const GENERATOR_CPU: usize = 1;
-/// How long a server is left alone before its memory is looked at.
+/// How long a server idles before its memory is measured.
 const IDLE: Duration = Duration::from_secs(3);
-/// How long a connection's last bytes may be under way before the next work begins.
+/// The pause before a workload, in which the previous workload's requests in flight complete.
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// Runs all of it.
+/// Runs every workload on every server, in rounds of alternating order.
 pub fn compare(comparison: &Comparison) -> io::Result<Report> {
     let setup = &comparison.setup;
     std::fs::create_dir_all(&setup.dir)?;
@@ -152,7 +148,7 @@ fn one_server(
                 report.samples.push(sample);
             }
             Err(error) => {
-                // The other works and servers still say something.
+                // Continue, because the other workloads and servers still give results.
                 let failure = format!("{}, {}, round {}: {error}", server.name(), work.name(), round + 1);
                 println!("FAILED: {failure}");
                 let log = std::fs::read_to_string(&running.log).unwrap_or_default();
@@ -168,8 +164,8 @@ fn one_server(
     Ok(())
 }
 
-/// What a load came to, and what CPUs spent in its counted time: it calls what it is given with `false` when that begins and
-/// with `true` when it ends.
+/// Runs `load`, and returns its result with the CPU time of its measurement window. The load calls its
+/// argument with `false` when the window begins and with `true` when it ends.
 pub(crate) fn measured<T>(
     running: &Running,
     load: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<T>,
@@ -187,7 +183,8 @@ pub(crate) fn measured<T>(
     Ok((outcome, spent))
 }
 
-/// A port with a free one above it; never the same twice, and none that an outgoing connection may take while its node is down.
+/// Returns the first of two consecutive free ports, a new pair each time. They are below the ephemeral range,
+/// so no outgoing connection can take them while their node is down.
 pub(crate) fn free_port() -> io::Result<u16> {
     static TAKEN: AtomicU32 = AtomicU32::new(0);
     for _ in 0..100 {

@@ -1,4 +1,4 @@
-//! What each backend costs: one binary on the ring, on epoll and under glommio, in turn on the same work.
+//! Compares the `ring`, `epoll` and `glommio` runtimes of one binary on the same workloads.
 
 use std::fmt::Write;
 use std::fs;
@@ -12,7 +12,6 @@ use crate::side_by_side::Sample;
 use crate::sys::Cpus;
 use crate::work::{Shape, Work};
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -23,7 +22,7 @@ pub struct Report {
 /// The values of `corelog.runtime`.
 const RUNTIMES: [&str; 3] = ["ring", "epoll", "glommio"];
 
-/// Runs every work on every backend; another one goes first in each round.
+/// Runs every workload on every runtime. The order of the runtimes rotates with each round.
 pub fn compare(run: &Comparison) -> io::Result<Report> {
     let setup = &run.setup;
     let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new() };

@@ -1,7 +1,7 @@
-//! What a scrape of a node with ten thousand partitions costs its core, and what a client feels of it.
+//! Measures a metrics scrape of a node with 10,000 partitions: its CPU cost, and the delay for a client.
 //!
-//! The node has one CPU: one shard has all partitions, and the admin plane writes its text on the same CPU. A client asks small
-//! questions in short steps. The longest it waits for an answer is how long the core was held at a time, and a round trip more.
+//! The node has one CPU, which its only shard shares with the admin plane. A client sends small Metadata
+//! requests at short intervals. Its longest latency is the shard's longest stall plus a round trip.
 
 use std::fmt::Write as _;
 use std::io::{self, Read, Write};
@@ -17,7 +17,6 @@ use crate::servers::Server;
 use crate::sys::{self, Cpus};
 use crate::work::connect;
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -28,24 +27,24 @@ pub struct Report {
 /// Times in nanoseconds.
 #[derive(Clone, Copy, Debug)]
 struct Round {
-    /// Of a scrape while nobody else asks.
+    /// The duration of a scrape without other requests.
     took: u64,
     shard: Ran,
     admin: Ran,
-    /// The client's longest wait during another scrape, and in as long a time without one.
+    /// The client's longest latency during another scrape. `wait_without` is for an equal time without a
+    /// scrape.
     wait: u64,
     wait_without: u64,
 }
 
 const TOPICS_COUNT: usize = 10;
 const PARTITIONS: i32 = 1000;
-/// Between an answer and the client's next question.
+/// The pause between a response and the client's next request.
 const STEP: Duration = Duration::from_micros(50);
-/// Until the first checkpoints of the new partitions are written.
+/// The wait for the first checkpoints of the new partitions.
 const SETTLE: Duration = Duration::from_secs(7);
 const WAIT_US_MAX: u64 = 500;
 
-/// Measures so many rounds.
 pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
     let mut report = Report { frame: setup.begin()?, text_size: 0, rounds: Vec::new() };
     Cpus::one(GENERATOR_CPU).enter()?;
@@ -74,7 +73,7 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
     Ok(report)
 }
 
-/// How many bytes it brought.
+/// Scrapes `/metrics` and returns the size of the response.
 fn scrape(plane: SocketAddr) -> io::Result<u64> {
     let mut stream = TcpStream::connect(plane)?;
     stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: perf\r\nConnection: close\r\n\r\n")?;
@@ -86,14 +85,14 @@ fn scrape(plane: SocketAddr) -> io::Result<u64> {
     io::copy(&mut stream, &mut io::sink())
 }
 
-/// The longest that a client waits for an answer while something is done.
+/// Returns a client's longest request latency while `during` runs.
 fn longest_wait<T: Send>(at: SocketAddr, during: impl FnOnce() -> T + Send) -> io::Result<(u64, T)> {
     let mut connection = connect(at)?;
     connection.versions().map_err(io::Error::other)?;
     std::thread::scope(|scope| {
         let other = scope.spawn(during);
         let client = scope.spawn(move || {
-            // Where that is not allowed, waiting for its own CPU counts too.
+            // Without real-time priority, the latency includes the client's wait for its own CPU.
             let _ = sys::go_first();
             let mut longest = 0;
             while !other.is_finished() {

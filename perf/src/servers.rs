@@ -1,7 +1,8 @@
-//! The servers of a comparison as processes: formatted, started on a CPU of their own, asked until they answer, stopped.
+//! Runs the compared servers as processes: formats, starts and pins them, polls until they respond, and stops
+//! them.
 //!
-//! Corelog and Kafka are given the same `server.properties` and are formatted by the tool of each. Invariant: a server
-//! that was started is stopped when its handle is dropped.
+//! Corelog and Kafka are given the same `server.properties` and are formatted by the tool of each. Invariant:
+//! a server that was started is stopped when its handle is dropped.
 
 use std::fs;
 use std::io::{self, BufRead, BufReader};
@@ -15,21 +16,18 @@ use client::Connection;
 use crate::clock::{self, SECOND};
 use crate::sys::{self, Cpus};
 
-/// Who serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Server {
-    /// The roofline.
+    /// The minimal server that gives the machine's upper bound.
     Bare,
-    /// The built binary.
     Corelog,
-    /// Apache Kafka.
     Kafka,
 }
 
-/// All of them, in the order of the first round.
+/// The servers in the order of the first round.
 pub const ALL: [Server; 3] = [Server::Bare, Server::Corelog, Server::Kafka];
 
-/// What is needed to start one.
+/// The settings with which a server is started.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// The binary of Corelog.
@@ -38,47 +36,47 @@ pub struct Plan {
     pub kafka: PathBuf,
     /// An empty folder for this server alone.
     pub dir: PathBuf,
-    /// The port of clients; the controller's is one above.
+    /// The client port. The controller listens on the next port.
     pub port: u16,
     /// The port of a second client listener, with the protocol SSL.
     pub tls_port: Option<u16>,
-    /// The CPU it may run on; all if none is named.
+    /// The CPU that the server is pinned to; `None` for all CPUs.
     pub cpu: Option<usize>,
-    /// What stands in its `server.properties` beside what every server has.
+    /// Additional entries of `server.properties`.
     pub settings: Vec<(&'static str, String)>,
-    /// Whether Corelog says in its log what Kafka always says there.
+    /// Whether Corelog logs at debug level, which has the timings that Kafka always logs.
     pub is_verbose: bool,
-    /// The controllers' ports of a static quorum, by node id; none for a lone node.
+    /// The controller ports of a static quorum, by node id; empty for a standalone node.
     pub voters: Vec<u16>,
-    /// Otherwise it is a controller only.
+    /// False for a node that has only the controller role.
     pub is_broker: bool,
 }
 
 impl Plan {
-    /// Where it is asked: as a broker, if it is one.
+    /// The broker listener, or the controller listener of a node that is no broker.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         SocketAddr::from(([127, 0, 0, 1], self.port + u16::from(!self.is_broker)))
     }
 }
 
-/// A server that answers.
+/// A started server that responds to requests.
 #[derive(Debug)]
 pub struct Running {
     server: Server,
     plan: Plan,
     child: Option<Child>,
-    /// Of the process whose CPU time and memory count.
+    /// The process whose CPU time and memory are measured.
     pub pid: u32,
-    /// Where clients connect.
+    /// The address that clients connect to.
     pub at: SocketAddr,
-    /// What it logs.
+    /// The server's log file.
     pub log: PathBuf,
-    /// From the start of the process to the answer to ApiVersions, in nanoseconds.
+    /// Nanoseconds from process start to the first ApiVersions response.
     pub first_answer: u64,
-    /// To the first Metadata that lists the broker.
+    /// Nanoseconds from process start to the first Metadata response that lists the broker.
     pub first_metadata: u64,
-    /// To the end of what was waited for beside that.
+    /// Nanoseconds from process start until the callback of [`Server::start_until`] returned.
     pub first_use: u64,
 }
 
@@ -86,12 +84,12 @@ pub(crate) const DELETE_DELAY: &str = "log.segment.delete.delay.ms";
 pub(crate) const CLUSTER_ID: &str = "cGVyZi1jbHVzdGVyLWlkMQ";
 /// The version of Kafka that is compared with.
 pub const KAFKA_VERSION: &str = "4.4.0";
-/// Kafka's heap, and what else its JVM is told.
+/// Kafka's heap size and other JVM options.
 pub const KAFKA_HEAP: &str = "1g";
 pub const KAFKA_OPTIONS: &str = "-XX:ActiveProcessorCount=1";
 
 impl Server {
-    /// As it is called on the command line.
+    /// The name on the command line.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -101,12 +99,12 @@ impl Server {
         }
     }
 
-    /// Formats and starts it, and waits until it serves.
+    /// Formats and starts the server, and waits until it serves requests.
     pub fn start(self, plan: &Plan) -> io::Result<Running> {
         self.start_until(plan, |_| Ok(()))
     }
 
-    /// The same, and has it used for the first time: [`Running::first_use`] says when that was done.
+    /// Like [`Self::start`], then calls `first_use` and records the time in [`Running::first_use`].
     pub fn start_until(
         self,
         plan: &Plan,
@@ -118,7 +116,7 @@ impl Server {
         if self == Self::Kafka {
             run(Command::new(&plan.kafka).arg("fetch").arg(KAFKA_VERSION))?;
         }
-        // A server may be started again on what it has left.
+        // A restarted server keeps its log directory.
         if !plan.dir.join("data/meta.properties").exists()
             && let Some(mut format) = self.format(plan, &properties)
         {
@@ -128,7 +126,7 @@ impl Server {
         let log = fs::File::create(&log_path)?;
         let mut command = self.command(plan, &properties)?;
         command.stdin(Stdio::null()).stderr(log.try_clone()?);
-        // Kafka's script says on its output which process it is, and where that logs.
+        // Kafka's script prints the JVM's pid and the path of its log file.
         if self == Self::Kafka {
             command.stdout(Stdio::piped())
         } else {
@@ -154,7 +152,7 @@ impl Server {
             first_use: 0,
         };
         running.wait_until_served(begin)?;
-        // Before Kafka's script is listened to, which takes its time.
+        // This comes before reading the output of Kafka's script, which is slow.
         first_use(running.at)?;
         running.first_use = clock::now() - begin;
         if self == Self::Kafka {
@@ -207,7 +205,7 @@ impl Server {
     }
 }
 
-/// What a node of one process needs, and nothing that makes it faster or slower; what is deleted makes room soon.
+/// Builds a minimal `server.properties` without tuning, except that deleted segments are removed promptly.
 fn properties_text(plan: &Plan) -> String {
     let (port, controller) = (plan.port, plan.port + 1);
     let (roles, listener) = match plan.is_broker {
@@ -265,10 +263,10 @@ pub(crate) fn output(command: &mut Command) -> io::Result<String> {
     )))
 }
 
-/// How long a start may take, and Kafka's stop: minutes with ten thousand partitions.
+/// The timeout for a start, and for Kafka's shutdown. Both take minutes with 10,000 partitions.
 const START_MAX: u64 = 900 * SECOND;
 const KAFKA_PATIENCE: [&str; 2] = ["--timeout", "900"];
-/// How often it is asked.
+/// How often a starting or exiting server is polled.
 const ASK_EVERY: Duration = Duration::from_micros(250);
 
 impl Running {
@@ -300,7 +298,7 @@ impl Running {
                 let log = fs::read_to_string(self.plan.dir.join("server.log")).unwrap_or_default();
                 return Err(io::Error::other(format!("{} does not serve:\n{log}", self.server.name())));
             }
-            // The nodes of a cluster need the CPU on which they are asked.
+            // Poll a cluster less often, because its nodes share the generator's CPU.
             std::thread::sleep(if self.plan.voters.is_empty() { ASK_EVERY } else { 20 * ASK_EVERY });
         }
     }
@@ -321,7 +319,7 @@ impl Running {
         Err(io::Error::other("Kafka's script does not say what it has started"))
     }
 
-    /// Has it stopped cleanly, however long that takes.
+    /// Stops the server with a clean shutdown, and waits for it to exit.
     pub fn stop(mut self) -> io::Result<()> {
         let child = self.child.take();
         if self.server == Server::Kafka {
@@ -340,19 +338,19 @@ impl Running {
         }
     }
 
-    /// Ends it as a crash does, and waits until its ports and locks are free.
+    /// Sends SIGKILL, and waits until the server's ports and locks are free.
     pub fn kill(mut self) -> io::Result<()> {
-        // It may be gone already.
+        // The process may have exited already.
         let _ = sys::signal(self.pid, libc::SIGKILL);
         self.child.take().map(|mut child| child.wait()).transpose()?;
-        // Kafka is no child of this process.
+        // Kafka is not a child of this process, so it is polled.
         while fs::read_dir(format!("/proc/{}/task", self.pid)).is_ok_and(|threads| threads.count() > 1) {
             std::thread::sleep(ASK_EVERY);
         }
         Ok(())
     }
 
-    /// The number behind `before` in the last line of its log that has `line` and then `before`.
+    /// Parses the number after `before` in the last log line that contains `line` and then `before`.
     pub fn number_logged(&self, line: &str, before: &str) -> io::Result<f64> {
         for _ in 0..100 {
             let log = fs::read_to_string(&self.log)?;
@@ -361,7 +359,7 @@ impl Running {
                 let end = number.find(|c: char| !c.is_ascii_digit()).unwrap_or(number.len());
                 return number[..end].parse().map_err(io::Error::other);
             }
-            // The log has a thread of its own.
+            // The server writes its log asynchronously.
             std::thread::sleep(Duration::from_millis(10));
         }
         Err(io::Error::other(format!("the log has no line with '{line}'")))
@@ -372,13 +370,12 @@ impl Running {
         &self.plan
     }
 
-    /// Its log directory.
+    /// The server's log directory.
     #[must_use]
     pub fn data(&self) -> PathBuf {
         self.plan.dir.join("data")
     }
 
-    /// Which server it is.
     #[must_use]
     pub fn server(&self) -> Server {
         self.server
@@ -400,7 +397,7 @@ impl Drop for Running {
             let _ = sys::signal(self.pid, libc::SIGTERM);
         }
         if let Some(mut child) = self.child.take() {
-            // A controlled shutdown may take a while; one that does not end is ended.
+            // Allow ten seconds for a controlled shutdown, then kill the process.
             for _ in 0..200 {
                 if child.try_wait().ok().flatten().is_some() {
                     return;

@@ -1,4 +1,4 @@
-//! What the side-by-side comparison came to: medians and ranges, the table of floors.
+//! Runs every server on the same workloads, and reports medians and ranges against the goals.
 
 use std::fmt::Write;
 
@@ -11,14 +11,14 @@ use crate::report::{self, Frame, median, range, sorted};
 use crate::servers::{ALL, KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Server};
 use crate::work::Work;
 
-/// One piece of work of one server in one round.
+/// One workload on one server in one round.
 #[derive(Clone, Debug)]
 pub struct Sample {
     pub server: Server,
     pub work: Work,
     pub round: usize,
     pub outcome: Outcome,
-    /// Spent while it was measured.
+    /// The CPU time in the measurement window.
     pub cpu: CpuTime,
 }
 
@@ -27,15 +27,14 @@ pub struct Sample {
 pub struct Start {
     pub server: Server,
     pub round: usize,
-    /// Nanoseconds to the answer to ApiVersions.
+    /// Nanoseconds from process start to the first ApiVersions response.
     pub first_answer: u64,
-    /// To the first Metadata that lists the broker.
+    /// Nanoseconds from process start to the first Metadata response that lists the broker.
     pub first_metadata: u64,
-    /// Resident, idle.
+    /// The resident memory of the idle server.
     pub resident_kib: u64,
 }
 
-/// See the module's comment.
 #[derive(Clone, Debug)]
 pub struct Report {
     pub frame: Frame,
@@ -45,23 +44,23 @@ pub struct Report {
     pub warm_ups: Vec<WarmUp>,
     pub samples: Vec<Sample>,
     pub starts: Vec<Start>,
-    /// What could not be measured, and why.
+    /// The failed measurements, each with its cause.
     pub failures: Vec<String>,
 }
 
-/// A row of the table: what is compared, which way is better, and what is wanted of it.
+/// A row of the table: a quantity, its direction and its goal.
 struct Measure {
     title: String,
     unit: &'static str,
     is_rate: bool,
-    /// How many times better than Kafka at least.
+    /// The goal: Corelog is at least this many times better than Kafka.
     floor: Option<f64>,
-    /// By server, sorted.
+    /// The sorted values of each server.
     values: [Vec<f64>; 3],
 }
 
 impl Sample {
-    /// CPU seconds of the server per gigabyte (of a thousand million bytes).
+    /// CPU seconds of the server per GB (10^9 bytes).
     #[must_use]
     pub fn cpu_per_gigabyte(&self) -> f64 {
         self.cpu.server * 1e9 / (self.outcome.bytes as f64).max(1.0)
@@ -73,7 +72,7 @@ impl Sample {
         self.cpu.server * 1e6 / (self.outcome.requests as f64).max(1.0)
     }
 
-    /// How much of the measured time the generator worked.
+    /// The share of the measurement window in which the generator was busy.
     #[must_use]
     pub fn generator_share(&self) -> f64 {
         self.cpu.generator * 1e9 / (self.outcome.elapsed as f64).max(1.0)
@@ -88,7 +87,6 @@ impl Sample {
         figures
     }
 
-    /// One line for a person.
     #[must_use]
     pub fn line(&self) -> String {
         format!(
@@ -106,7 +104,6 @@ impl Sample {
 }
 
 impl Start {
-    /// One line for a person.
     #[must_use]
     pub fn line(&self) -> String {
         format!(
@@ -133,7 +130,7 @@ impl Report {
         })
     }
 
-    /// The rows that have a floor, and two more.
+    /// The rows with a goal, followed by latencies without a goal.
     fn measures(&self) -> Vec<Measure> {
         let rate = |work: Work, unit, floor, value: fn(&Sample) -> f64| Measure {
             title: work.title().to_owned(),

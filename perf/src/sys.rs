@@ -1,5 +1,5 @@
-//! The system calls that the standard library has no name for: epoll, positioned vectored writes, sendfile, placement on
-//! a CPU. The only file here with `unsafe`.
+//! System calls that the standard library lacks, such as epoll, pwritev, sendfile and CPU affinity. This is
+//! the only file of the library with `unsafe`.
 //!
 //! It knows no protocol and keeps no state but descriptors, which it closes itself.
 
@@ -15,13 +15,13 @@ pub struct Epoll {
     fd: OwnedFd,
 }
 
-/// What a descriptor is ready for.
+/// A descriptor's readiness event.
 #[derive(Clone, Copy)]
 #[repr(transparent)]
 pub struct Ready(libc::epoll_event);
 
 impl Ready {
-    /// Room for what `Epoll::wait` finds.
+    /// An empty event, to initialise the buffer of `Epoll::wait`.
     pub const NONE: Self = Self(libc::epoll_event { events: 0, u64: 0 });
 
     /// The token given when the descriptor was added.
@@ -30,13 +30,12 @@ impl Ready {
         self.0.u64 as usize
     }
 
-    /// There may be bytes, an end or an error.
+    /// Whether a read may return data, end of stream or an error.
     #[must_use]
     pub fn is_readable(&self) -> bool {
         self.0.events & !(libc::EPOLLOUT as u32) != 0
     }
 
-    /// There is room.
     #[must_use]
     pub fn is_writable(&self) -> bool {
         self.0.events & libc::EPOLLOUT as u32 != 0
@@ -44,9 +43,8 @@ impl Ready {
 }
 
 impl Epoll {
-    /// Watches nothing yet.
     pub fn new() -> io::Result<Self> {
-        // SAFETY: no pointers are passed; a fresh descriptor is owned by nobody else.
+        // SAFETY: no pointers are passed, and the new descriptor has no other owner.
         let fd = unsafe {
             let fd = check(libc::epoll_create1(libc::EPOLL_CLOEXEC))?;
             OwnedFd::from_raw_fd(fd)
@@ -54,12 +52,12 @@ impl Epoll {
         Ok(Self { fd })
     }
 
-    /// Watches a descriptor for bytes.
+    /// Watches a descriptor for readability.
     pub fn add(&self, fd: &impl AsRawFd, token: usize) -> io::Result<()> {
         self.control(libc::EPOLL_CTL_ADD, fd.as_raw_fd(), token, false)
     }
 
-    /// Watches a descriptor for bytes and, if asked, for room.
+    /// Sets whether a descriptor is also watched for writability.
     pub fn watch_room(&self, fd: &impl AsRawFd, token: usize, room: bool) -> io::Result<()> {
         self.control(libc::EPOLL_CTL_MOD, fd.as_raw_fd(), token, room)
     }
@@ -71,14 +69,15 @@ impl Epoll {
         check(unsafe { libc::epoll_ctl(self.fd.as_raw_fd(), operation, fd, &raw mut event) }).map(drop)
     }
 
-    /// What is ready, waiting at most so many nanoseconds.
+    /// Waits up to `timeout_ns` and returns the ready events.
     pub fn wait_ns<'r>(&self, ready: &'r mut [Ready], timeout_ns: u64) -> io::Result<&'r [Ready]> {
         let room = i32::try_from(ready.len()).unwrap_or(i32::MAX);
         let timeout = libc::timespec {
             tv_sec: (timeout_ns / 1_000_000_000) as libc::time_t,
             tv_nsec: (timeout_ns % 1_000_000_000) as libc::c_long,
         };
-        // SAFETY: `Ready` is laid out as `epoll_event`, the kernel writes at most `room` of them, and it reads `timeout`.
+        // SAFETY: `Ready` is laid out as `epoll_event`, the kernel writes at most `room` of them, and it
+        // reads `timeout`.
         let found = unsafe {
             let (fd, list) = (self.fd.as_raw_fd(), ready.as_mut_ptr().cast());
             libc::epoll_pwait2(fd, list, room, &raw const timeout, std::ptr::null())
@@ -90,7 +89,7 @@ impl Epoll {
         }
     }
 
-    /// What is ready, waiting at most so long; -1 is for ever, 0 not at all.
+    /// Waits up to `timeout_ms` and returns the ready events. -1 waits indefinitely.
     pub fn wait<'r>(&self, ready: &'r mut [Ready], timeout_ms: i32) -> io::Result<&'r [Ready]> {
         let room = i32::try_from(ready.len()).unwrap_or(i32::MAX);
         // SAFETY: `Ready` is laid out as `epoll_event`, and the kernel writes at most `room` of them.
@@ -104,7 +103,7 @@ impl Epoll {
     }
 }
 
-/// Writes buffers one behind the other at a position; how much was written.
+/// Writes `buffers` consecutively at `position`, and returns the bytes written.
 pub fn write_at(file: &File, buffers: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
     let count = buffers.len().min(libc::UIO_MAXIOV as usize) as i32;
     // SAFETY: `IoSlice` is laid out as `iovec`; the slices live through the call, which only reads them.
@@ -113,7 +112,7 @@ pub fn write_at(file: &File, buffers: &[IoSlice<'_>], position: u64) -> io::Resu
     usize::try_from(written).map_err(|_| io::Error::last_os_error())
 }
 
-/// Sends bytes; `more` says that others follow at once, so that the kernel may wait for them.
+/// Sends bytes. `more` sets `MSG_MORE`, so that the kernel may wait for the data that follows.
 pub fn send(socket: &TcpStream, bytes: &[u8], more: bool) -> io::Result<usize> {
     let flags = libc::MSG_NOSIGNAL | if more { libc::MSG_MORE } else { 0 };
     // SAFETY: pointer and length are of one live slice, which the call only reads.
@@ -130,7 +129,7 @@ pub fn cork(socket: &TcpStream, is_corked: bool) -> io::Result<()> {
         .map(drop)
 }
 
-/// Receives up to so many bytes and throws them away without copying them; how many there were.
+/// Discards up to `len` received bytes without copying them, and returns their count.
 pub fn discard(socket: &TcpStream, len: usize) -> io::Result<usize> {
     let mut nowhere = 0_u8;
     // SAFETY: with `MSG_TRUNC` a TCP socket writes nothing to the pointer, whatever the length says.
@@ -157,7 +156,7 @@ pub fn start_write_back(file: &File, range: std::ops::Range<u64>) -> io::Result<
         .map(drop)
 }
 
-/// Sends a range of a file from the page cache; how much was sent.
+/// Sends a file range from the page cache, and returns the bytes sent.
 pub fn send_file(socket: &TcpStream, file: &File, position: u64, len: usize) -> io::Result<usize> {
     let mut offset = position as libc::off_t;
     // SAFETY: `offset` lives through the call, which reads and writes it.
@@ -170,7 +169,6 @@ pub fn send_file(socket: &TcpStream, file: &File, position: u64, len: usize) -> 
 pub struct Cpus(libc::cpu_set_t);
 
 impl Cpus {
-    /// One alone.
     #[must_use]
     pub fn one(cpu: usize) -> Self {
         // SAFETY: all zeros is the empty set; `CPU_SET` checks the bound of its index by indexing.
@@ -181,7 +179,7 @@ impl Cpus {
         }
     }
 
-    /// Whichever the system allows.
+    /// All CPUs that the system allows.
     #[must_use]
     pub fn all() -> Self {
         let mut all = Self::one(0);
@@ -192,9 +190,9 @@ impl Cpus {
         all
     }
 
-    /// Those of the calling thread.
+    /// The affinity of the calling thread.
     pub fn current() -> io::Result<Self> {
-        // SAFETY: all zeros is a valid set, and the call writes at most the size it is told.
+        // SAFETY: all zeros is a valid set, and the call writes at most the given size.
         unsafe {
             let mut set: libc::cpu_set_t = std::mem::zeroed();
             check(libc::sched_getaffinity(0, size_of_val(&set), &raw mut set))?;
@@ -202,12 +200,13 @@ impl Cpus {
         }
     }
 
-    /// Moves the calling thread there.
+    /// Pins the calling thread to these CPUs.
     pub fn enter(&self) -> io::Result<()> {
         self.pin(0)
     }
 
-    /// Moves the threads of a process whose names begin with `prefix` there. It is an error if there is none.
+    /// Pins the threads of `pid` whose names begin with `prefix` to these CPUs. Fails if there is no such
+    /// thread.
     pub fn pin_threads(&self, pid: u32, prefix: &str) -> io::Result<()> {
         let mut pinned = BTreeSet::new();
         // A thread that starts meanwhile inherits the CPUs of a parent that may not have been moved yet.
@@ -239,7 +238,7 @@ impl Cpus {
     }
 }
 
-/// Has the calling thread run before all that is not the kernel's; it must not run for long.
+/// Gives the calling thread priority over all normal threads. It must not run for long.
 pub fn go_first() -> io::Result<()> {
     schedule(libc::SCHED_FIFO, 1)
 }
@@ -290,7 +289,8 @@ pub fn reap(pid: u32) -> io::Result<()> {
     check(unsafe { libc::waitpid(pid as libc::pid_t, std::ptr::null_mut(), 0) }).map(drop)
 }
 
-/// Gives the calling thread and its future children their own mount table, which goes away with the last of them.
+/// Gives the calling thread and its future children their own mount table, which goes away with the last of
+/// them.
 pub fn unshare_mounts() -> io::Result<()> {
     let none = std::ptr::null();
     // SAFETY: the path is a C string, and a change of propagation reads no other pointer.
@@ -310,7 +310,7 @@ pub fn available_size(file: &File) -> io::Result<u64> {
     }
 }
 
-/// Makes everything durable on the filesystem that a file lies on.
+/// Syncs the file system that contains `file`.
 pub fn sync_filesystem(file: &File) -> io::Result<()> {
     // SAFETY: no pointers are passed.
     check(unsafe { libc::syncfs(file.as_raw_fd()) }).map(drop)

@@ -1,9 +1,9 @@
-//! Requests encoded once and patched for every sending: a Produce of one batch, and a Fetch of one partition.
+//! Request templates, encoded once and patched for each send: a one-batch Produce and a one-partition Fetch.
 //!
-//! Only the correlation id, timestamps, sequence, stamp and checksum of a batch change. A checksum is not computed over
-//! records that did not change: the one of the header is moved past the records' length and joined with theirs.
+//! Only the correlation id and a batch's timestamps, sequence, stamp and CRC change. The CRC of unchanged
+//! records is not recomputed: it is combined with the CRC of the header.
 //!
-//! Invariant: a patched batch has the CRC that computing it over its bytes gives.
+//! Invariant: a patched batch has a valid CRC.
 
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -17,9 +17,9 @@ pub const PRODUCE_VERSION: i16 = 13;
 /// The version of Fetch that is sent: by topic id.
 pub const FETCH_VERSION: i16 = 17;
 
-/// Where the correlation id lies in a frame that begins with its length.
+/// The position of the correlation id in a frame with its size prefix.
 const CORRELATION_ID_AT: usize = 8;
-/// What follows the records in a Produce: the empty tags of partition, topic and request.
+/// The bytes after the records in a Produce: the empty tagged fields of partition, topic and request.
 const PRODUCE_TAIL_SIZE: usize = 3;
 
 const CRC_AT: usize = 17;
@@ -33,20 +33,17 @@ const SEQUENCE_AT: usize = 53;
 /// The topic a request is for.
 #[derive(Clone, Debug)]
 pub struct Topic {
-    /// Its name.
     pub name: String,
-    /// Its id, by which it is asked for.
     pub id: Uuid,
-    /// How many partitions it has.
     pub partitions: i32,
 }
 
-/// One batch, and what its records' bytes contribute to its checksum.
+/// A record batch with the precomputed CRC of its records.
 #[derive(Clone, Debug)]
 pub struct Batch {
     bytes: Vec<u8>,
     records_crc: u32,
-    /// For each bit of a checksum, what it becomes past the records.
+    /// Each bit of the header's CRC, shifted by the length of the records as in `crc32c_combine`.
     past_records: [u32; 32],
     /// Where the value of the first record begins.
     value_at: usize,
@@ -60,14 +57,15 @@ impl Batch {
         Self::of_values(&vec![value_size; record_count])
     }
 
-    /// A batch of exactly so many bytes, at least 2 KiB: records of 1 KiB, the last one as large as it takes.
+    /// Builds a batch of exactly `size` bytes, at least 2 KiB. Records have 1 KiB, and the last takes the
+    /// rest.
     #[must_use]
     pub fn of_size(size: usize) -> Self {
         let mut values = vec![1024; (size / 1040).max(2) - 1];
         values.push(0);
         let last = values.len() - 1;
         let missing = size - Self::of_values(&values).bytes.len();
-        // Lengths take more bytes when they grow, so that the last value is a little smaller than what is missing.
+        // The length varints grow with the value, so the last value is slightly smaller than `missing`.
         let fitting = (missing.saturating_sub(8)..=missing).rev().find_map(|value_size| {
             values[last] = value_size;
             let batch = Self::of_values(&values);
@@ -76,7 +74,7 @@ impl Batch {
         fitting.expect("one of the sizes fits, as a length grows by at most two bytes")
     }
 
-    /// The same as [`Batch::new`], compressed; it cannot be stamped.
+    /// Like [`Batch::new`], but compressed. The batch cannot be stamped.
     #[must_use]
     pub fn compressed(record_count: usize, value_size: usize, codec: Codec) -> Self {
         Self::build(&vec![value_size; record_count], Compression::new(codec))
@@ -100,7 +98,7 @@ impl Batch {
         let mut builder = BatchBuilder::new(Offset::ZERO).compression(compression);
         let mut state = 0x9e37_79b9_7f4a_7c15_u64;
         for &size in sizes {
-            // Looks like text and does not repeat.
+            // The values are printable and do not repeat.
             let value: Vec<u8> = (0..size)
                 .map(|_| {
                     state = state.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(0x1405_7b7e_f767_814f);
@@ -122,19 +120,17 @@ impl Batch {
         Self { records_crc, past_records, value_at, record_count: record_count as u32, bytes }
     }
 
-    /// Its bytes.
     #[must_use]
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// How many records it has.
     #[must_use]
     pub fn record_count(&self) -> u32 {
         self.record_count
     }
 
-    /// The stamp in a batch that was built from one like this.
+    /// Reads the stamp from a batch that was built from this template.
     #[must_use]
     pub fn stamp_of(&self, batch: &[u8]) -> Option<u64> {
         batch
@@ -152,18 +148,18 @@ pub(crate) fn text(rng: &mut Rng, size: usize) -> Vec<u8> {
     (0..size.div_ceil(8)).flat_map(word).take(size).collect()
 }
 
-/// What is written into a batch before it is sent.
+/// The fields that are written into a batch before it is sent.
 #[derive(Clone, Copy, Debug)]
 pub struct Patch {
-    /// Of every record, in milliseconds.
+    /// The timestamp of every record, in milliseconds.
     pub timestamp: i64,
     /// Producer id, epoch and first sequence number; -1 where there is none.
     pub producer: (i64, i16, i32),
-    /// What the first eight bytes of the first value become.
+    /// Replaces the first eight bytes of the first value.
     pub stamp: Option<u64>,
 }
 
-/// A Produce frame that can be sent again and again.
+/// A reusable Produce frame.
 #[derive(Clone, Debug)]
 pub struct ProduceFrame {
     bytes: Vec<u8>,
@@ -172,7 +168,7 @@ pub struct ProduceFrame {
 }
 
 impl ProduceFrame {
-    /// A request of one batch for one partition, all replicas to have it.
+    /// Encodes a request with one batch for one partition and `acks=all`.
     #[must_use]
     pub fn new(topic: &Topic, partition: i32, batch: &Batch) -> Self {
         let records = Some(batch.bytes.as_slice().into());
@@ -191,19 +187,17 @@ impl ProduceFrame {
         &self.bytes
     }
 
-    /// How many records it carries.
     #[must_use]
     pub fn record_count(&self) -> u32 {
         self.batch.record_count
     }
 
-    /// How large its batch is.
     #[must_use]
     pub fn batch_size(&self) -> usize {
         self.batch.bytes.len()
     }
 
-    /// Makes it the next request.
+    /// Updates the frame for the next request.
     pub fn patch(&mut self, correlation_id: i32, patch: &Patch) {
         self.bytes[CORRELATION_ID_AT..][..4].copy_from_slice(&correlation_id.to_be_bytes());
         let batch = &mut self.bytes[self.batch_at..][..self.batch.bytes.len()];
@@ -237,7 +231,7 @@ pub struct FetchFrame {
 }
 
 impl FetchFrame {
-    /// A request for one partition, answered at once with at most so many bytes.
+    /// Encodes a request for up to `max_bytes` of one partition, with `max_wait_ms` 0.
     #[must_use]
     pub fn new(topic: &Topic, partition: i32, max_bytes: i32) -> Self {
         const MARK: i64 = 0x0123_4567_89ab_cdef;
@@ -255,7 +249,7 @@ impl FetchFrame {
         &self.bytes
     }
 
-    /// Makes it the next request.
+    /// Updates the frame for the next request.
     pub fn patch(&mut self, correlation_id: i32, offset: i64) {
         self.bytes[CORRELATION_ID_AT..][..4].copy_from_slice(&correlation_id.to_be_bytes());
         self.bytes[self.offset_at..][..8].copy_from_slice(&offset.to_be_bytes());
@@ -298,7 +292,7 @@ pub fn set_correlation_id(frame: &mut [u8], id: i32) {
     frame[CORRELATION_ID_AT..][..4].copy_from_slice(&id.to_be_bytes());
 }
 
-/// A request with its length before it. Its correlation id is 0.
+/// Encodes a request with its size prefix and correlation id 0.
 #[must_use]
 pub fn frame<'q, R: Request<'q>>(request: &R, version: i16) -> Vec<u8> {
     let mut bytes = vec![0; 4];

@@ -1,6 +1,6 @@
-//! The pieces of work that brokers are compared by: how each is set up, run and measured.
+//! The standard workloads on which brokers are compared, and their setup.
 //!
-//! Every run makes its own topic, so that none finds what another left.
+//! Every run creates its own topic, so that runs do not affect each other.
 
 use std::io;
 use std::net::SocketAddr;
@@ -23,25 +23,24 @@ use crate::produce::{self, Producing, Until};
 use crate::servers::Running;
 use crate::template::{Batch, FETCH_VERSION, PRODUCE_VERSION, Topic};
 
-/// See the module's comment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Work {
     /// 60 records of 1 KiB a request.
     Large,
     /// One record of 100 bytes a request, over many connections.
     Small,
-    /// The same over one connection, one at a time: what a request costs in time.
+    /// One record of 100 bytes a request with one request in flight, which measures request latency.
     Single,
-    /// Answers of 64 KiB of what was just written.
+    /// Fetch responses of 64 KiB from the page cache.
     Fetch,
     /// Producer to waiting consumer at a fixed rate.
     EndToEnd,
 }
 
-/// All of them, in the order in which they are run.
+/// The workloads in the order in which they run.
 pub const ALL: [Work; 5] = [Work::Large, Work::Fetch, Work::Small, Work::Single, Work::EndToEnd];
 
-/// What of a work can be changed from the command line; zero leaves it as it is.
+/// The workload settings that the command line can override. Zero keeps the default.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Shape {
     pub connections: usize,
@@ -55,12 +54,12 @@ pub struct Shape {
     pub rate: f64,
     /// With a producer id and sequences.
     pub idempotent: bool,
-    /// Of produced batches, whose values are then text that compresses.
+    /// The codec of the produced batches. If it is set, the values are compressible text.
     pub codec: Option<Codec>,
 }
 
 impl Work {
-    /// As it is called on the command line.
+    /// The name on the command line.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -72,13 +71,12 @@ impl Work {
         }
     }
 
-    /// The one of a name.
     #[must_use]
     pub fn of_name(name: &str) -> Option<Self> {
         ALL.into_iter().find(|work| work.name() == name)
     }
 
-    /// As a table calls it.
+    /// The label in a report.
     #[must_use]
     pub fn title(self) -> &'static str {
         match self {
@@ -103,7 +101,7 @@ impl Work {
         }
     }
 
-    /// Runs it for so many seconds behind a quarter as many of warming up.
+    /// Measures the workload for `seconds`, after a warm-up of a quarter of that.
     ///
     /// `edge(false)` is called when the measured time begins and `edge(true)` when it ends.
     pub fn run(
@@ -185,7 +183,7 @@ impl Work {
 pub(crate) const TOPIC: i8 = 2;
 pub(crate) const BROKER: i8 = 4;
 
-/// The size of the answers of the hot fetch, and of the batches they hold.
+/// The sizes of a hot fetch's records, and of each batch in them.
 const FETCH_SIZE: usize = 64 * 1024;
 const FETCH_BATCH_SIZE: usize = 16 * 1024;
 /// How much of each partition is read.
@@ -251,7 +249,7 @@ pub(crate) fn set_config(
     }
 }
 
-/// Makes a topic of a fresh name and waits until its partitions are led.
+/// Creates a topic with a unique name, and waits until its partitions have leaders.
 pub(crate) fn create_topic(connection: &mut Connection, word: &str, partitions: i32) -> io::Result<Topic> {
     for (key, wanted) in [(ApiKey::Produce, PRODUCE_VERSION), (ApiKey::Fetch, FETCH_VERSION)] {
         let found = connection.version(key, wanted).map_err(io::Error::other)?;
@@ -275,7 +273,7 @@ pub(crate) fn create_topic(connection: &mut Connection, word: &str, partitions: 
         };
         if let Some(topic) = found.filter(is_led) {
             let topic = Topic { id: topic.topic_id, name, partitions };
-            // Led in the metadata, the partition may still be opening.
+            // A partition that has a leader in the metadata may still be opening its log.
             return wait_for_end(connection, &topic, 0).map(|()| topic);
         }
         if clock::now() > deadline {
@@ -285,7 +283,7 @@ pub(crate) fn create_topic(connection: &mut Connection, word: &str, partitions: 
     }
 }
 
-/// Waits until every partition answers that it ends where it is said to.
+/// Waits until ListOffsets returns `end` as the latest offset of every partition.
 pub(crate) fn wait_for_end(connection: &mut Connection, topic: &Topic, end: i64) -> io::Result<()> {
     let deadline = clock::now() + 30 * SECOND;
     for partition in 0..topic.partitions {
@@ -306,7 +304,8 @@ pub(crate) fn wait_for_end(connection: &mut Connection, topic: &Topic, end: i64)
     Ok(())
 }
 
-/// What was acknowledged is there; more may be, as the last requests were not waited for.
+/// Checks that the topic has at least the acknowledged records. It may have more, because the last requests
+/// were still in flight.
 fn has_at_least(connection: &mut Connection, topic: &Topic, acknowledged: u64) -> io::Result<()> {
     let mut there = 0;
     for partition in 0..topic.partitions {

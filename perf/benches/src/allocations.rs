@@ -1,4 +1,4 @@
-//! An allocator that counts, for each thread by itself, what the system's allocator is asked for.
+//! An allocator that counts each thread's allocations and passes them on to the system allocator.
 //!
 //! Invariant: counting allocates nothing.
 
@@ -10,11 +10,11 @@ thread_local! {
     static BYTES: Cell<u64> = const { Cell::new(0) };
 }
 
-/// To be named by a program or a test as its `#[global_allocator]`.
+/// A program or test installs this as its `#[global_allocator]`.
 #[derive(Debug)]
 pub struct Counting;
 
-/// How often this thread has asked for memory, and for how much.
+/// Returns the number of allocations of this thread so far, and their total size in bytes.
 #[must_use]
 pub fn so_far() -> (u64, u64) {
     (COUNT.get(), BYTES.get())
@@ -25,28 +25,28 @@ fn count(size: usize) {
     BYTES.set(BYTES.get() + size as u64);
 }
 
-// SAFETY: every call is passed on to the system's allocator as it came.
+// SAFETY: every call is passed to the system allocator unchanged.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size());
-        // SAFETY: the caller's promises are those that the system's allocator asks for.
+        // SAFETY: the caller upholds the contract that the system allocator requires.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         count(layout.size());
-        // SAFETY: as above.
+        // SAFETY: the caller upholds the contract that the system allocator requires.
         unsafe { System.alloc_zeroed(layout) }
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         count(size);
-        // SAFETY: as above.
+        // SAFETY: the caller upholds the contract that the system allocator requires.
         unsafe { System.realloc(pointer, layout, size) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        // SAFETY: as above.
+        // SAFETY: the caller upholds the contract that the system allocator requires.
         unsafe { System.dealloc(pointer, layout) }
     }
 }

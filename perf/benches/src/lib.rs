@@ -1,6 +1,6 @@
-//! What a request costs in events and effects, without sockets and files.
+//! Measures the cost of a request in the shard's events and effects, without sockets and files.
 //!
-//! `cargo run --release -p benches --bin pattern` prints it; `tests/counts.rs` holds it to what it should be.
+//! `cargo run --release -p benches --bin pattern` prints the costs; `tests/counts.rs` enforces their budgets.
 
 pub mod allocations;
 pub mod profile;

@@ -1,15 +1,14 @@
-//! How often each instruction of a program was run, as callgrind counts it, and which lines of the source they belong to.
+//! Counts executed instructions with callgrind, and attributes them to source lines.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
-/// See the module's comment.
 #[derive(Default, Debug)]
 pub struct Profile {
-    /// All instructions, those of libraries too.
+    /// All executed instructions, including those in shared libraries.
     pub total: u64,
-    /// Those of the program itself, by address.
+    /// The execution counts of the program's own instructions, by address.
     counts: BTreeMap<String, u64>,
 }
 
@@ -36,7 +35,7 @@ impl Profile {
             if let Some(object) = line.strip_prefix("ob=") {
                 is_own = Path::new(object) == program;
             } else if line.starts_with("calls=") {
-                // The next line has what the callee cost, which stands there as well.
+                // The next line has the callee's cost, which is also listed under the callee.
                 lines.next();
             } else if let Some(total) = line.strip_prefix("summary: ") {
                 profile.total = total.parse().expect("a count");
@@ -52,7 +51,7 @@ impl Profile {
         profile
     }
 
-    /// What was run more often than in a shorter run: free of what a start costs.
+    /// Subtracts the profile of a shorter run, which removes the cost of startup.
     #[must_use]
     pub fn without(mut self, shorter: &Self) -> Self {
         self.total -= shorter.total;
@@ -63,12 +62,12 @@ impl Profile {
         self
     }
 
-    /// The instructions of some lines, named by file and number, with all that is inlined there.
+    /// Sums the instructions of the source lines that `is_selected` accepts, including code inlined there.
     pub fn part(&self, program: &Path, is_meant: impl Fn(&str, usize) -> bool) -> u64 {
         let text = output(Command::new("addr2line").arg("-aie").arg(program).args(self.counts.keys()));
         let mut known = BTreeMap::new();
         let mut sum = 0;
-        // Each address is followed by its line and by those it was inlined into.
+        // addr2line prints each address, its source line, and the lines that it was inlined into.
         for (places, count) in text.split("\n0x").zip(self.counts.values()) {
             let mut places = places.lines().filter_map(|place| {
                 let (file, number) = place.rsplit_once(':')?;
@@ -85,7 +84,7 @@ impl Profile {
 }
 
 fn output(command: &mut Command) -> String {
-    // A test may run at another time than now, by a library that is loaded first.
+    // The test may run under a preloaded library that fakes the clock.
     let output = command.env_remove("LD_PRELOAD").output().expect("the tool was found");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).into_owned()

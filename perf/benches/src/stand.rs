@@ -1,7 +1,8 @@
-//! A shard on a test stand: metadata of one topic, its logs opened on a real folder, and from then on no I/O. Frames go
-//! in, turns are run as the loop runs them, appends are complete at once, and everything sent is counted and dropped.
+//! A shard in a test harness, with one topic whose logs are opened in a real directory. After that there is
+//! no I/O: turns run as in the event loop, appends complete at once, and responses are counted and dropped.
 //!
-//! Invariant: the stand itself allocates nothing while frames go through, so that what is counted is the shard's.
+//! Invariant: the harness does not allocate while it passes frames, so all counted allocations are the
+//! shard's.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -40,31 +41,26 @@ use protocol::{
 use storage::LogConfig;
 use storage::jobs::disk::StdDisk;
 
-/// The topic's id.
 const TOPIC: Uuid = Uuid([7; 16]);
 const LEADER_EPOCH: LeaderEpoch = LeaderEpoch(0);
 const ID: BrokerId = BrokerId(1);
 const PRODUCE_VERSION: i16 = 13;
 const FETCH_VERSION: i16 = 17;
 
-/// What came out of the shard.
+/// Counts the shard's effects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
-    /// Answers, by their bytes put out, file ranges not counted.
+    /// Response bytes, without file ranges.
     pub sent_bytes: u64,
-    /// Writes.
     pub appends: u64,
-    /// Buffers written.
+    /// The buffers of all appends.
     pub buffers: u64,
-    /// Ranges of files sent.
+    /// The file ranges of all responses.
     pub ranges: u64,
-    /// Jobs run.
     pub jobs: u64,
-    /// Turns run.
     pub turns: u64,
 }
 
-/// See the module's comment.
 pub struct Stand {
     shard: Shard,
     replay: Replay,
@@ -73,19 +69,19 @@ pub struct Stand {
     events: Vec<Event>,
     effects: Effects,
     list: Vec<Effect>,
-    /// What came out so far.
     pub seen: Seen,
     dir: PathBuf,
 }
 
 impl Stand {
-    /// One topic of so many partitions, led here, and so many connections.
+    /// Creates a shard that leads all partitions of one topic and has accepted `connections` connections.
     #[must_use]
     pub fn new(partitions: i32, connections: u64) -> Self {
         Self::with_acls(partitions, connections, 0)
     }
 
-    /// The same with the authorizer, unless `acls_count` is 0. One of the ACLs lets the clients write to the topic.
+    /// Like `new`, and enables the authorizer unless `acls_count` is 0. One ACL lets the clients write to the
+    /// topic.
     #[must_use]
     pub fn with_acls(partitions: i32, connections: u64, acls_count: u32) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
@@ -143,17 +139,17 @@ impl Stand {
         self.run();
     }
 
-    /// An event for the next turn.
+    /// Queues an event for the next turn.
     pub fn push(&mut self, event: Event) {
         self.events.push(event);
     }
 
-    /// A frame for the next turn.
+    /// Queues a request frame for the next turn.
     pub fn arrive(&mut self, connection: u64, frame: BytesMut) {
         self.events.push(Event::Frame { conn: ConnId(connection), frame });
     }
 
-    /// Asks how so many partitions stand, as the admin plane does; how many the core has told of.
+    /// Requests a report on `partitions` partitions, as the admin plane does. Returns how many it covers.
     #[must_use]
     pub fn look(&self, partitions: i32) -> usize {
         let key = |index| PartitionKey { topic: TOPIC, partition: PartitionIndex(index) };
@@ -173,7 +169,7 @@ impl Stand {
         }
     }
 
-    /// Runs turns until nothing more follows.
+    /// Runs turns until no event is pending.
     pub fn run(&mut self) {
         while !self.events.is_empty() {
             turn::run(&mut self.shard, self.now, &mut self.events, &mut self.effects);
@@ -195,7 +191,7 @@ impl Stand {
             Effect::Append { token, mut buffers, .. } => {
                 self.seen.appends += 1;
                 self.seen.buffers += buffers.len() as u64;
-                // As the loop does: the list goes back without what was in it.
+                // The event loop also returns the buffer list empty.
                 buffers.clear();
                 self.events.push(Event::Appended { token, result: Ok(()), buffers });
             }
@@ -218,7 +214,7 @@ impl Drop for Stand {
     }
 }
 
-/// A batch of records with values of a size.
+/// Builds a batch of `records` records, each with a value of `value_size` bytes.
 #[must_use]
 pub fn batch(records: usize, value_size: usize) -> Vec<u8> {
     let mut builder = BatchBuilder::new(Offset::ZERO);
@@ -229,7 +225,7 @@ pub fn batch(records: usize, value_size: usize) -> Vec<u8> {
     builder.finish()
 }
 
-/// A Produce of one batch, without the frame's length.
+/// Encodes a Produce request with one batch, without the size prefix.
 #[must_use]
 pub fn produce(partition: i32, batch: &[u8]) -> Vec<u8> {
     let partition_data = vec![PartitionProduceData { index: partition, records: Some(batch.into()) }];
@@ -254,7 +250,7 @@ pub fn share_fetch(group: &str) -> Vec<u8> {
     frame
 }
 
-/// A Fetch of one partition without a session, that does not wait.
+/// Encodes a sessionless Fetch of one partition. It does not wait if the partition has records.
 #[must_use]
 pub fn fetch(partition: i32, offset: i64, max_bytes: i32) -> Vec<u8> {
     let partitions = vec![FetchPartition {
@@ -277,7 +273,7 @@ pub fn fetch(partition: i32, offset: i64, max_bytes: i32) -> Vec<u8> {
     frame
 }
 
-/// Frames as a connection's receive buffer holds them: one piece of memory, cut up without a copy.
+/// Returns `count` copies of `frame` that share one allocation, as in a connection's receive buffer.
 #[must_use]
 pub fn received(frame: &[u8], count: usize) -> Vec<BytesMut> {
     let mut buffer = BytesMut::with_capacity(frame.len() * count);

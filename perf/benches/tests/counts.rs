@@ -1,6 +1,7 @@
-//! Costs that can be counted: allocations of the hot path, and instructions against a budget that is checked in.
+//! Checks the hot path's allocations, and its instruction counts against checked-in budgets.
 //!
-//! Counts do not depend on how busy a machine is, which times do; so these are tests and the times are a program.
+//! Unlike times, counts do not depend on the machine's load. So counts are tested here, and times are only
+//! printed by `pattern`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,27 +15,27 @@ use metadata::records::{Record, Resource, ResourceKind};
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// What a request may cost, in instructions of a release build under callgrind. To be lowered when something got
-/// cheaper, and raised only with a reason in the commit.
+/// The budget of a request, in instructions of a release build under callgrind. Lower it when the code gets
+/// cheaper, and raise it only with a reason in the commit.
 const PRODUCE_INSTRUCTIONS_MAX: u64 = 6_500;
 const FETCH_INSTRUCTIONS_MAX: u64 = 5_600;
 
-/// The same for a slice of what a core tells of its partitions, of which it tells one at a time. A core runs some instructions in a nanosecond,
-/// so half a millisecond is far.
+/// The budget for one slice of a partition report; a shard builds one slice at a time. At a few instructions
+/// per nanosecond, this is far below half a millisecond.
 const LOOK_INSTRUCTIONS_MAX: u64 = 250_000;
 
-/// What counting for metrics may take of a request's instructions.
+/// The share of a request's instructions that may go to updating metrics.
 const METRICS_PERCENT_MAX: f64 = 2.0;
 
-/// What the authorizer with 100,000 ACLs may add to a Produce.
+/// The instructions that the authorizer with 100,000 ACLs may add to a Produce.
 const ACLS_PERCENT_MAX: f64 = 3.0;
 
-/// Requests until everything that grows once has grown.
+/// After this many requests, all reused buffers have their final capacity.
 const WARM_COUNT: usize = 20_000;
 const COUNTED: usize = 6_400;
 
-/// Allocations of a shard over so many requests that come `per_turn` at a time, when it is warm. What is allocated for a
-/// job, such as writing the index entries of some megabytes, is no request's and is left out.
+/// Counts a warm shard's allocations over `COUNTED` requests, `per_turn` in each turn. Allocations for jobs,
+/// such as writing index entries every few megabytes, are not per request and are excluded.
 fn allocations_of(stand: &mut Stand, frame: &[u8], per_turn: usize) -> u64 {
     let mut run = |count: usize| {
         let mut allocated = 0;
@@ -86,7 +87,7 @@ fn a_produce_allocates_nothing_beyond_the_receive_buffer() {
         for per_turn in [1, 8, 64] {
             let mut stand = Stand::new(1, 8);
             let allocated = allocations_of(&mut stand, &frame, per_turn);
-            // Index entries gather in a list that doubles now and then, which is not per request.
+            // The list of pending index entries doubles occasionally, which is no cost per request.
             assert!(
                 allocated <= 4,
                 "{records} x {size} B, {per_turn} a turn: {allocated} in {COUNTED} requests"
@@ -138,7 +139,7 @@ fn a_request_keeps_to_its_budget_of_instructions() {
     }
     let program = release_build();
     for (work, budget) in [("produce", PRODUCE_INSTRUCTIONS_MAX), ("fetch", FETCH_INSTRUCTIONS_MAX)] {
-        // The difference of two runs is free of what a start costs.
+        // Subtracting two runs removes the cost of startup.
         let (few, many) = (instructions(&program, work, 3_200), instructions(&program, work, 9_600));
         let each = (many - few) / 6_400;
         println!("{work}: {each} instructions a request, at most {budget}");
@@ -189,7 +190,7 @@ fn metrics_take_a_small_part_of_the_instructions_of_a_request() {
     }
 }
 
-/// Whether a line lies in `metrics.rs`, or elsewhere in the broker and reaches into what is counted.
+/// Whether a source line of the broker is in `metrics.rs` or accesses a metric.
 fn counts_for_metrics(file: &str, number: usize) -> bool {
     let Some((_, name)) = file.split_once("shards/broker/src/") else { return false };
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shards/broker/src").join(name);
@@ -217,7 +218,7 @@ fn release_build() -> PathBuf {
     let built = Command::new(cargo)
         .args(["build", "--quiet", "--release", "--package", "benches", "--bin", "pattern"])
         .current_dir(&root)
-        // Where the test runs at another time than now, which is done by a library loaded first, the compiler must not.
+        // The test may run under a preloaded library that fakes the clock. The compiler needs the real clock.
         .env_remove("LD_PRELOAD")
         .status()
         .expect("cargo can be started");

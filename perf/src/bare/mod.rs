@@ -1,9 +1,10 @@
-//! The roofline, not a product: the least that a broker on one thread could do for the generator's work.
+//! The bare server: the minimum that a single-threaded broker must do for the generator's workloads. It gives
+//! the machine's upper bound and is not a product.
 //!
-//! epoll; every readable connection is read once a turn; batches are stamped where they were received after a check of
-//! their CRC; one vectored write per partition and turn; one send per connection and turn; fetches by sendfile. It speaks
-//! the versions that the generator sends and no others, validates nothing but checksums, rolls no segments, recovers
-//! nothing and believes every offset. What a broker does beyond this is the difference to its numbers.
+//! In each turn of its epoll loop it reads every readable connection once, checks CRCs and assigns offsets in
+//! the receive buffer. Then it makes one vectored write per partition and one send per connection. Fetches
+//! use sendfile. It supports only the generator's API versions, validates only checksums, trusts every
+//! offset, and has no segment rolling or recovery. The gap to a broker is the cost of everything else.
 
 mod partition;
 mod requests;

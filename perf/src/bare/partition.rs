@@ -1,4 +1,4 @@
-//! One partition of the bare server: a file that grows, an index in memory, and what waits for its growing.
+//! A partition of the bare server: one file, an in-memory offset index, and the pending fetches.
 
 use std::fs::File;
 use std::io::{self, IoSlice};
@@ -12,22 +12,21 @@ use protocol::{LeaderEpoch, Offset};
 use super::write_back::WriteBack;
 use crate::sys;
 
-/// How many bytes lie between two entries of the index at least, as in Kafka.
+/// The minimum number of bytes between two index entries, as Kafka's `index.interval.bytes`.
 const INDEX_INTERVAL: u64 = 4096;
 
-/// See the module's comment.
 #[derive(Debug)]
 pub struct Partition {
     file: Arc<File>,
     /// Offset and position of batches, in order.
     index: Vec<(i64, u64)>,
     indexed: u64,
-    /// The offset behind the last batch stamped.
+    /// The next offset to assign.
     planned: i64,
-    /// What is in the file.
+    /// The log end offset, without the queued batches.
     end: i64,
     size: u64,
-    /// Connections and places of the batches of this turn.
+    /// This turn's batches: connection, position in its receive buffer, and length.
     queued: Vec<(usize, usize, usize)>,
     queued_size: u64,
     /// Connections whose fetch waits for bytes.
@@ -35,7 +34,6 @@ pub struct Partition {
 }
 
 impl Partition {
-    /// An empty one.
     pub fn create(path: &Path) -> io::Result<Self> {
         let file = File::options()
             .create_new(true)
@@ -56,8 +54,8 @@ impl Partition {
         })
     }
 
-    /// Gives a batch its offsets and remembers where it was received. Returns its first offset, and whether it is the
-    /// first of the turn.
+    /// Assigns offsets to a batch and queues it for writing. Returns its base offset, and whether it is the
+    /// partition's first batch in this turn.
     pub fn queue(
         &mut self,
         batch: &mut [u8],
@@ -78,7 +76,7 @@ impl Partition {
         (base, self.queued.len() == 1)
     }
 
-    /// Writes what was queued; `bytes(connection, at, len)` is where it lies.
+    /// Writes the queued batches. `bytes(connection, at, len)` finds a batch in its receive buffer.
     pub fn write<'b>(
         &mut self,
         write_back: &mut WriteBack,
@@ -100,13 +98,13 @@ impl Partition {
         Ok(())
     }
 
-    /// The offset behind the last record.
+    /// The log end offset.
     #[must_use]
     pub fn end(&self) -> i64 {
         self.end
     }
 
-    /// The range of the file from the batch that holds an offset on; empty at the end.
+    /// Returns the file range that starts with the batch containing `offset`. It is empty at the log end.
     pub fn locate(&self, offset: i64, max_bytes: u64) -> io::Result<(Arc<File>, u64, usize)> {
         let mut position = self.size;
         if offset < self.end {
@@ -114,7 +112,7 @@ impl Partition {
             position = self.index.get(entry).map_or(0, |&(_, position)| position);
             let mut head = [0; HEAD_SIZE];
             let mut base = self.index.get(entry).map_or(0, |&(base, _)| base);
-            // Within an interval of the index the batches tell where the next one is.
+            // Scan the batch headers from the index entry.
             while base < offset {
                 self.file.read_exact_at(&mut head, position)?;
                 let found =

@@ -1,4 +1,4 @@
-//! What the bare server answers besides Produce and Fetch: just enough for a client to make a topic and find it.
+//! The bare server's APIs other than Produce and Fetch: just enough for a client to create and find a topic.
 
 use std::io;
 
@@ -18,7 +18,7 @@ use protocol::{ApiKey, EncodeError, Reader};
 use super::server::Topics;
 use crate::template::{FETCH_VERSION, PRODUCE_VERSION};
 
-/// What is listed: one version each.
+/// The APIs in the ApiVersions response, each with one version.
 const SERVED: [(ApiKey, i16); 7] = [
     (ApiKey::Produce, PRODUCE_VERSION),
     (ApiKey::Fetch, FETCH_VERSION),
@@ -29,7 +29,7 @@ const SERVED: [(ApiKey, i16); 7] = [
     (ApiKey::InitProducerId, 5),
 ];
 
-/// Answers a request that is neither Produce nor Fetch.
+/// Handles a request that is neither Produce nor Fetch.
 pub fn answer(topics: &mut Topics, frame: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
     let reader = &mut Reader::new(frame);
     let header = RequestHeader::decode(reader).map_err(io::Error::other)?;
@@ -124,7 +124,7 @@ pub fn answer(topics: &mut Topics, frame: &[u8], out: &mut Vec<u8>) -> io::Resul
     }
 }
 
-/// Puts a whole frame at the end of `out`.
+/// Appends a response frame to `out`.
 fn put(
     out: &mut Vec<u8>,
     key: ApiKey,
@@ -138,7 +138,7 @@ fn put(
     Ok(())
 }
 
-/// Begins a frame; where it begins.
+/// Begins a response frame and returns its position in `out`.
 pub fn begin(out: &mut Vec<u8>, key: ApiKey, version: i16, id: i32) -> usize {
     let from = out.len();
     out.extend_from_slice(&[0; 4]);
@@ -146,7 +146,7 @@ pub fn begin(out: &mut Vec<u8>, key: ApiKey, version: i16, id: i32) -> usize {
     from
 }
 
-/// Ends a frame; `beside` are bytes that are sent from elsewhere.
+/// Writes the size prefix. `file_bytes` counts the part of the frame that is sent from files.
 pub fn end(out: &mut [u8], from: usize, beside: usize) {
     let size = (out.len() - from - 4 + beside) as u32;
     out[from..][..4].copy_from_slice(&size.to_be_bytes());

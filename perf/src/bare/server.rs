@@ -1,4 +1,5 @@
-//! The turn of the bare server: read all that is readable, write each partition once, answer each connection once.
+//! The bare server's event loop. A turn reads all readable sockets, then writes once to each partition and
+//! sends once on each connection.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -21,11 +22,10 @@ use crate::clock;
 use crate::sys::{self, Epoll, Ready};
 use crate::template::PRODUCE_VERSION;
 
-/// How much of one connection is read in a turn.
+/// The maximum bytes read from one connection in a turn, unless a frame is larger.
 const INPUT_SIZE: usize = 256 * 1024;
 const LISTENER: usize = usize::MAX;
 
-/// A topic of the bare server.
 #[derive(Debug)]
 pub struct Topic {
     pub name: String,
@@ -33,7 +33,6 @@ pub struct Topic {
     pub partitions: Vec<Partition>,
 }
 
-/// All of them.
 #[derive(Debug)]
 pub struct Topics {
     dir: PathBuf,
@@ -43,7 +42,7 @@ pub struct Topics {
 }
 
 impl Topics {
-    /// Makes a topic; its id is its number.
+    /// Creates a topic. Topic ids are consecutive numbers.
     pub fn create(&mut self, name: &str, partitions: i32) -> io::Result<Uuid> {
         let number = self.list.len() as u8 + 1;
         let id = Uuid([0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, number]);
@@ -53,7 +52,7 @@ impl Topics {
         Ok(id)
     }
 
-    /// A partition by the name of its topic.
+    /// Looks up a partition by topic name.
     #[must_use]
     pub fn named(&self, name: &str, partition: i32) -> Option<&Partition> {
         let topic = self.list.iter().find(|topic| topic.name == name)?;
@@ -68,7 +67,7 @@ impl Topics {
     }
 }
 
-/// A range of a file that belongs at a place of the answers.
+/// A file range that is sent at position `at` of the output buffer.
 #[derive(Debug)]
 struct Range {
     at: usize,
@@ -87,7 +86,7 @@ struct Connection {
     sent: usize,
     ranges: VecDeque<Range>,
     waits_for_room: bool,
-    /// A fetch that waits, and until when.
+    /// A pending Fetch request and its deadline.
     waiting: Option<(Vec<u8>, u64)>,
 }
 
@@ -96,13 +95,13 @@ struct Server {
     topics: Topics,
     write_back: WriteBack,
     connections: Vec<Option<Connection>>,
-    /// Partitions with something to write.
+    /// Partitions with queued batches.
     dirty: Vec<(usize, usize)>,
-    /// Connections with something to send or to move up.
+    /// Connections with output to send or a receive buffer to compact.
     touched: Vec<usize>,
 }
 
-/// Serves on loopback until the process is killed. Data lies in `dir`, which must be empty.
+/// Serves on loopback until the process is killed. Data is stored in `dir`, which must be empty.
 pub fn serve(port: u16, dir: PathBuf) -> io::Result<()> {
     std::fs::create_dir_all(&dir)?;
     let listener = TcpListener::bind(("127.0.0.1", port))?;
@@ -190,7 +189,7 @@ impl Server {
         Ok(())
     }
 
-    /// Writes, answers whoever waited for what was written, sends, and moves up what is not consumed.
+    /// Writes the queued batches, completes pending fetches, sends responses and compacts receive buffers.
     fn end_turn(&mut self) -> io::Result<()> {
         let mut woken = Vec::new();
         for (topic, partition) in self.dirty.drain(..) {
@@ -238,7 +237,7 @@ impl Server {
     }
 }
 
-/// Handles the frame at a place of a connection's input.
+/// Handles the request in the range `frame` of a connection's receive buffer.
 fn handle(
     topics: &mut Topics,
     dirty: &mut Vec<(usize, usize)>,
@@ -294,7 +293,7 @@ fn produce(
     Ok(())
 }
 
-/// Answers a fetch, or lets it wait for bytes.
+/// Responds to a Fetch, or delays it until records arrive.
 fn fetch(
     topics: &mut Topics,
     connection: &mut Connection,
@@ -353,7 +352,7 @@ fn fetch(
 }
 
 impl Connection {
-    /// Sends what there is, as far as there is room.
+    /// Sends pending output until the socket buffer is full.
     fn send(&mut self, epoll: &Epoll, token: usize) -> io::Result<()> {
         // Header, file range and trailer leave in full packets, as Corelog's do.
         let sent = match self.ranges.is_empty() {

@@ -1,5 +1,5 @@
-//! The bare server's write-back, paced like Corelog's: another thread starts it for each completed MiB of a file, up to 512 MiB/s.
-//! Above that rate it is left to the kernel.
+//! The bare server's write-back, paced like Corelog's: another thread starts it for each completed MiB of a
+//! file, up to 512 MiB/s. Above that rate it is left to the kernel.
 
 use std::fs::File;
 use std::ops::Range;
@@ -24,7 +24,7 @@ impl WriteBack {
     pub fn start() -> Self {
         let (chunks, queue) = mpsc::sync_channel::<(Arc<File>, Range<u64>)>(1024);
         std::thread::spawn(move || {
-            // Both are only hints.
+            // Both system calls are only hints, so errors are ignored.
             let _ = sys::never_preempt();
             for (file, range) in queue {
                 let _ = sys::start_write_back(&file, range);
@@ -45,7 +45,7 @@ impl WriteBack {
         }
         self.window_size += chunks.end - chunks.start;
         if !self.was_too_fast && self.window_size <= WINDOW_SIZE_MAX {
-            // With a full queue the kernel writes it back later.
+            // If the queue is full, the kernel writes the range back later.
             let _ = self.chunks.try_send((Arc::clone(file), chunks));
         }
     }

@@ -1,10 +1,11 @@
-//! Small produces beside other work: readers of cold segments, a producer that fills segments and rolls them, clients that
-//! do not take their answers.
+//! Small produces beside background load: consumers of cold segments, a producer that rolls segments, and
+//! clients that never read their responses.
 //!
-//! One thread plays all of them and looks after the small produces first. It sleeps until shortly before the next one is due: a
-//! virtual machine may have less than all of its CPUs' time, and what is spent here in waiting would be taken from the server, in
-//! pieces of many milliseconds. What readers get is measured and thrown away in the kernel. Invariant: nothing is read twice within a run, so what was cold
-//! when it began was cold when it was read; a run ends early rather than begin a partition again.
+//! One thread runs all clients and gives the small produces priority. It sleeps until shortly before the next
+//! produce is due, because a host that limits the virtual machine's CPU time would make up for spinning by
+//! pausing the server for many milliseconds. Fetched records are counted and discarded in the kernel.
+//! Invariant: no record is read twice in a run, so every read is cold. A run ends early when a reader reaches
+//! the log end.
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
@@ -21,59 +22,55 @@ use crate::rig::{GENERATOR_CPU, SERVER_CPU};
 use crate::sys::{self, Epoll, Ready};
 use crate::template::{self, Batch, FetchFrame, Patch, ProduceFrame, Topic};
 
-/// What goes on at the same time.
 #[derive(Clone, Debug)]
 pub struct Beside {
-    /// Where.
     pub at: SocketAddr,
-    /// The topic of the small produces, one connection a partition, and their batch.
+    /// The topic and the batch of the small produces. Each partition has its own connection.
     pub small: (Topic, Batch),
-    /// How many there are a second.
+    /// Small produces per second.
     pub rate: f64,
-    /// Who reads what is cold.
     pub readers: Option<Readers>,
-    /// Who fills segments: a topic of one partition, and at most so many bytes a second.
+    /// The single-partition topic of the producer that fills segments, and its limit in bytes per second.
     pub filler: Option<(Topic, Option<f64>)>,
-    /// Clients that ask for as much as they may of what is cold, and take none of it.
+    /// The number of clients that send the largest default Fetch for cold data and never read the response.
     pub stuck_count: usize,
-    /// Nanoseconds that are not counted, and those that are.
+    /// The nanoseconds of warm-up and of measurement.
     pub time: (u64, u64),
 }
 
-/// One reader a partition, from its begin, one answer at a time.
+/// Each partition has one reader, which starts at offset 0 and has one Fetch in flight.
 #[derive(Clone, Debug)]
 pub struct Readers {
-    /// What they read: batches of [`COLD_BATCH_SIZE`] bytes.
+    /// A topic with batches of [`COLD_BATCH_SIZE`] bytes.
     pub topic: Topic,
     /// Records in each batch.
     pub records: u32,
     /// Records in each partition.
     pub end: i64,
-    /// At most so many bytes a second, all together.
+    /// The limit for all readers together, in bytes per second.
     pub pace: Option<f64>,
 }
 
-/// What was seen of it.
 #[derive(Clone, Debug, Default)]
 pub struct Seen {
-    /// The small produces.
     pub small: Outcome,
-    /// Those of them that were not under way while the machine was away; all where that cannot be told.
+    /// The small produces that overlapped no host pause; all of them if the pause probe could not run.
     pub undisturbed: Outcome,
-    /// Those of these that did not stand behind one that was: what is due during an absence comes all at once after it.
+    /// The undisturbed produces that were not queued after a disturbed produce. Requests that are due during
+    /// a pause are sent in a burst after it.
     pub unqueued: Outcome,
-    /// How long after they were due the generator sent them. This is part of their latency.
+    /// The delay from a produce's due time until the generator sent it. It is part of the latency.
     pub send_delays: Outcome,
     /// See [`absence::Watched::late_p99_us`].
     pub probe_p99_us: Option<u64>,
-    /// Bytes a second that the readers got.
+    /// The readers' throughput, in bytes per second.
     pub read_rate: f64,
-    /// Bytes a second that were filled.
+    /// The filling producer's throughput, in bytes per second.
     pub fill_rate: f64,
 }
 
 impl Seen {
-    /// The part of the small produces that were under way while the machine was away.
+    /// The share of the small produces that were in flight during a host pause.
     #[must_use]
     pub fn disturbed_share(&self) -> f64 {
         let (all, undisturbed) = (self.small.latencies.len(), self.undisturbed.latencies.len());
@@ -81,20 +78,20 @@ impl Seen {
     }
 }
 
-/// The size of the batches that are read, which divides that of an answer.
+/// The size of a cold batch. The records of a Fetch response are a multiple of it.
 pub const COLD_BATCH_SIZE: usize = 64 << 10;
 const ANSWER_SIZE: i32 = 1 << 20;
-/// What a client may ask for at once by default.
+/// The consumer's default `fetch.max.bytes`.
 const STUCK_ANSWER_SIZE: i32 = 50 << 20;
-/// Small produces without an answer on one connection: so many that only a broker that stands still holds them up.
+/// The limit per connection. It is so high that only a stalled broker delays sending.
 const SMALL_IN_FLIGHT: usize = 256;
 const FILL_IN_FLIGHT: usize = 5;
-/// So long before a produce is due nobody sleeps any more.
+/// The generator spins for this long before a produce is due.
 const AWAKE_NS: u64 = 60_000;
-/// Received of one answer before the small produces are looked at again.
+/// The maximum bytes read from a Fetch response before the small produces are served again.
 const RECEIVED_MAX: usize = 64 << 10;
 
-/// Bytes a second, counted from a begin.
+/// A limit in bytes per second, counted from `begin`.
 #[derive(Clone, Copy, Debug)]
 struct Pace {
     begin: u64,
@@ -102,7 +99,7 @@ struct Pace {
 }
 
 impl Pace {
-    /// Whether another piece is due when so many bytes were asked for.
+    /// Whether another request is within the limit, after `requested` bytes so far.
     fn allows(&self, now: u64, asked: u64) -> bool {
         self.rate
             .is_none_or(|rate| asked as f64 <= now.saturating_sub(self.begin) as f64 * rate / SECOND as f64)
@@ -113,15 +110,15 @@ impl Pace {
 struct Reader {
     stream: TcpStream,
     frame: FetchFrame,
-    /// The offset that is asked for, or will be.
+    /// The offset of the Fetch in flight, or of the next Fetch.
     next: i64,
     head: [u8; HEAD_SIZE],
     filled: usize,
-    /// What is still to come of the answer behind its head; `None` while nothing is asked.
+    /// The unread bytes of the response after `head`; `None` while no Fetch is in flight.
     left: Option<usize>,
 }
 
-/// The length and all that stands before the high watermark of the one partition.
+/// The bytes of a single-partition Fetch response before the high watermark, including the size prefix.
 const HEAD_SIZE: usize = 43;
 const ERRORS_AT: [usize; 2] = [13, 41];
 
@@ -149,11 +146,11 @@ impl Reader {
         self.frame.patch(1, self.next);
         self.filled = 0;
         self.left = Some(0);
-        // A hundred bytes fit where nothing else waits to be sent.
+        // The request has about 100 bytes, so it fits into the empty socket buffer.
         self.stream.write_all(self.frame.bytes())
     }
 
-    /// Takes some of the answer; how many bytes of records it had once it is whole.
+    /// Reads part of the response. Returns the size of its records once it is complete.
     fn receive(&mut self) -> io::Result<Option<usize>> {
         let would_block = |error: &io::Error| error.kind() == io::ErrorKind::WouldBlock;
         if self.filled < HEAD_SIZE {
@@ -195,7 +192,7 @@ impl Reader {
     }
 }
 
-/// Runs it; `edge(false)` is called when the counted time begins and `edge(true)` when it ends.
+/// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
 pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen> {
     let epoll = Epoll::new()?;
     let (topic, batch) = &load.small;
@@ -336,7 +333,7 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
     Ok(seen)
 }
 
-/// Sends the small produces that are due, as far as there is room.
+/// Sends the small produces that are due, up to the in-flight limit.
 fn send_due(
     pipe: &mut Pipe<ProduceFrame>,
     late: &mut VecDeque<u64>,
@@ -353,7 +350,8 @@ fn send_due(
     pipe.flush(epoll)
 }
 
-/// Clients that have asked and will not listen. They ask for the last quarter, which no reader reaches.
+/// Connects the clients that never read their response. They fetch from the last quarter of each partition,
+/// which no reader reaches.
 fn stuck(load: &Beside) -> io::Result<Vec<TcpStream>> {
     let Some(readers) = &load.readers else { return Ok(Vec::new()) };
     let wanted: Vec<(i32, i64)> = (0..readers.topic.partitions)

@@ -1,8 +1,9 @@
-//! How much of other work small produces feel: Kafka, and right behind it Corelog on the same, with readers and the filling
-//! producer held to what they got from Kafka. What Corelog's readers get when nobody holds them is measured apart.
+//! Measures the latency of small produces under background load. Each case runs on Kafka and then on Corelog,
+//! with the readers and the filling producer limited to the rates that they reached on Kafka. Corelog's
+//! unlimited read throughput is measured separately.
 //!
-//! Both servers are up all the time, the one that is not measured idle. Every case comes once a round, and medians are compared:
-//! the machine's own latencies change within minutes.
+//! Both servers run throughout, and one of them is idle. Each case runs once a round and medians are
+//! compared, because the machine's own latency changes within minutes.
 
 pub mod load;
 
@@ -27,30 +28,27 @@ use crate::sys::{self, Cpus};
 use crate::template::{Batch, Topic};
 use crate::work::{connect, create_topic, wait_for_end, wait_until_removed};
 
-/// What is run.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// Kafka if it is named, then Corelog.
+    /// Kafka runs first if it is selected, then Corelog.
     pub setup: Setup,
-    /// Which of [`CASES`].
     pub cases: Vec<Case>,
-    /// What readers and the filling producer are held to where Kafka does not run, in bytes a second.
+    /// The rate limits to use when Kafka is not measured.
     pub pace: Pace,
-    /// How often each case is measured.
     pub rounds: usize,
-    /// How long each time.
+    /// The duration of one case.
     pub seconds: f64,
     pub baseline: Baseline,
-    /// How much there is to be read, in mebibytes over all partitions.
+    /// The size of the cold data over all partitions.
     pub cold_mib: usize,
 }
 
-/// What the small produces have beside them.
+/// The background load of the small produces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Case {
-    /// As a table calls it.
+    /// The label in the report.
     pub title: &'static str,
-    /// The batches are 60 records of 1 KiB, which zstd packs into 47 KB.
+    /// Whether the batches have 60 records of 1 KiB, which zstd compresses to 47 KB.
     is_compressed: bool,
     reads: bool,
     fills: bool,
@@ -67,7 +65,7 @@ const fn case(
     Case { title, is_compressed, reads, fills, stuck_count }
 }
 
-/// All of them. The first two are the quiet ones that the others are compared with.
+/// The first two cases have no background load, and are the reference for the others.
 pub const CASES: [Case; 6] = [
     case("nothing", false, false, false, 0),
     case("nothing, compressed batches", true, false, false, 0),
@@ -83,15 +81,14 @@ pub struct Sample {
     pub round: usize,
     pub server: Server,
     pub case: Case,
-    /// Whether readers and filler were held to Kafka's rates.
+    /// Whether the readers and the filling producer were limited to Kafka's rates.
     pub is_paced: bool,
     pub seen: Seen,
     pub cpu: CpuTime,
-    /// The most that was resident, above what was when the server was idle.
+    /// The peak resident memory above that of the idle server.
     pub memory_kib: u64,
 }
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -100,20 +97,18 @@ pub struct Report {
     warm_up: Option<WarmUp>,
 }
 
-/// What others are held to, in bytes a second.
+/// The limits of the readers and of the filling producer, in bytes per second.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Pace {
-    /// Readers.
     pub read: Option<f64>,
-    /// The filling producer.
     pub fill: Option<f64>,
 }
 
 const RATE: f64 = 1000.0;
 const PARTITIONS: i32 = 4;
-/// So much of a segment is full when a producer begins to fill it: it rolls early in the time that counts.
+/// The active segment is prefilled to this size, so that it rolls early in the measurement.
 const FILLED_SIZE: usize = 1020 << 20;
-/// What may be wanted of memory above idle.
+/// The goal for memory above that of the idle server.
 const MEMORY_KIB_MAX: u64 = 128 << 10;
 
 /// Runs all cases on all servers.
@@ -130,7 +125,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         for &case in &run.cases {
             let mut pace = run.pace;
             for subject in &mut servers {
-                // The filling producer is always held, or its segments would take from the readers what Kafka's do not.
+                // The filling producer is always limited, or it would slow the readers more than on Kafka.
                 let mut ways = vec![Pace { read: None, ..pace }];
                 if subject.running.server() == Server::Corelog && case.reads && pace.read.is_some() {
                     ways.push(pace);
@@ -148,7 +143,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     Ok(report)
 }
 
-/// A server that is measured, with what there is to read.
+/// A running broker and its cold topic.
 struct Subject {
     running: Running,
     warmed: Warmed,
@@ -199,7 +194,7 @@ impl Subject {
     }
 }
 
-/// Fills the topic that is read.
+/// Creates and fills the topic of the cold readers.
 pub(crate) fn cold(running: &Running, mib: usize) -> io::Result<Readers> {
     let mut connection = connect(running.at)?;
     let topic = create_topic(&mut connection, "cold", PARTITIONS)?;
@@ -211,7 +206,7 @@ pub(crate) fn cold(running: &Running, mib: usize) -> io::Result<Readers> {
     Ok(Readers { topic, records: batch.record_count(), end, pace: None })
 }
 
-/// Appends so many batches to every partition.
+/// Appends `batches` batches to every partition.
 fn fill(running: &Running, topic: &Topic, batch: &Batch, batches: usize) -> io::Result<()> {
     let load = Producing {
         at: running.at.into(),
@@ -248,7 +243,7 @@ pub(crate) fn one_case(
         None
     };
     evict(&running.data())?;
-    // Or the host takes the pages back, and reading costs what it takes to get them again.
+    // Otherwise the host reclaims the freed pages, and reads pay for faulting them back in.
     cache.map_or(Ok(()), PageCache::fill)?;
     let counted = (seconds * SECOND as f64) as u64;
     let load = Beside {
@@ -274,7 +269,7 @@ pub(crate) fn one_case(
             return Err(io::Error::other("no segment was rolled: take more --seconds"));
         }
     }
-    // Or the next rounds find no room, and whoever is measured next removes this.
+    // Wait for the deletion, or the disk fills up and the removal falls into the next measurement.
     for topic in [Some(&load.small.0), load.filler.as_ref().map(|(topic, _)| topic)].into_iter().flatten() {
         connection.delete_topic(&topic.name).map_err(io::Error::other)?;
         wait_until_removed(running, &topic.name)?;
@@ -282,7 +277,7 @@ pub(crate) fn one_case(
     outcome
 }
 
-/// Writes all segments below a folder to the disk and takes them out of the page cache.
+/// Syncs all segments of a log directory and evicts them from the page cache.
 fn evict(data: &Path) -> io::Result<()> {
     for partition in fs::read_dir(data)? {
         let partition = partition?.path();
@@ -293,7 +288,7 @@ fn evict(data: &Path) -> io::Result<()> {
             let path = file?.path();
             if path.extension().is_some_and(|extension| extension == "log") {
                 let file = match fs::File::open(&path) {
-                    // The broker has deleted it meanwhile.
+                    // The broker has deleted the segment meanwhile.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                     file => file?,
                 };
@@ -306,7 +301,6 @@ fn evict(data: &Path) -> io::Result<()> {
 }
 
 impl Sample {
-    /// One line for a person.
     #[must_use]
     pub fn line(&self) -> String {
         format!(
@@ -325,7 +319,7 @@ impl Sample {
 }
 
 impl Report {
-    /// What was measured of a case, as medians of the rounds.
+    /// Returns the medians of a case over all rounds.
     fn find(&self, server: Server, case: Case, is_paced: bool) -> Option<Medians> {
         let is_it = |s: &&Sample| s.server == server && s.case == case && s.is_paced == is_paced;
         let samples: Vec<&Sample> = self.samples.iter().filter(is_it).collect();
@@ -378,13 +372,13 @@ impl Report {
     }
 }
 
-/// What a case comes to over all rounds.
+/// The result of a case over all rounds.
 #[derive(Clone, Copy)]
 struct Medians {
     /// Microseconds.
     p99: f64,
     read_rate: f64,
-    /// The most.
+    /// The maximum over the rounds, not the median.
     memory_kib: u64,
 }
 

@@ -1,6 +1,8 @@
-//! A hundred thousand partitions, metadata only: three real controllers, and three brokers that are played.
+//! Measures controllers with 100,000 partitions, metadata only: three real controllers and three fake
+//! brokers.
 //!
-//! Every partition has a replica on every broker, so the loss of one changes them all, and a third or more get another leader.
+//! Every partition has a replica on every broker, so losing a broker changes all partitions and moves at
+//! least a third of the leaders.
 
 use std::fmt::Write;
 use std::io;
@@ -16,7 +18,6 @@ use crate::rig::Setup;
 use crate::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
 use crate::work::connect;
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -25,11 +26,11 @@ pub struct Report {
     seen: Vec<(Server, [f64; ROWS.len()])>,
 }
 
-/// Of each topic.
+/// Partitions per topic.
 const PARTITIONS: i32 = 1000;
-/// Between two steps, for followers and snapshots.
+/// The pause between two steps, in which followers catch up and snapshots are written.
 const PAUSE: Duration = Duration::from_secs(2);
-/// What is measured, and its goal.
+/// The label and the goal of each figure.
 const ROWS: [(&str, Option<f64>); 6] = [
     ("all topics made, s", None),
     ("kill -9 of the active controller to the next committed change, s", Some(1.0)),
@@ -39,7 +40,7 @@ const ROWS: [(&str, Option<f64>); 6] = [
     ("the most that a controller had resident, GiB", Some(1.0)),
 ];
 
-/// Runs it with so many topics on Corelog and Kafka, those that are named.
+/// Measures each selected broker with `topics` topics.
 pub fn compare(setup: &Setup, topics: usize) -> io::Result<Report> {
     let mut report = Report { frame: setup.begin()?, topics, seen: Vec::new() };
     for server in setup.brokers() {
@@ -83,7 +84,7 @@ fn measure(cluster: &mut Cluster, topics: usize) -> io::Result<[f64; ROWS.len()]
     Ok([made, failover, start, crashed, fenced, peak])
 }
 
-/// Has a small topic made by whoever leads.
+/// Creates a small topic on the active controller.
 fn commit_a_change(controllers: &[SocketAddr]) -> io::Result<()> {
     let make =
         |at: &SocketAddr| connect(*at).ok()?.create_topic(&format!("one-{}", clock::now()), 1, 1, &[]).ok();
@@ -97,7 +98,7 @@ fn sweep(cluster: &Cluster, partitions: i64, lose: impl FnOnce() -> io::Result<(
     let begin = clock::now();
     lose()?;
     until("all partitions are changed", || {
-        // To be asked costs the controllers something too.
+        // Poll slowly, because DescribeQuorum costs the controllers CPU time too.
         std::thread::sleep(Duration::from_millis(20));
         cluster.quorum().ok().filter(|(_, committed)| *committed > before + partitions)
     })?;

@@ -1,7 +1,8 @@
-//! From the crash or the freeze of a node to the next acknowledged produce on every partition, with default timeouts.
+//! Measures the time from a node's crash or freeze until every partition acknowledges a produce again, with
+//! default timeouts.
 //!
-//! The client asks a survivor every few milliseconds who leads; a real one adds its own back-off. Every other fault hits the active
-//! controller.
+//! The client polls a surviving broker for Metadata every few milliseconds; a real client adds its own
+//! backoff. Every second fault hits the active controller.
 
 use std::fmt::Write;
 use std::io;
@@ -17,22 +18,20 @@ use crate::sys;
 use crate::template::{Batch, Topic};
 use crate::work::connect;
 
-/// What is run.
 #[derive(Clone, Debug)]
 pub struct Run {
     pub setup: Setup,
     pub kills: usize,
-    /// Each takes Kafka a session and a start.
+    /// On Kafka, each kill takes a session timeout and a JVM start.
     pub kafka_kills: usize,
-    /// Of Corelog alone: to Kafka a freeze is the same as a crash.
+    /// Only Corelog is frozen, because Kafka handles a freeze like a crash.
     pub freezes: usize,
 }
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
-    /// Each with its milliseconds.
+    /// Each fault with its failover time in milliseconds.
     samples: Vec<(Fault, f64)>,
 }
 
@@ -45,10 +44,10 @@ struct Fault {
 
 const PARTITIONS: i32 = 6;
 const CRASH_MS_MAX: f64 = 1000.0;
-/// The default of `broker.session.timeout.ms`, and half a second.
+/// The default of `broker.session.timeout.ms` plus half a second.
 const FREEZE_MS_MAX: f64 = 9500.0;
 
-/// Runs it on Corelog and Kafka, those that are named.
+/// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let mut report = Report { frame: run.setup.begin()?, samples: Vec::new() };
     for server in run.setup.brokers() {
@@ -58,7 +57,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         let mut before = None;
         for number in 0..kills + freezes {
             cluster.revive(|_| Ok(()))?;
-            // A new one, of which the node that came back leads its share.
+            // With a new topic, the restarted node leads its share of the partitions.
             let (topic, _) = cluster.topic(PARTITIONS)?;
             before.replace(topic.clone()).map_or(Ok(()), |topic| cluster.delete(&topic))?;
             let signal = if number < kills { libc::SIGKILL } else { libc::SIGSTOP };
@@ -72,7 +71,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 }
 
 impl Fault {
-    /// Milliseconds until the others have taken over. The node is dead afterwards.
+    /// Returns the milliseconds until the other nodes have taken over. The victim is dead afterwards.
     fn inflict(self, cluster: &mut Cluster, topic: &Topic) -> io::Result<f64> {
         let led_by = produce_to_all(cluster, topic, None)?;
         let victim = (cluster.quorum()?.0 + usize::from(!self.hits_controller)) % NODES_COUNT;
@@ -87,7 +86,7 @@ impl Fault {
     }
 }
 
-/// Has one record acknowledged by every partition; who leads them.
+/// Produces one record to every partition, and returns the leaders.
 fn produce_to_all(cluster: &Cluster, topic: &Topic, victim: Option<usize>) -> io::Result<Vec<usize>> {
     let survivor = cluster.plans[victim.map_or(0, |id| (id + 1) % NODES_COUNT)].address();
     let (batch, options) = (Batch::new(1, 100), ProduceOptions { acks: -1, ..ProduceOptions::default() });

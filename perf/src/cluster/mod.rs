@@ -1,4 +1,5 @@
-//! Three nodes of one kind on this machine, and what is measured on them. Nodes and generator share all CPUs.
+//! Measurements on a local cluster of three Corelog or Kafka nodes. The nodes and the generator share all
+//! CPUs.
 
 pub mod controllers;
 pub mod failover;
@@ -19,11 +20,11 @@ use crate::servers::{Plan, Running, Server};
 use crate::template::Topic;
 use crate::work::{self, connect};
 
-/// Three voters of a static quorum. A node's id is its place.
+/// Three voters of a static quorum. A node's id is its index.
 pub(crate) struct Cluster {
     server: Server,
     plans: Vec<Plan>,
-    /// Nothing for one that was killed.
+    /// `None` for a node that was killed.
     nodes: Vec<Option<Running>>,
 }
 
@@ -32,12 +33,12 @@ const PATIENCE: u64 = 60 * SECOND;
 const RETRY: Duration = Duration::from_millis(5);
 
 impl Cluster {
-    /// Formats and starts controllers, which are brokers too or not.
+    /// Formats and starts three controllers, which also have the broker role if `is_broker`.
     fn start(setup: &Setup, server: Server, is_broker: bool) -> io::Result<Self> {
         Self::start_with(setup, server, |plan| plan.is_broker = is_broker)
     }
 
-    /// The same with a change to each node's plan.
+    /// Formats and starts the nodes, after applying `change` to each node's plan.
     pub(crate) fn start_with(setup: &Setup, server: Server, change: impl Fn(&mut Plan)) -> io::Result<Self> {
         let plans = (0..NODES_COUNT).map(|id| setup.plan(&format!("{}-{id}", server.name()), None));
         let mut plans = plans.collect::<io::Result<Vec<_>>>()?;
@@ -52,7 +53,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts all that do not run, at the same time: none serves without the others.
+    /// Starts all stopped nodes concurrently, because no node serves without a quorum.
     fn revive(&mut self, first_use: impl Fn(SocketAddr) -> io::Result<()> + Sync) -> io::Result<()> {
         let (server, first_use) = (self.server, &first_use);
         std::thread::scope(|scope| {
@@ -94,7 +95,7 @@ impl Cluster {
         until("the quorum has a leader", || self.controllers().into_iter().find_map(ask))
     }
 
-    /// A new topic with all replicas in sync, and the leader of each partition.
+    /// Creates a topic and waits until all replicas are in sync. Also returns the leader of each partition.
     fn topic(&self, partitions: i32) -> io::Result<(Topic, Vec<usize>)> {
         self.topic_with(partitions, &[])
     }
@@ -142,7 +143,8 @@ impl Drop for Cluster {
     }
 }
 
-/// Who leads each partition, if a broker says that all have a leader and at least so many replicas in sync.
+/// Returns each partition's leader from the broker's Metadata. `None` unless every partition has a leader and
+/// an ISR of at least `isr_min`.
 pub(crate) fn leaders(at: SocketAddr, topic: &Topic, isr_min: usize) -> Option<Vec<usize>> {
     let mut connection = connect(at).ok()?;
     let metadata = connection.metadata(Some(&[&topic.name])).ok()?;
@@ -155,7 +157,7 @@ pub(crate) fn leaders(at: SocketAddr, topic: &Topic, isr_min: usize) -> Option<V
     (0..topic.partitions).map(leader).collect()
 }
 
-/// Tries something again and again.
+/// Retries `attempt` until it returns a value or `TIMEOUT` has passed.
 pub(crate) fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> io::Result<T> {
     let deadline = clock::now() + PATIENCE;
     while clock::now() < deadline {

@@ -1,4 +1,5 @@
-//! A broker as controllers see it: it registers, listens on a port, and sends heartbeats to whoever leads. It reads no metadata.
+//! A fake broker that registers, listens on a port and sends heartbeats to the active controller. It does not
+//! fetch metadata.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -16,14 +17,14 @@ use super::until;
 use crate::servers::CLUSTER_ID;
 use crate::work::connect;
 
-/// One that sends heartbeats on a thread of its own, until it is dropped.
+/// Sends heartbeats from its own thread until it is dropped.
 pub(super) struct Played {
     is_wanted: mpsc::Sender<()>,
     thread: JoinHandle<Broker>,
 }
 
 struct Broker {
-    /// Held open, since a controller may try it.
+    /// Stays open, because a controller may probe the port.
     _listener: TcpListener,
     controllers: Vec<SocketAddr>,
     connection: Option<Connection>,
@@ -33,7 +34,7 @@ struct Broker {
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Played {
-    /// Registers, and is unfenced.
+    /// Registers the broker and waits until it is unfenced.
     pub fn start(id: u8, controllers: Vec<SocketAddr>) -> io::Result<Self> {
         let listener = TcpListener::bind(("127.0.0.1", 0))?;
         let port = listener.local_addr()?.port();
@@ -57,14 +58,14 @@ impl Played {
         Ok(Self { is_wanted, thread })
     }
 
-    /// Asks to be fenced, and waits until it is.
+    /// Sends heartbeats with `want_fence` until the broker is fenced.
     pub fn fence(self) -> io::Result<()> {
         let mut broker = self.end();
         broker.heartbeat.want_fence = true;
         broker.heartbeat()
     }
 
-    /// Its sockets are closed right behind a heartbeat.
+    /// Closes the broker's sockets right after a heartbeat.
     pub fn crash(self) -> io::Result<()> {
         self.end().heartbeat()
     }
@@ -92,7 +93,7 @@ impl Broker {
     }
 }
 
-/// With the features that the controller has itself; the broker's epoch.
+/// Registers with the controller's own supported features, and returns the broker epoch.
 fn register(at: SocketAddr, id: u8, port: u16) -> Option<i64> {
     let mut connection = connect(at).ok()?;
     let software = ApiVersionsRequest {

@@ -1,6 +1,6 @@
-//! `acks=all` over three nodes: how much goes through, and how long a produce takes at a steady rate.
+//! Measures `acks=all` on three nodes: the maximum throughput, and the produce latency at a fixed rate.
 //!
-//! Invariant: a figure counts only if all replicas are in sync at its end, under the leaders of its begin.
+//! Invariant: a measurement counts only if it ends with all replicas in sync and the leaders unchanged.
 
 use std::fmt::Write;
 use std::io;
@@ -16,7 +16,6 @@ use crate::rig::{Setup, measured};
 use crate::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
 use crate::template::Batch;
 
-/// What is run.
 #[derive(Clone, Debug)]
 pub struct Run {
     pub setup: Setup,
@@ -26,7 +25,6 @@ pub struct Run {
     pub baseline: Baseline,
 }
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -65,10 +63,10 @@ pub(crate) const LARGE: Load = Load {
     connections: 6,
     rate: None,
 };
-/// The steady load lasts so much longer than the others: its p99.9 is one request a second.
+/// The steady load runs this many times longer, because only one request a second is above its p99.9.
 const STEADY_TIMES: f64 = 3.0;
 
-/// Runs it on Corelog and Kafka, those that are named.
+/// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
     let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new(), warm_up: None };
@@ -82,7 +80,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         })?;
         for load in [STEADY, SMALL, LARGE] {
             for _ in 0..run.rounds {
-                // A host that has handed out so much memory pauses the machine when it takes it back.
+                // Only for large produces: the host pauses the machine when it reclaims this much memory.
                 cache.as_mut().filter(|_| load == LARGE).map_or(Ok(()), PageCache::fill)?;
                 let seconds = run.seconds * if load == STEADY { STEADY_TIMES } else { 1.0 };
                 let (outcome, cpu) = warmed.during(|| load.run(&cluster, seconds))?;
@@ -100,7 +98,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 }
 
 impl Load {
-    /// For so many seconds, behind a quarter as many that are not counted.
+    /// Measures for `seconds`, after a warm-up of a quarter of that.
     pub(crate) fn run(self, cluster: &Cluster, seconds: f64) -> io::Result<(Outcome, CpuTime)> {
         let (topic, led_by) = cluster.topic(PARTITIONS)?;
         let addresses: Vec<_> = led_by.iter().map(|id| cluster.plans[*id].address()).collect();

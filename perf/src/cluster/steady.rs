@@ -1,4 +1,5 @@
-//! A fixed rate of 16 KiB requests on three replicas, in consecutive windows, while segments roll and retention deletes them.
+//! A fixed rate of 16 KiB requests on three replicas, in consecutive windows, while segments roll and
+//! retention deletes them.
 //!
 //! Invariant: a window counts only if all replicas are in sync at its end.
 
@@ -28,7 +29,7 @@ pub(crate) struct Window {
     pub cpu: CpuTime,
     /// `None` where real-time priority is denied.
     pub probe_p99_us: Option<u64>,
-    /// It has unless the broker fell far behind the rate.
+    /// Whether a segment rolled in the window. It does unless the broker fell far behind the rate.
     pub has_rolled: bool,
 }
 
@@ -37,7 +38,7 @@ const BATCH_SIZE: usize = 16 << 10;
 const CONNECTIONS_COUNT: usize = 12;
 const SEGMENT_SIZE_MIN: usize = 1 << 20;
 const SEGMENT_SIZE_MAX: usize = 128 << 20;
-/// Before the first window.
+/// The longest warm-up before the first window.
 const LEAD_NS_MAX: u64 = 2 * SECOND;
 
 impl<'a> Steady<'a> {
@@ -91,7 +92,7 @@ impl<'a> Steady<'a> {
         Ok(ids.into_iter().map(|id| plans[id].address()).collect())
     }
 
-    /// Its file name, in one of the replicas.
+    /// Returns the file name of partition 0's active segment on the first node.
     fn active_segment(&self) -> io::Result<Option<String>> {
         let dir = self.cluster.plans[0].dir.join(format!("data/{}-0", self.load.topic.name));
         let names = fs::read_dir(dir)?.flatten().flat_map(|file| file.file_name().into_string());

@@ -1,6 +1,8 @@
-//! The members of one group, all on one thread: as soon as one is answered it says the next thing, and to revoke takes it no time.
+//! The members of one group, all on one thread. A member sends its next request as soon as it has a response,
+//! and revokes partitions instantly.
 //!
-//! Invariant: a member has at most one request under way, so whatever can be read from its connection answers that.
+//! Invariant: a member has at most one request in flight, so all input on its connection is the response to
+//! it.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -21,19 +23,17 @@ use crate::sys::{Epoll, Ready};
 use crate::template::Topic;
 use crate::work::connect;
 
-/// How members and coordinator deal with one another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// A member assigns.
+    /// The group leader computes the assignment.
     Classic,
-    /// KIP-848: the coordinator does.
+    /// The coordinator computes the assignment (KIP-848).
     Consumer,
 }
 
-/// What a member says.
 enum Word {
     Join,
-    /// With what it has assigned to whom, if it leads.
+    /// The leader's SyncGroup carries the assignment of each member id.
     Sync(Vec<(String, Vec<u8>)>),
     Heartbeat,
     Leave,
@@ -42,17 +42,16 @@ enum Word {
 struct Member {
     connection: Connection,
     id: String,
-    /// Its generation or its member epoch.
+    /// The generation id or the member epoch.
     epoch: i32,
     partitions: Vec<i32>,
-    /// KIP-848: what it owns has changed since it last said so.
+    /// Whether the owned partitions have changed since the last heartbeat (KIP-848).
     has_news: bool,
-    /// What it has said and has no answer to; nothing while it is in no group.
+    /// `None` while the member is in no group.
     asked: Option<Word>,
     is_leaving: bool,
 }
 
-/// See the module's comment.
 pub struct Members {
     protocol: Protocol,
     topic: Topic,
@@ -63,17 +62,17 @@ pub struct Members {
 
 const SESSION_TIMEOUT_MS: i32 = 45_000;
 const REBALANCE_TIMEOUT_MS: i32 = 60_000;
-/// The version of what members and leaders tell one another, before the bytes of each.
+/// The consumer protocol version, which prefixes each subscription and assignment.
 const EMBEDDED_VERSION: i16 = 3;
 const PATIENCE: u64 = 60 * SECOND;
 
 impl Members {
-    /// Connects so many, who want that topic. They are in no group yet.
+    /// Connects `count` members that will subscribe to `topic`. They are in no group yet.
     pub fn connect(at: SocketAddr, protocol: Protocol, topic: &Topic, count: usize) -> io::Result<Self> {
         let epoll = Epoll::new()?;
         let member = |number| {
             let mut connection = connect(at)?;
-            // Asked for now, so that nobody waits for it later.
+            // Send ApiVersions now, so that it is not measured later.
             connection.versions().map_err(io::Error::other)?;
             epoll.add(connection.stream(), number)?;
             Ok(Member {
@@ -90,7 +89,7 @@ impl Members {
         Ok(Self { protocol, topic: topic.clone(), group: String::new(), epoll, members })
     }
 
-    /// All join a new group at once. Nanoseconds until it is stable.
+    /// Joins all members to a new group at once. Returns the nanoseconds until the group is stable.
     pub fn join(&mut self, group: &str) -> io::Result<u64> {
         group.clone_into(&mut self.group);
         let begin = clock::now();
@@ -110,7 +109,7 @@ impl Members {
         Ok(end - begin)
     }
 
-    /// The last one leaves. Nanoseconds until the group is stable without it.
+    /// Makes the last member leave. Returns the nanoseconds until the group is stable again.
     pub fn lose_one(&mut self) -> io::Result<u64> {
         let last = self.members.len() - 1;
         self.members[last].is_leaving = true;
@@ -122,13 +121,12 @@ impl Members {
         Ok(end - begin)
     }
 
-    /// Each member of a stable group takes the answer to its last heartbeat and sends the next one.
+    /// Each member of a stable group reads its last heartbeat response and sends the next heartbeat.
     pub fn heartbeat(&mut self) -> io::Result<()> {
         (0..self.members.len()).try_for_each(|number| self.answered(number))?;
         self.is_stable().then_some(()).ok_or_else(|| io::Error::other(format!("{} rebalances", self.group)))
     }
 
-    /// All leave.
     pub fn leave(&mut self) -> io::Result<()> {
         self.members.iter_mut().for_each(|member| member.is_leaving = true);
         self.run_until(|all| all.members.iter().all(|member| member.asked.is_none()))
@@ -150,8 +148,8 @@ impl Members {
         Ok(())
     }
 
-    /// Whether all who stay are in one generation or epoch, and everything has an owner, in even shares. Nobody looks at what is
-    /// still under way: with the partitions of one who left or is yet to come, shares are not even.
+    /// Whether all remaining members have the same generation or epoch, and own all partitions in even
+    /// shares. Requests in flight need no check: the shares are uneven while a member is leaving or joining.
     fn is_stable(&self) -> bool {
         let mut staying = self.members.iter().filter(|member| !member.is_leaving);
         let count = staying.clone().count();
@@ -196,7 +194,7 @@ impl Members {
                 send(&mut member.connection, &request)?;
             }
             (Protocol::Classic, Word::Join) => {
-                // What it has is somebody else's until it is told otherwise.
+                // An eager rebalance revokes all partitions before JoinGroup.
                 member.partitions.clear();
                 let wanted = ConsumerProtocolSubscription {
                     topics: vec![topic.name.as_str().into()],
@@ -257,7 +255,7 @@ impl Members {
         Ok(())
     }
 
-    /// Something has come for a member: it takes it in and says the next thing.
+    /// Handles a member's response and sends its next request.
     fn answered(&mut self, number: usize) -> io::Result<()> {
         let member = &mut self.members[number];
         let asked = member.asked.take().ok_or_else(|| io::Error::other("an answer to no request"))?;
@@ -311,7 +309,8 @@ impl Member {
         self.epoch = answer.generation_id;
         let count = answer.members.len() as i32;
         let share = |(number, id): (i32, String)| {
-            // As `range` does: the first ones have one more where it does not come out even.
+            // As with the range assignor, the first members get one extra partition each if there is a
+            // remainder.
             let begin =
                 |number: i32| number * (topic.partitions / count) + number.min(topic.partitions % count);
             let partitions = (begin(number)..begin(number + 1)).collect();
@@ -338,7 +337,7 @@ impl Member {
     }
 }
 
-/// Whether a classic member goes on as it is; otherwise it has to join again.
+/// Returns false if the error code requires a classic member to rejoin.
 fn is_in_step(code: i16) -> io::Result<bool> {
     match ErrorCode::try_from(code) {
         Ok(ErrorCode::None) => Ok(true),

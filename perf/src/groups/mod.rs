@@ -1,7 +1,8 @@
-//! Groups: how long a hundred members take to come to rest, how many offsets are committed a second, and how long a coordinator
-//! takes to read what was committed.
+//! Measures consumer groups: the rebalance time of 100 members, offset commits per second, and the
+//! coordinator's load time.
 //!
-//! All groups belong to one partition of `__consumer_offsets`, so one core serves them whatever there are.
+//! All groups map to one partition of `__consumer_offsets`, so one shard serves them however many shards
+//! there are.
 
 pub mod members;
 pub mod offsets;
@@ -24,34 +25,33 @@ use crate::sys::Cpus;
 use crate::template::Topic;
 use crate::work::{connect, create_topic};
 
-/// What is run.
 #[derive(Clone, Debug)]
 pub struct Run {
     pub setup: Setup,
     pub baseline: Baseline,
     pub members: usize,
-    /// Of the topic that they want.
+    /// The partition count of the subscribed topic.
     pub partitions: i32,
-    /// How often a group comes together in each protocol, and how often before that counts.
+    /// The measured rounds per group protocol. They follow `warm_rounds` unmeasured rounds.
     pub rounds: usize,
     pub warm_rounds: usize,
     /// How long commits are measured.
     pub seconds: f64,
-    /// How many groups have committed every partition when the coordinator is read.
+    /// The number of groups that have offsets for every partition when the coordinator loads.
     pub held_groups: usize,
-    /// How often it is read.
+    /// The number of restarts in which the coordinator's load is timed.
     pub starts: usize,
 }
 
-/// What was seen of one server. Times in milliseconds.
+/// The results of one server. Times are in milliseconds.
 #[derive(Clone, Debug)]
 pub struct Seen {
     pub server: Server,
-    /// As the server says it: how long its coordinator was being read.
+    /// The coordinator's load time, from the server's log.
     pub load: Vec<f64>,
-    /// From the start of the process until all offsets of a group were answered.
+    /// The time from process start until OffsetFetch returns all offsets of a group.
     pub start: Vec<f64>,
-    /// A storm of joins, and one who leaves.
+    /// The rebalance times when all members join, and when one member leaves.
     pub classic: (Vec<f64>, Vec<f64>),
     pub consumer: (Vec<f64>, Vec<f64>),
     pub commits: Outcome,
@@ -59,7 +59,6 @@ pub struct Seen {
     pub warm_up: Option<WarmUp>,
 }
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -67,7 +66,7 @@ pub struct Report {
     seen: Vec<Seen>,
 }
 
-/// Runs it on Kafka and Corelog, those that are named.
+/// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
     let frame = setup.begin()?;
@@ -134,7 +133,7 @@ fn one_server(run: &Run, server: Server, plan: &Plan) -> io::Result<Seen> {
     })
 }
 
-/// How long storms of joins and single leavers take, in milliseconds.
+/// Returns the rebalance times in milliseconds: when all members join, and when one member leaves.
 fn rebalances(
     run: &Run,
     running: &Running,
@@ -155,7 +154,7 @@ fn rebalances(
     Ok((sorted(joins), sorted(losses)))
 }
 
-/// How many milliseconds the coordinator was being read, as the server's log has it.
+/// Reads the coordinator's load time in milliseconds from the server's log.
 fn load_said(running: &Running) -> io::Result<f64> {
     let (line, before) = match running.server() {
         Server::Kafka => ("Finished loading of metadata from __consumer_offsets-0 ", " in "),
@@ -164,7 +163,7 @@ fn load_said(running: &Running) -> io::Result<f64> {
     running.number_logged(line, before)
 }
 
-/// What is wanted: Corelog's part of Kafka's time at most.
+/// The goals for Corelog's time divided by Kafka's.
 const REBALANCE_PART_MAX: f64 = 1.0 / 3.0;
 const LOAD_PART_MAX: f64 = 0.1;
 /// Offsets a second on one core.
@@ -175,7 +174,6 @@ impl Seen {
         self.commits.per_second(self.commits.records)
     }
 
-    /// One line for a person.
     #[must_use]
     pub fn line(&self) -> String {
         let times = [
@@ -207,7 +205,7 @@ impl Report {
         self.seen.iter().find(|seen| seen.server == server)
     }
 
-    /// A time of both servers, and whether it is small enough beside Kafka's.
+    /// Adds a row with a time of both servers, their ratio, and whether it meets the goal.
     fn put_time(
         &self,
         out: &mut String,

@@ -1,4 +1,4 @@
-//! What groups commit: as fast as the broker takes it, and as much as it has to read again when it starts.
+//! Offset commits: a load at the maximum rate, and the offsets that a coordinator must load at startup.
 
 use std::io;
 use std::net::SocketAddr;
@@ -22,15 +22,15 @@ use crate::work::connect;
 
 /// How many partitions a request commits.
 pub const COMMITTED_COUNT: i32 = 100;
-/// The last version that names topics, which brokers of any age take.
+/// The last version with topic names, which older brokers support too.
 const COMMIT_VERSION: i16 = 9;
 const FETCH_VERSION: i16 = 9;
 const CONNECTION_COUNT: usize = 8;
 const IN_FLIGHT: usize = 5;
 const PATIENCE: u64 = 60 * SECOND;
 
-/// Commits over and over, a group for each connection; `edge(false)` is called when the counted time begins and `edge(true)` when it
-/// ends. What is counted as records are offsets.
+/// Commits in a closed loop, with one group per connection. The outcome counts offsets as records. Calls
+/// `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
 pub fn commit(
     at: SocketAddr,
     topic: &Topic,
@@ -99,7 +99,7 @@ pub fn commit(
     Ok(outcome)
 }
 
-/// Has the topic of groups made, if it is not there, and waits until somebody leads it.
+/// Sends FindCoordinator, which creates `__consumer_offsets` if needed, until a coordinator is available.
 pub fn find_coordinator(connection: &mut Connection) -> io::Result<()> {
     let request = FindCoordinatorRequest { coordinator_keys: vec!["nobody".into()], ..Default::default() };
     let deadline = clock::now() + PATIENCE;
@@ -115,7 +115,7 @@ pub fn find_coordinator(connection: &mut Connection) -> io::Result<()> {
     }
 }
 
-/// Commits every partition of a topic for so many groups.
+/// Commits every partition of a topic for `groups` groups.
 pub fn commit_all(connection: &mut Connection, topic: &Topic, groups: usize) -> io::Result<()> {
     (0..groups).try_for_each(|number| commit_topic(connection, &held(number), topic, number as i64))
 }
@@ -126,7 +126,8 @@ pub fn commit_topic(connection: &mut Connection, group: &str, topic: &Topic, off
     check(&connection.call(&request, COMMIT_VERSION).map_err(io::Error::other)?)
 }
 
-/// Waits until a group's coordinator says what [`commit_all`] has committed of the topic, or that there is nothing of an unknown group.
+/// Waits until OffsetFetch succeeds, and checks that the group has `count` offsets. An unknown group has
+/// none.
 pub fn wait_for_offsets(at: SocketAddr, group: &str, count: usize) -> io::Result<()> {
     let mut connection = connect(at)?;
     let group = OffsetFetchRequestGroup {
@@ -154,7 +155,7 @@ pub fn wait_for_offsets(at: SocketAddr, group: &str, count: usize) -> io::Result
     }
 }
 
-/// A group of [`commit_all`].
+/// The id of a group that [`commit_all`] creates.
 #[must_use]
 pub fn held(number: usize) -> String {
     format!("held-{number}")

@@ -1,4 +1,4 @@
-//! The goals, each a ratio of two medians, and how a result stands to them.
+//! The goals, each a ratio of two medians, and whether a result meets them.
 
 use super::Row;
 use super::results::Results;
@@ -15,7 +15,7 @@ pub(super) struct Goal {
     pub bound: Bound,
 }
 
-/// What Corelog's figure is divided by.
+/// The figure that Corelog's is divided by.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Reference {
     Kafka,
@@ -23,7 +23,7 @@ pub(super) enum Reference {
     SteadyKafka,
     /// A series of the bare server.
     Bare(&'static str),
-    /// Another series of Corelog, and what a table calls it.
+    /// Another series of Corelog, and its label in the table.
     Own(&'static str, &'static str),
 }
 
@@ -38,7 +38,7 @@ pub(super) struct Standing {
     pub goal: Goal,
     own: Option<f64>,
     other: Option<f64>,
-    /// The fewer of both sides.
+    /// The number of rounds of the side that has fewer.
     pub rounds: usize,
     /// Kafka's compiler was not idle in these rounds, which favours Corelog.
     pub is_kafka_cold: bool,
@@ -114,7 +114,7 @@ pub(super) const GOALS: [Goal; 24] = [
     ),
 ];
 
-/// Hot fetch has no goal against Kafka, but is shown with those that have. Its bound only says which way is better.
+/// Hot fetch has no goal against Kafka, but is compared with it too. The bound only says that more is better.
 pub(super) const FETCH: Goal = goal("One core, hot fetch", Row::Fetch, BYTES, Kafka, AtLeast(f64::NAN));
 
 impl Goal {
@@ -146,7 +146,7 @@ impl Goal {
         }
     }
 
-    /// Whether a ratio is how many times better Corelog is, or its inverse.
+    /// Converts a ratio into how many times better Corelog is: inverts it where lower is better.
     pub(super) fn times_better(self, ratio: f64) -> f64 {
         if matches!(self.bound, AtLeast(_)) { ratio } else { ratio.recip() }
     }
@@ -167,7 +167,7 @@ impl Standing {
         Some(if matches!(self.goal.bound, AtLeast(_)) { ratio >= limit } else { ratio <= limit })
     }
 
-    /// Corelog's figure and the other one, with their unit.
+    /// Formats Corelog's figure and the reference figure, with their unit.
     pub(super) fn figures(&self) -> [String; 2] {
         [self.own, self.other]
             .map(|value| value.map_or(String::new(), |it| format!("{} {}", number(it), self.goal.unit)))
@@ -192,7 +192,7 @@ pub(super) fn number(value: f64) -> String {
     text
 }
 
-/// Below a tenth, as a fraction.
+/// Formats a ratio, as a fraction if it is below 0.1.
 pub(super) fn ratio(value: f64) -> String {
     if value < 0.1 { format!("1/{}", number(value.recip())) } else { number(value) }
 }

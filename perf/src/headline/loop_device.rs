@@ -1,7 +1,7 @@
 //! A journalled file system in a sparse image file.
 //!
-//! Invariant: the mount is private to this process and its children, and the device detaches itself with the mount. So neither
-//! outlives them, however they end.
+//! Invariant: the mount is private to this process and its children, and the device detaches itself with the
+//! mount. So neither outlives them, however they end.
 
 use std::fs::{self, File};
 use std::io;
@@ -35,7 +35,7 @@ impl LoopDevice {
         Ok(device)
     }
 
-    /// Otherwise every page is cached twice, and write-back never waits for the disk.
+    /// Enables direct I/O. Otherwise every page is cached twice, and write-back never waits for the disk.
     pub(super) fn bypass_page_cache(&self) -> io::Result<()> {
         let name = output(Command::new("findmnt").args(["-n", "-o", "SOURCE", "-M"]).arg(&self.dir))?;
         run(Command::new("losetup").args(["--direct-io=on", name.trim()]))

@@ -1,7 +1,8 @@
-//! `perf headline`: all figures of `docs/performance.md` in one run.
+//! `perf headline`: measures all headline figures in one run.
 //!
-//! The rows are measured in four stages, each in a process of its own, and one Kafka serves a whole stage. This
-//! process only supervises them. So a stage that panics or hangs costs no other stage, and whatever it started is killed.
+//! The rows are measured in four stages, each in a process of its own, and one Kafka serves a whole stage.
+//! This process only supervises them. So a stage that panics or hangs costs no other stage, and whatever it
+//! started is killed.
 
 mod goals;
 mod loop_device;
@@ -37,7 +38,7 @@ pub struct Run {
     pub is_quick: bool,
     pub is_tuned: bool,
     pub rounds: usize,
-    /// Of a round on one core. The other short rounds are multiples of it.
+    /// The duration of a round on one core. The other short rounds are multiples of it.
     pub seconds: f64,
     /// The cap of each stage's warm-up. Without one, the caps are chosen so that the run ends in time.
     pub warm_seconds: Option<f64>,
@@ -45,7 +46,7 @@ pub struct Run {
     pub file: PathBuf,
 }
 
-/// What is measured, saved and retaken as one.
+/// A workload that is measured, saved and retaken as a unit: a value of `--only`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Row {
     Idle,
@@ -89,18 +90,19 @@ pub const ROWS: [Row; 14] = [
     Row::Saturated,
     Row::Steady,
 ];
-/// With the seconds after which a stage counts as hung, apart from its warm-up. Three JVMs come last: their warm-up gets the time
-/// that is left.
+/// Each stage with its timeout in seconds, not counting its warm-up. The three JVMs come last, so that their
+/// warm-up gets the remaining time.
 const STAGES: [(Stage, f64); 4] =
     [(Stage::Idle, 150.0), (Stage::OneCore, 900.0), (Stage::LoopDevices, 240.0), (Stage::ThreeNodes, 1100.0)];
 /// Set for the process of a stage: its index in [`STAGES`], and the cap of its warm-up.
 const STAGE_VARIABLE: &str = "PERF_HEADLINE_STAGE";
 const RUN_SECONDS_MAX: f64 = 29.0 * 60.0;
-/// What the last stage takes besides its warm-up: two times five minutes, the starts, the saturated rounds, and a last pass.
+/// The duration of the last stage without its warm-up: two times five minutes, the starts, the saturated
+/// rounds, and a last pass.
 const THREE_NODES_SECONDS: f64 = 685.0;
 const ONE_CORE_WARM_SECONDS: f64 = 135.0;
 const THREE_NODES_WARM_SECONDS_MIN: f64 = 120.0;
-/// For a retake, which has time to spare.
+/// The warm-up limit with `--only`, which has time to spare.
 const WARM_SECONDS_MAX: f64 = 420.0;
 const DISK_SIZE_MAX: u64 = 12_000_000_000;
 
@@ -162,8 +164,8 @@ pub fn maybe_measure_stage(run: &Run) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Runs each stage as this program with the same arguments. `dir_of` names the data folder of the process with an id. Returns the
-/// rows that failed; the result is in `run.file`.
+/// Runs each stage as this program with the same arguments. `dir_of` names the data folder of the process
+/// with an id. Returns the rows that failed; the result is in `run.file`.
 pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<Row>> {
     let begin = clock::now();
     let disk = File::open(&run.setup.dir)?;
@@ -246,7 +248,7 @@ fn kill_descendants() {
     }
 }
 
-/// Deleted topics and expired segments leave the disk soon, from the start of a server on.
+/// Makes a server remove deleted topics and expired segments promptly, even right after its start.
 fn hasten_deletion(plan: &mut Plan) {
     let settings = [
         (DELETE_DELAY, "250"),

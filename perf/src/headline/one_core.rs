@@ -1,7 +1,8 @@
 //! The rows with one server on one CPU and the generator on the other.
 //!
-//! One Kafka serves all of them. It is warmed further on each workload right before its rounds, and its topics are deleted after
-//! each round. Corelog and the bare server restart for each round, so that the disk holds the data of one round at a time.
+//! One Kafka serves all of them. It is warmed further on each workload right before its rounds, and its
+//! topics are deleted after each round. Corelog and the bare server restart for each round, so that the disk
+//! holds the data of one round at a time.
 
 use std::fs;
 use std::io;
@@ -24,7 +25,7 @@ use crate::sys::{self, Cpus};
 use crate::transactions;
 use crate::work::{self, Shape, Work, connect, create_topic};
 
-/// How much a round does.
+/// The amount of work in a round.
 #[derive(Clone, Copy)]
 struct Size {
     seconds: f64,
@@ -33,10 +34,10 @@ struct Size {
     cold_mib: usize,
 }
 
-/// Of the time for all warm-ups, a row leaves this much for each later one.
+/// A row leaves this much of the total warm-up time for each later row.
 const WARM_SECONDS_RESERVED: f64 = 9.0;
 const VALUE_SIZE: usize = 1024;
-/// Kafka goes first: the cold readers of Corelog are held to its rate.
+/// Kafka goes first, because Corelog's cold readers are limited to Kafka's rate.
 const SERVERS: [Server; 3] = [Server::Kafka, Server::Corelog, Server::Bare];
 
 pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder) -> io::Result<()> {
@@ -115,7 +116,7 @@ fn takes(run: &Run, row: Row, server: Server) -> bool {
     run.has(server)
         && match server {
             Server::Bare => matches!(row, Row::Large | Row::Small | Row::Fetch),
-            // That goal compares Corelog with itself.
+            // The goal for transactions compares Corelog with itself.
             Server::Kafka => row != Row::Transactions,
             Server::Corelog => true,
         }
@@ -168,8 +169,8 @@ fn clear(kafka: &Running) -> io::Result<()> {
     work::delete_topics(kafka)?.iter().try_for_each(|topic| work::wait_until_removed(kafka, topic))
 }
 
-/// Warms Kafka on the workload of `row`. Most of the request path stays compiled from the rows before; if it `is_new`, small
-/// produces and hot fetches are added, which call that path most often.
+/// Warms Kafka on the workload of `row`. Most of the request path stays compiled from the rows before; if it
+/// `is_new`, small produces and hot fetches are added, which call that path most often.
 fn warm(kafka: &Running, row: Row, baseline: &Baseline, size: Size, is_new: bool) -> io::Result<Warmed> {
     const COLD_MIB: usize = 512;
     let compacted_mib = size.compacted_mib.min(compaction::WARM_MIB);
@@ -200,7 +201,7 @@ fn warm(kafka: &Running, row: Row, baseline: &Baseline, size: Size, is_new: bool
     })
 }
 
-/// Adds what Kafka's compiler used between the calls of the edge.
+/// Adds the CPU share of Kafka's JIT compiler in the measurement window to the figures.
 fn with_compiler(
     running: &Running,
     measure: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<Figures>,
@@ -283,7 +284,7 @@ fn java(running: &Running, records: u64, edge: &mut dyn FnMut(bool)) -> io::Resu
     ])
 }
 
-/// Of a CPU.
+/// Measures the share of a CPU that the idle server uses.
 fn idle_share(running: &Running) -> io::Result<f64> {
     let (begin, before) = (clock::now(), sys::cpu_seconds(running.pid)?);
     std::thread::sleep(Duration::from_millis(250));
@@ -333,8 +334,8 @@ fn cold_rounds(
     Ok(())
 }
 
-/// From [`baseline::ONE_CORE`] to `tuning`, without a restart that would lose the warm-up. Kafka lets a pool at most double at once,
-/// and rejects a step until it has applied the one before.
+/// Grows the pools from [`baseline::ONE_CORE`] to `tuning`, without a restart that would lose the warm-up.
+/// Kafka lets a pool at most double at once, and rejects a step until it has applied the previous step.
 fn grow_thread_pools(kafka: &Running, tuning: Tuning) -> io::Result<()> {
     let mut connection = connect(kafka.at)?;
     let count = |tuning: Tuning, key| tuning.iter().find(|(name, _)| *name == key)?.1.parse::<u32>().ok();

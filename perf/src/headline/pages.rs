@@ -1,6 +1,7 @@
-//! From a headline result to what people read: the figures of `docs/performance.md` and the README, the plot, and every round.
+//! Renders a headline result: the tables in the docs, the plot, and the list of all rounds.
 //!
-//! Invariant: only the text between the two markers of a page is replaced, and a `--quick` result reaches no page.
+//! Invariant: only the text between the two markers of a page is replaced, and a `--quick` result reaches no
+//! page.
 
 use std::fmt::{self, Write};
 use std::fs;
@@ -20,7 +21,7 @@ const ROUNDS_MIN: usize = 3;
 /// The rows that the README gives in figures. The plot has the others too.
 const README_ROWS: [Row; 4] = [Row::Steady, Row::Large, Row::Small, Row::Fetch];
 
-/// The table of goals, with the probe, the warm-ups and what went wrong.
+/// Renders the table of goals, with the probe, the warm-ups and any failures.
 #[must_use]
 pub fn figures(results: &Results) -> String {
     text(|out| put_figures(out, results))
@@ -59,7 +60,7 @@ fn text(put: impl FnOnce(&mut String) -> fmt::Result) -> String {
     text
 }
 
-/// Text from outside as a code span, in which Markdown and HTML have no effect.
+/// Puts external text into a code span, in which Markdown and HTML have no effect.
 fn quoted(text: &str) -> String {
     format!("`{}`", text.replace('`', "'").replace(['\n', '\r'], " "))
 }
@@ -90,7 +91,7 @@ fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
         .into_iter()
         .flat_map(|goal| (goal.row == Row::Fetch).then_some(FETCH).into_iter().chain([goal]));
     let standings: Vec<Standing> = goals.map(|goal| goal.standing(results)).collect();
-    // Either of its two goals is enough.
+    // Large produces need to meet only one of their two goals.
     let is_large_met = standings.iter().any(|it| it.goal.row == Row::Large && it.is_met() == Some(true));
     writeln!(
         out,
@@ -194,7 +195,7 @@ fn put_conditions(out: &mut String, results: &Results) -> fmt::Result {
     Ok(())
 }
 
-/// Each distinct description, after the names of the rows that have it.
+/// Groups the rows by description. Returns each group's row names and its description.
 fn grouped(results: &Results, describe: impl Fn(&Value) -> Option<String>) -> Vec<(String, String)> {
     let mut groups: Vec<(Vec<String>, String)> = Vec::new();
     for row in ROWS {

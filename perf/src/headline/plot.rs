@@ -1,4 +1,5 @@
-//! The README's plot: how many times better than Kafka each workload is, as one SVG that needs no font, script or style sheet.
+//! The README's plot: how many times better than Kafka each workload is, as one SVG that needs no font,
+//! script or style sheet.
 
 use std::fmt::{self, Write};
 
@@ -12,7 +13,7 @@ const LEFT: f64 = 330.0;
 const AXIS_LENGTH: f64 = 420.0;
 const TICKS: [f64; 13] = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1000.0];
 
-/// Standings without a ratio are left out.
+/// Results without a ratio are left out.
 pub(super) fn put_svg(out: &mut String, standings: &[Standing]) -> fmt::Result {
     let bars: Vec<_> =
         standings.iter().filter_map(|it| Some((it, it.goal.times_better(it.ratio()?)))).collect();

@@ -1,6 +1,8 @@
-//! The JSON result of `perf headline`: for each row its state, and a list of values, one a round, for each server and quantity.
+//! The JSON result of `perf headline`: for each row its state, and a list of values, one a round, for each
+//! server and quantity.
 //!
-//! Invariant: the file is replaced as a whole after every change, so a run that dies keeps all that it has measured.
+//! Invariant: the file is replaced as a whole after every change, so a run that dies keeps all that it has
+//! measured.
 
 use std::fs;
 use std::io;
@@ -20,7 +22,7 @@ use crate::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Results(pub(super) Value);
 
-/// Adds what a stage measures to the file.
+/// Saves a stage's measurements to the result file.
 pub(super) struct Recorder {
     results: Results,
     file: PathBuf,
@@ -31,10 +33,10 @@ pub(super) struct Recorder {
     errors: Vec<(Row, Server)>,
 }
 
-/// What one round came to.
+/// The named figures of one round.
 pub(super) type Figures = Vec<(&'static str, f64)>;
 
-/// After so many failed attempts a server is left out of the rest of a row.
+/// After this many failed attempts, a server is left out of the rest of a row.
 const ERRORS_COUNT_MAX: usize = 2;
 
 impl Results {
@@ -79,8 +81,8 @@ impl Results {
         *self.row_mut(row) = json!({ "state": "pending", "began_ms": clock::wall_ms(), "corelog": corelog, "series": {}, "notes": [] });
     }
 
-    /// After the row's stage: if the row is still pending, it has failed for `reason`. A failed retake gives way to an `earlier`
-    /// row that was complete. Returns whether the row succeeded.
+    /// After the row's stage: if the row is still pending, it has failed for `reason`. A failed retake gives
+    /// way to an `earlier` row that was complete. Returns whether the row succeeded.
     pub(super) fn conclude(&mut self, row: Row, reason: &str, earlier: &Self) -> bool {
         if self.row(row)["state"] == "pending" {
             self.row_mut(row)["state"] = json!("failed");
@@ -113,7 +115,7 @@ impl Results {
         &mut self.0["rows"][row.name()]
     }
 
-    /// In the order of the rounds.
+    /// Returns the values of a series in the order of the rounds.
     pub(super) fn values(&self, row: Row, series: &str) -> Vec<f64> {
         self.row(row)["series"][series].as_array().into_iter().flatten().filter_map(Value::as_f64).collect()
     }
@@ -145,7 +147,8 @@ impl Recorder {
         })
     }
 
-    /// Measures one round. The first failure of a server in a row is noted and retried; the second fails the row.
+    /// Measures one round. The first failure of a server in a row is noted and retried; the second fails the
+    /// row.
     pub(super) fn round(
         &mut self,
         row: Row,
@@ -198,7 +201,7 @@ impl Recorder {
 
     pub(super) fn baseline(&mut self, row: Row, baseline: &Baseline, warmed: &Warmed) {
         let mut figures = baseline.figures(warmed.warm_up().as_slice());
-        // Each round has its own figure for that.
+        // Each round records its own compiler share.
         if let Some(warm_up) = figures["warm_ups"].get_mut(0).and_then(Value::as_object_mut) {
             warm_up.remove("measured_compiler_percent");
         }

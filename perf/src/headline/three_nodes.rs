@@ -17,7 +17,7 @@ use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::servers::Server;
 use crate::sys;
 
-/// Of all windows together.
+/// The duration of all windows together.
 const STEADY_SECONDS: f64 = 300.0;
 const LOOP_DEVICE_SECONDS: f64 = 27.0;
 const QUICK_WINDOW_SECONDS: f64 = 1.0;
@@ -65,14 +65,14 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
         if let Err(error) = result {
             rows.iter().for_each(|row| recorder.fail(*row, server, &error));
         }
-        // The supervisor removes what is left.
+        // The supervisor removes any remaining files.
         let _ = fs::remove_dir_all(&setup.dir);
     }
     rows.into_iter().for_each(|row| recorder.end(row));
     Ok(())
 }
 
-/// Corelog alone.
+/// Measures only Corelog.
 pub(super) fn measure_on_loop_devices(run: &Run, recorder: &mut Recorder) {
     for row in run.rows_of(Stage::LoopDevices) {
         let device = match LoopDevice::mount(&run.setup.dir, &row.name()) {
@@ -106,7 +106,7 @@ fn start(setup: &Setup, server: Server, baseline: &Baseline) -> io::Result<Clust
     })
 }
 
-/// The small requests are not measured. They call the request path often enough for the compiler to take it up.
+/// The small requests are not measured. They make the request path hot enough for the JIT compiler.
 fn warm_pass(cluster: &Cluster, baseline: &Baseline) -> io::Result<()> {
     let seconds = baseline.work_seconds(3);
     let results = [
@@ -116,7 +116,7 @@ fn warm_pass(cluster: &Cluster, baseline: &Baseline) -> io::Result<()> {
             .and_then(|steady| steady.window())
             .map(drop),
     ];
-    // A workload that keeps failing fails in its own row, and must not take the other with it.
+    // A workload that keeps failing fails its own row later, and must not fail the other row here.
     for error in results.into_iter().filter_map(Result::err) {
         println!("kafka    warm-up     a workload failed: {error}");
     }
@@ -136,7 +136,7 @@ fn saturated(cluster: &Cluster, seconds: f64) -> io::Result<Figures> {
     })
 }
 
-/// One window a round, `seconds` in all.
+/// Measures one window per round, for `seconds` in total.
 fn steady(
     run: &Run,
     row: Row,
@@ -181,7 +181,7 @@ fn latencies(outcome: &Outcome, probe_p99_us: Option<u64>) -> Figures {
     figures
 }
 
-/// Adds what the busiest of Kafka's compilers used meanwhile.
+/// Adds the CPU share of the busiest JIT compiler among the Kafka nodes to the figures.
 fn with_compiler(cluster: &Cluster, measure: impl FnOnce() -> io::Result<Figures>) -> io::Result<Figures> {
     let kafkas = cluster.running().filter(|node| node.server() == Server::Kafka);
     let pids: Vec<u32> = kafkas.map(|node| node.pid).collect();

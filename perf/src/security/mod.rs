@@ -1,7 +1,9 @@
-//! What TLS costs: throughput per core against a warmed Kafka, latency during a handshake storm, and an idle connection's memory.
+//! Measures the cost of TLS: throughput per core against a warmed Kafka, latency during a handshake storm,
+//! and an idle connection's memory.
 //!
-//! Both brokers get the same RSA key, protocol version and cipher suite. Memory is measured first, because the free heap of a node
-//! that has had load would hide it. Kafka starts last, so that it does not disturb the latencies.
+//! Both brokers get the same RSA key, protocol version and cipher suite. Memory is measured first, because
+//! the free heap of a node that has had load would hide it. Kafka starts last, so that it does not disturb
+//! the latencies.
 
 mod storm;
 mod tables;
@@ -32,7 +34,7 @@ pub struct Run {
     pub setup: Setup,
     pub baseline: Baseline,
     pub rounds: usize,
-    /// Of each measurement.
+    /// The duration of each measurement.
     pub seconds: f64,
     /// Full handshakes a second in the storm.
     pub handshake_rate: f64,
@@ -72,8 +74,8 @@ const PROTOCOL: &str = "TLSv1.3";
 /// The first choice of both brokers.
 const CIPHER_SUITE: &str = "TLS_AES_256_GCM_SHA384";
 const IDLE_PRODUCE_SIZE: usize = 64 << 10;
-/// These connect and produce before the count begins, and stay open. They fill the shard's pool of spare buffers, which does not
-/// grow with the number of connections.
+/// This many clients connect and produce before the measurement, and stay connected. They fill the shard's
+/// pool of spare buffers, which does not grow with the number of connections.
 const IDLE_WARMING_COUNT: usize = 100;
 
 pub fn measure(run: &Run) -> io::Result<Report> {
@@ -161,7 +163,7 @@ impl Subject {
         Ok(Self { running, warmed, address, props })
     }
 
-    /// Each has its own session cache, so its first connection makes a full handshake.
+    /// Each endpoint has its own TLS session cache, so its first connection makes a full handshake.
     fn endpoint(&self) -> io::Result<Endpoint> {
         Endpoint::new(&self.address, &self.props)
     }

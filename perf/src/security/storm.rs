@@ -1,7 +1,7 @@
 //! The latency of established TLS connections, quiet and while other clients connect at a fixed rate.
 //!
-//! The probe shares the generator's CPU with the connecting clients. It sleeps between requests and runs at real-time priority, so
-//! their cryptography does not count as the broker's latency.
+//! The probe shares the generator's CPU with the connecting clients. It sleeps between requests and runs at
+//! real-time priority, so their cryptography does not count as the broker's latency.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,7 +41,7 @@ pub struct Sample {
 pub const CASES: [Case; 3] = [Case::Quiet, Case::OtherCpu, Case::SameCpu];
 pub const PROBE_RATE: f64 = 2000.0;
 pub const PROBE_CONNECTIONS: usize = 16;
-/// Each has one handshake in flight at most.
+/// Each client has at most one handshake in flight.
 const CLIENTS_COUNT: usize = 16;
 const HANDSHAKE_THREAD: &str = "tls-handshakes";
 

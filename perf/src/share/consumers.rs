@@ -1,7 +1,8 @@
-//! Share consumers on one thread, and the loads that they run: draining a backlog, and following a producer at a fixed rate.
+//! Share consumers on one thread, and the loads that they run: draining a backlog, and following a producer
+//! at a fixed rate.
 //!
-//! Each consumer has one ShareFetch in flight, which accepts the records of the one before, as the Java client does. An error, or a
-//! record that is delivered twice, fails the load.
+//! Each consumer has one ShareFetch in flight, which accepts the records of the one before, as the Java
+//! client does. An error, or a record that is delivered twice, fails the load.
 
 use std::io;
 use std::net::SocketAddr;
@@ -26,7 +27,7 @@ const PRODUCES_IN_FLIGHT_MAX: usize = 256;
 /// A load fails if no record arrives for this long.
 const STALL: u64 = 30 * SECOND;
 
-/// How many consumers there are, and what each asks for.
+/// The number of consumers and their ShareFetch settings.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
     pub consumers: usize,
@@ -100,8 +101,9 @@ impl Consumers {
         Ok(Self { epoll, members })
     }
 
-    /// Consumes until `records_count` records have arrived or `nanoseconds` have passed. Returns how many have arrived; the group's
-    /// window ensures that all but the last few thousand are acknowledged and stored.
+    /// Consumes until `records_count` records have arrived or `nanoseconds` have passed. Returns how many
+    /// have arrived; the group's window ensures that all but the last few thousand are acknowledged and
+    /// stored.
     pub fn drain(mut self, records_count: u64, nanoseconds: u64) -> io::Result<u64> {
         let (mut ready, mut count) = (vec![Ready::NONE; self.members.len()], 0);
         let begin = clock::now();
@@ -114,8 +116,9 @@ impl Consumers {
         if count == 0 { Err(io::Error::other("no record has arrived")) } else { Ok(count) }
     }
 
-    /// Produces single records at `rate`, and measures from the time each was due until it is delivered. The first quarter of a
-    /// second is not counted. The thread never sleeps, so that no wake-up of its own is measured.
+    /// Produces single records at `rate`, and measures from the time each was due until it is delivered. The
+    /// first quarter of a second is not counted. The thread never sleeps, so that no wake-up of its own is
+    /// measured.
     pub fn follow(
         mut self,
         at: SocketAddr,
@@ -177,7 +180,8 @@ impl Consumers {
         pipe.flush(&self.epoll)
     }
 
-    /// Reads from a consumer's socket, and after a whole response sends its next request. Returns how many records it acquired.
+    /// Reads from a consumer's socket, and after a whole response sends its next request. Returns how many
+    /// records it acquired.
     fn receive(&mut self, index: usize, mut on_records: impl FnMut(&[u8])) -> io::Result<u64> {
         let ((pipe, request), mut count) = (&mut self.members[index], 0);
         pipe.receive(|_, frame| {

@@ -1,8 +1,8 @@
-//! Share groups against a warmed Kafka: acknowledged records a second on one partition, the time from produce to delivery, and the
-//! memory of an idle share-partition.
+//! Share groups against a warmed Kafka: acknowledged records a second on one partition, the time from produce
+//! to delivery, and the memory of an idle share-partition.
 //!
-//! Every load has a new group, whose start offset is set with AlterShareGroupOffsets. Members do not join it: a partition's
-//! leader serves any member id, and heartbeats are not what is measured.
+//! Every load has a new group, whose start offset is set with AlterShareGroupOffsets. Members do not join it:
+//! a partition's leader serves any member id, and heartbeats are not what is measured.
 
 mod consumers;
 
@@ -34,10 +34,10 @@ pub struct Run {
     pub setup: Setup,
     pub baseline: Baseline,
     pub rounds: usize,
-    /// Of each load.
+    /// The duration of each load.
     pub seconds: f64,
     pub backlog_batches_count: u64,
-    /// Each has [`IDLE_PARTITIONS_COUNT`] share-partitions.
+    /// Each group has [`IDLE_PARTITIONS_COUNT`] share-partitions.
     pub idle_groups_count: usize,
 }
 
@@ -59,7 +59,7 @@ struct Sample {
     goal: Goal,
 }
 
-/// For Corelog's median divided by Kafka's.
+/// A bound on Corelog's median divided by Kafka's.
 #[derive(Clone, Copy, Debug)]
 enum Goal {
     None,
@@ -69,7 +69,7 @@ enum Goal {
 
 const VALUE_SIZE: usize = 100;
 const BATCH_RECORDS_COUNT: u64 = 100;
-/// Of the producer whose records are timed, a second.
+/// Records per second in the latency measurement.
 const RATE: f64 = 1000.0;
 const IDLE_PARTITIONS_COUNT: i32 = 50;
 const IDLE_BYTES_MAX: f64 = 1024.0;
@@ -92,7 +92,8 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             Batch::new(BATCH_RECORDS_COUNT as usize, VALUE_SIZE),
             run.backlog_batches_count,
         )?;
-        // The internal topics are created now: waiting for them would make the compiler look idle in the first pass.
+        // The internal topics are created now: waiting for them would make the compiler look idle in the
+        // first pass.
         round(run, &running, &backlog, 0.1)?;
         let mut warmed = run.baseline.warm_on(&[&running], || {
             round(run, &running, &backlog, run.baseline.work_seconds(DRAINS.len() + 1).min(run.seconds))
@@ -130,7 +131,7 @@ fn discard(running: Running) -> io::Result<()> {
     fs::remove_dir_all(dir)
 }
 
-/// A new topic with so many batches in each partition.
+/// Creates a topic with `batches_count` batches in each partition.
 fn fill(running: &Running, partitions: i32, batch: Batch, batches_count: u64) -> io::Result<Topic> {
     let topic = create_topic(&mut connect(running.at)?, "share", partitions)?;
     let (at, connections, until) = (running.at.into(), partitions as usize, Until::Count(batches_count));
@@ -163,7 +164,7 @@ fn new_group(running: &Running, topic: &Topic) -> io::Result<String> {
     Ok(group)
 }
 
-/// Every load once.
+/// Runs every load once.
 fn round(run: &Run, running: &Running, backlog: &Topic, seconds: f64) -> io::Result<Vec<Sample>> {
     let (duration, mut samples) = ((seconds * SECOND as f64) as u64, Vec::new());
     let mut add = |name, value, goal| samples.push(Sample { server: running.server(), name, value, goal });
@@ -190,7 +191,8 @@ fn round(run: &Run, running: &Running, backlog: &Topic, seconds: f64) -> io::Res
     Ok(samples)
 }
 
-/// The growth of resident memory for each share-partition that has delivered a record, has had it accepted, and is still in a session.
+/// The growth of resident memory for each share-partition that has delivered a record, has had it accepted,
+/// and is still in a session.
 fn idle_bytes(running: &Running, groups_count: usize) -> io::Result<f64> {
     let topic = fill(running, IDLE_PARTITIONS_COUNT, Batch::new(1, VALUE_SIZE), 1)?;
     let groups: Vec<String> =
@@ -208,7 +210,7 @@ fn idle_bytes(running: &Running, groups_count: usize) -> io::Result<f64> {
             acquired = consumers::accept(&mut request, &response)?;
             count += acquired;
         }
-        // The first group pays for what all of them share.
+        // The first group is not counted, because it allocates the state that all groups share.
         before_kib.get_or_insert_with(|| machine::resident_kib(running.pid));
     }
     let grown_kib = machine::resident_kib(running.pid).saturating_sub(before_kib.unwrap_or(0));

@@ -1,4 +1,4 @@
-//! What is measured on Corelog alone: a store with latency, memory, and a new replica.
+//! The tiered storage measurements without Kafka: a store with latency, memory, and a new replica.
 
 use std::fs;
 use std::io;
@@ -26,7 +26,7 @@ use crate::{clock, machine};
 
 pub const LATENCY_MS: u64 = 50;
 pub const READERS_COUNT: usize = 3;
-/// Records in a batch, when a log or the metadata topic is filled with a million.
+/// Records per batch when a log or the metadata topic is filled with a million records.
 const STEP: usize = 1000;
 
 #[derive(Clone, Debug)]
@@ -46,7 +46,8 @@ pub struct NewReplica {
     pub replica_bytes: u64,
 }
 
-/// Starts the node again, so that nothing is cached, and waits until it knows the topic's remote segments up to `last`.
+/// Starts the node again, so that nothing is cached, and waits until it knows the topic's remote segments up
+/// to `last`.
 fn restart(node: Running, topic: &Topic, last: i64) -> io::Result<Running> {
     let plan = node.plan().clone();
     node.stop()?;
@@ -91,7 +92,8 @@ pub fn on_s3(run: &Run) -> io::Result<OnS3> {
     let (at, idle_kib) = (node.at, machine::resident_kib(node.pid));
     machine::forget_peak(node.pid)?;
     load::start_copying(at, &backlog)?;
-    // Each starts where the one before has read more than the cache holds, so they share nothing and fill it.
+    // Each reader starts when the previous reader is more than the cache size ahead. So they share no chunks
+    // and fill the cache.
     let lead_bytes = (run.segment_size * run.segments_count * 2) as u64;
     std::thread::scope(|scope| {
         let readers: Vec<_> = (0..READERS_COUNT)
@@ -117,7 +119,8 @@ pub fn on_s3(run: &Run) -> io::Result<OnS3> {
     Ok(OnS3 { without_latency, with_latency, growth_mib })
 }
 
-/// Resident bytes for each remote segment, after a node has read the metadata of many. They have one record each, and no objects.
+/// Measures the resident bytes per remote segment, after a node has loaded the metadata of many segments.
+/// Each segment has one record and no objects.
 pub fn bytes_per_segment(run: &Run) -> io::Result<f64> {
     let mut plan = run.setup.plan("segments", None)?;
     tiering(&mut plan);

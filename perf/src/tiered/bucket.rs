@@ -1,4 +1,5 @@
-//! As much of S3 as a copy and a read need, on loopback, with a latency that can be changed. It checks no signature.
+//! A minimal S3 server on loopback for segment copies and reads, with adjustable latency. It checks no
+//! signature.
 //!
 //! Objects are files and are sent with `sendfile`, so that it takes little of the generator's CPU.
 

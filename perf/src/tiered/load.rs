@@ -1,4 +1,4 @@
-//! Tiered topics, a consumer that catches up on one, and small produces beside that.
+//! Tiered topics, a consumer that catches up from the remote tier, and concurrent small produces.
 
 use std::fs::File;
 use std::io;
@@ -26,7 +26,7 @@ pub const BATCH_SIZE: usize = 16 << 10;
 const PARTITION_FETCH_BYTES: i32 = 1 << 20;
 const FETCH_BYTES: i32 = 50 << 20;
 pub const PRODUCES_PER_SECOND: f64 = 1000.0;
-/// Of the reader beside small produces, so that both brokers do the same work.
+/// The remote reader's rate limit beside small produces, so that both brokers do the same work.
 pub const READ_BYTES_PER_SECOND: f64 = 100e6;
 /// Segments for each partition that are copied beside small produces.
 const BACKLOG_SEGMENTS_COUNT: usize = 2;
@@ -106,7 +106,8 @@ impl Tiered {
         create_topic(at, partitions, &configs)
     }
 
-    /// Writes this many segments and three quarters of one more to each partition, and waits until only those are local.
+    /// Writes `segments_count` segments and three quarters of another to each partition. Waits until only the
+    /// active segment is local.
     pub fn fill(run: &Run, at: SocketAddr, topic: Topic, segments_count: usize) -> io::Result<Self> {
         let per_segment = run.segment_size / BATCH_SIZE;
         fill(at, &topic, batch(), segments_count * per_segment + per_segment * 3 / 4)?;
@@ -115,8 +116,8 @@ impl Tiered {
         Ok(Self { topic, remote_end })
     }
 
-    /// Reads all that is remote as one consumer does, one Fetch at a time, and checks that no offset is left out. `pace` gets the
-    /// bytes so far after each response, and returns whether to go on.
+    /// Reads all remote records like one consumer, one Fetch at a time, and checks that no offset is missing.
+    /// `pace` gets the bytes so far after each response, and returns whether to continue.
     pub fn catch_up(&self, at: SocketAddr, mut pace: impl FnMut(u64) -> bool) -> io::Result<Outcome> {
         let mut connection = connect(at)?;
         let mut next = vec![0_i64; self.topic.partitions as usize];
@@ -177,7 +178,7 @@ impl Tiered {
         Ok(outcome)
     }
 
-    /// Catches up again and again at a fixed rate. Returns the rate that it got.
+    /// Repeats the catch-up at a fixed rate until `is_over`. Returns the rate achieved.
     fn read_until(&self, at: SocketAddr, is_over: &AtomicBool) -> io::Result<f64> {
         sys::never_preempt()?;
         let (began, mut total) = (clock::now(), 0_u64);
@@ -229,8 +230,8 @@ impl Tiered {
     }
 }
 
-/// The producer shares its CPU with the remote reader. It runs at real-time priority, or the reader's time slices would count as the
-/// broker's latency. Also returns whether that was permitted.
+/// The producer shares its CPU with the remote reader. It runs at real-time priority, or the reader's time
+/// slices would count as the broker's latency. Also returns whether that was permitted.
 fn probe(load: &Producing) -> io::Result<(Outcome, bool)> {
     let produce = || {
         let has_priority = sys::go_first().is_ok();

@@ -1,8 +1,8 @@
-//! Tiered storage: a catch-up from the remote tier and small produces beside it, on both brokers; on Corelog alone, a store with
-//! latency, memory and a new replica.
+//! Tiered storage: a catch-up from the remote tier and small produces beside it, on both brokers; on Corelog
+//! alone, a store with latency, memory and a new replica.
 //!
-//! The brokers are compared on `LocalTieredStorage`, the one store that both have. Its files are in the page cache, so the figures
-//! are those of the brokers and not of a disk.
+//! The brokers are compared on `LocalTieredStorage`, the one store that both have. Its files are in the page
+//! cache, so the figures are those of the brokers and not of a disk.
 
 mod alone;
 mod bucket;
@@ -34,7 +34,7 @@ pub struct Run {
     pub segment_size: usize,
     /// The remote segments of each partition; twice as many on S3.
     pub segments_count: usize,
-    /// For the memory of the remote index; a multiple of 1,000.
+    /// The number of segments for measuring the remote index's memory; a multiple of 1,000.
     pub metadata_segments_count: usize,
 }
 
@@ -56,7 +56,7 @@ pub struct Report {
     run: Run,
     samples: Vec<Sample>,
     warm_ups: Vec<WarmUp>,
-    /// With the bytes of a remote segment. `None` without Corelog.
+    /// The second value is the memory per remote segment, in bytes. `None` without Corelog.
     alone: Option<(OnS3, f64, NewReplica)>,
 }
 
@@ -95,7 +95,8 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         }
         brokers.reverse();
     }
-    // Kafka goes first and is then stopped: even when idle, its background tasks would be in the other broker's p99.
+    // Kafka goes first and is then stopped: even when idle, its background tasks would be in the other
+    // broker's p99.
     brokers.sort_by_key(|(running, ..)| running.server() != Server::Kafka);
     for (running, tiered, mut warmed) in brokers {
         for &(server, catch_up_mb_per_second) in speeds.iter().filter(|it| it.0 == running.server()) {
@@ -128,7 +129,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     Ok(report)
 }
 
-/// Tiered storage that acts within a fraction of a second.
+/// Enables tiered storage, with task intervals of a fraction of a second.
 fn tiering(plan: &mut Plan) {
     let settings = [
         ("remote.log.storage.system.enable", "true"),
@@ -150,7 +151,8 @@ fn local_store(plan: &mut Plan, dir: &Path) {
     plan.settings.push(("rsm.config.dir", dir.display().to_string()));
 }
 
-/// The jar with `LocalTieredStorage`, which comes with Kafka's own tests. `script` is the one that starts Kafka.
+/// The jar with `LocalTieredStorage`, which comes with Kafka's own tests. `script` is the one that starts
+/// Kafka.
 fn kafka_store_jar(script: &Path) -> io::Result<String> {
     let folder = servers::output(Command::new(script.with_file_name("kafka-tests/run")).arg("libs"))?;
     Ok(format!("{}/kafka-storage-{KAFKA_VERSION}-test-fixtures.jar", folder.trim()))

@@ -1,4 +1,4 @@
-//! Small transactions: one record each, by one producer and by many at once; how many a second, and how long a commit takes.
+//! Measures the rate and the commit latency of single-record transactions, with one producer and with many.
 
 mod producers;
 
@@ -20,11 +20,10 @@ use crate::servers::Server;
 use crate::work::{connect, create_topic};
 pub(crate) use producers::load;
 
-/// What is run.
 #[derive(Clone, Debug)]
 pub struct Run {
     pub setup: Setup,
-    /// How many producers at once, one load for each.
+    /// The number of concurrent producers in each load.
     pub producers: Vec<usize>,
     pub rounds: usize,
     /// How long each load lasts.
@@ -37,13 +36,12 @@ pub struct Run {
 pub struct Seen {
     server: Server,
     producers: usize,
-    /// Latencies of commits, from the request to its answer.
+    /// Latencies of commits, from the EndTxn request to its response.
     commits: Outcome,
     /// Latencies of whole transactions.
     transactions: Outcome,
 }
 
-/// Everything that was measured.
 #[derive(Clone, Debug)]
 pub struct Report {
     frame: Frame,
@@ -53,12 +51,12 @@ pub struct Report {
 }
 
 const PARTITIONS: i32 = 16;
-/// Between two tries of what is refused for the time being. Client libraries take 20 ms and more.
+/// The backoff after a retriable error. Client libraries use 20 ms or more.
 const PAUSE: Duration = Duration::from_millis(1);
-/// Of a request with its retries, in nanoseconds.
+/// The timeout of a request including its retries, in nanoseconds.
 const TIMEOUT: u64 = 60 * SECOND;
 
-/// Runs it on all servers, in alternating order.
+/// Measures each selected broker, in rounds of alternating order.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let mut report =
         Report { frame: run.setup.begin()?, run: run.clone(), seen: Vec::new(), warm_ups: Vec::new() };
@@ -114,7 +112,7 @@ fn is_retriable(code: i16) -> bool {
     EARLY.iter().any(|early| early.code() == code)
 }
 
-/// Asks again while the answer is that it is too early.
+/// Retries a request while it fails with a retriable error, for up to `TIMEOUT`.
 pub(crate) fn persist<T>(mut ask: impl FnMut() -> Result<T, Error>) -> io::Result<T> {
     let end = clock::now() + TIMEOUT;
     loop {
@@ -128,7 +126,6 @@ pub(crate) fn persist<T>(mut ask: impl FnMut() -> Result<T, Error>) -> io::Resul
 }
 
 impl Seen {
-    /// One line for a person.
     #[must_use]
     pub fn line(&self) -> String {
         format!(

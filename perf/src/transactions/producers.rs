@@ -1,9 +1,9 @@
-//! Transactional producers, each on a connection of its own and all in one thread, so that the generator's context switches are
-//! not what is measured.
+//! Transactional producers, each on a connection of its own and all in one thread, so that the generator's
+//! context switches are not what is measured.
 //!
-//! A producer has one request in flight, as with a client library: a Produce of one record, which adds the partition (KIP-890),
-//! and then EndTxn. A request that is rejected because the previous transaction has not completed is retried, and that counts as
-//! part of its own transaction.
+//! A producer has one request in flight, as with a client library: a Produce of one record, which adds the
+//! partition (KIP-890), and then EndTxn. A request that is rejected because the previous transaction has not
+//! completed is retried, and that counts as part of its own transaction.
 //!
 //! Invariant: a load ends only when every producer has committed, so it leaves no transaction open.
 
@@ -42,7 +42,7 @@ struct Producer<'a> {
     sequence: i32,
     /// When the transaction's first Produce was sent.
     begun: u64,
-    /// When its first EndTxn was sent, if it has come so far.
+    /// When the transaction's first EndTxn was sent; `None` before that.
     committing_since: Option<u64>,
 }
 
@@ -157,7 +157,7 @@ impl<'a> Producer<'a> {
         })
     }
 
-    /// Sends the next request of its transaction, or the last one again.
+    /// Sends the transaction's next request, or retries the last request.
     fn send(&mut self, epoll: &Epoll) -> io::Result<()> {
         let frame = if self.committing_since.is_some() { self.end_txn() } else { self.produce() };
         self.pipe.queue().expect("a producer has one request in flight").frame = frame;

@@ -1,8 +1,9 @@
-//! What a Produce of one batch and a hot Fetch cost in events and effects.
+//! Measures the cost of a one-batch Produce and of a hot Fetch in the shard, without I/O.
 //!
-//! Without arguments: nanoseconds and allocations a request, for turns of different sizes, the checksum's share apart.
-//! `pattern produce N` and `pattern fetch N`: just N such requests, for whoever counts instructions. `pattern look N`: N slices of what
-//! a core tells of its partitions. `pattern produce-acls N`: as `produce`, with the authorizer and 100,000 ACLs.
+//! Without arguments it prints nanoseconds and allocations per request for several turn sizes, and the CRC's
+//! share. The other modes are for counting instructions. `pattern produce N` and `pattern fetch N` run N
+//! requests. `pattern produce-acls N` adds the authorizer and 100,000 ACLs. `pattern look N` builds N slices
+//! of a shard's partition report.
 
 use std::time::Instant;
 
@@ -14,7 +15,7 @@ use protocol::records::BatchView;
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// Requests in a piece of receive buffer.
+/// The number of requests in one receive buffer.
 const PIECE: usize = 64;
 const CONNECTIONS: u64 = 16;
 const PARTITIONS: i32 = 4;
@@ -60,7 +61,8 @@ fn table() {
     }
 }
 
-/// What a request cost: the median over pieces, which no interruption moves, and all allocations.
+/// The cost of one request. The time is the median over receive buffers, so that preemption does not affect
+/// it. The allocations are a mean.
 struct Cost {
     nanos: f64,
     allocations: f64,
@@ -77,7 +79,7 @@ fn produce(stand: &mut Stand, batch: &[u8], per_turn: usize, count: usize) -> Co
     run(stand, &frames, per_turn, count)
 }
 
-/// A stand with something to fetch.
+/// Returns a harness whose partition has records to fetch.
 fn filled() -> Stand {
     let mut stand = Stand::new(1, CONNECTIONS);
     let frame = stand::produce(0, &stand::batch(15, 1024));
@@ -92,7 +94,7 @@ fn fetch(stand: &mut Stand, per_turn: usize, count: usize) -> Cost {
     run(stand, &[stand::fetch(0, 30, 64 * 1024)], per_turn, count)
 }
 
-/// Sends frames over all connections, so many a turn; receive buffers are made outside of what is measured.
+/// Sends `per_turn` frames a turn, spread over all connections. Filling the receive buffers is not measured.
 fn run(stand: &mut Stand, frames: &[Vec<u8>], per_turn: usize, count: usize) -> Cost {
     let piece_count = count.div_ceil(PIECE);
     let mut nanos = Vec::with_capacity(piece_count);
