@@ -1,4 +1,4 @@
-//! Prints what checking a produced batch costs, by codec and record size; for a look, not for a verdict.
+//! Prints a rough time for validating a produced batch, by codec and record size.
 //!
 //! `cargo run --release -p protocol --example batch_cost`
 
@@ -37,7 +37,7 @@ fn main() {
     }
 }
 
-/// The best of several rounds, per call.
+/// Returns the nanoseconds per call in the fastest of several rounds.
 fn nanos(mut work: impl FnMut() -> bool) -> f64 {
     let mut best = f64::MAX;
     for _ in 0..7 {

@@ -1,17 +1,16 @@
 //! The APIs as a table, and the versions of their headers.
 //!
-//! Knows which API exists in which versions and where; not what any of them does.
+//! This module has each API's versions and listeners, but none of its behaviour.
 
 pub use crate::generated::api_key::ApiKey;
 use crate::generated::api_key::{APIS, PLACES};
 use crate::wire::DecodeError;
 
-/// What is known of one API.
+/// The static properties of an API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ApiInfo {
-    /// Its key.
     pub key: ApiKey,
-    /// Its name as Kafka writes it: `Fetch`.
+    /// Kafka's name for the API, such as `Fetch`.
     pub name: &'static str,
     /// The lowest version that exists.
     pub min: i16,
@@ -21,14 +20,14 @@ pub struct ApiInfo {
     pub stable_max: i16,
     /// From this version on, messages are flexible; `i16::MAX` when never.
     pub flexible_from: i16,
-    /// What ApiVersions lists on a broker's listener by default; `None` when the API is not served there. Differs from
-    /// what is served for Produce alone.
+    /// The default range in ApiVersions on a broker listener; `None` if the API is not served there. It
+    /// differs from the supported range only for Produce.
     pub broker: Option<(i16, i16)>,
-    /// The same for a controller's listener.
+    /// The default range in ApiVersions on a controller listener.
     pub controller: Option<(i16, i16)>,
     /// Whether a broker wraps the request in Envelope for the controller.
     pub forwarded: bool,
-    /// Whether it needs the right to act as the cluster.
+    /// Whether the API requires the ClusterAction permission.
     pub cluster_action: bool,
 }
 
@@ -39,8 +38,8 @@ impl ApiInfo {
         self.stable_max < self.max
     }
 
-    /// Whether ApiVersions on a broker's listener lists it only when a telemetry receiver is configured. It is answered
-    /// either way.
+    /// Whether a broker lists the API in ApiVersions only when a telemetry receiver is configured. The broker
+    /// handles its requests either way.
     #[must_use]
     pub fn listed_with_telemetry_only(&self) -> bool {
         matches!(self.key, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry)
@@ -48,7 +47,6 @@ impl ApiInfo {
 }
 
 impl ApiKey {
-    /// How many there are.
     pub const COUNT: usize = APIS.len();
 
     /// All APIs in the order of their keys.
@@ -57,25 +55,24 @@ impl ApiKey {
         &APIS
     }
 
-    /// Its place in [`Self::all`].
+    /// The API's index in [`Self::all`].
     #[must_use]
     pub fn place(self) -> usize {
         usize::from(PLACES[self as usize])
     }
 
-    /// What is known of it.
     #[must_use]
     pub fn info(self) -> &'static ApiInfo {
         &APIS[self.place()]
     }
 
-    /// Its name as Kafka writes it.
+    /// Kafka's name for the API.
     #[must_use]
     pub fn name(self) -> &'static str {
         self.info().name
     }
 
-    /// Its number on the wire.
+    /// The API key on the wire.
     #[must_use]
     pub fn code(self) -> i16 {
         self as i16
@@ -107,8 +104,8 @@ pub fn request_header_version(key: ApiKey, version: i16) -> i16 {
     if flexible(key, version) { 2 } else { 1 }
 }
 
-/// The version of the header before a response. ApiVersions always has 0, since a client that does not know the broker
-/// yet must be able to read it.
+/// The version of the header before a response. ApiVersions always has 0, since a client that does not know
+/// the broker yet must be able to read it.
 #[must_use]
 pub fn response_header_version(key: ApiKey, version: i16) -> i16 {
     i16::from(key != ApiKey::ApiVersions && flexible(key, version))

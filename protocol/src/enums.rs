@@ -13,16 +13,16 @@ macro_rules! constants {
         }
 
         impl $name {
-            /// All of them, in Kafka's order.
+            /// All variants, in Kafka's order.
             pub const ALL: &[Self] = &[$(Self::$variant),*];
 
-            /// Its number on the wire.
+            /// The value on the wire.
             #[must_use]
             pub const fn code(self) -> $int {
                 self as $int
             }
 
-            /// Its name as Kafka writes it.
+            /// Kafka's name for the variant.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $text,)* }
@@ -45,16 +45,16 @@ macro_rules! constants {
         }
 
         impl $name {
-            /// All of them, in Kafka's order.
+            /// All variants, in Kafka's order.
             pub const ALL: &[Self] = &[$(Self::$variant),*];
 
-            /// Its name as Kafka writes it.
+            /// Kafka's name for the variant.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $text,)* }
             }
 
-            /// The one of this name, whatever the case of its letters.
+            /// Finds a variant by name, ignoring case.
             #[must_use]
             pub fn parse(name: &str) -> Option<Self> {
                 Self::ALL.iter().copied().find(|one| one.name().eq_ignore_ascii_case(name))

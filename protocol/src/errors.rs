@@ -3,7 +3,7 @@
 use crate::generated::error_code::ERRORS;
 pub use crate::generated::error_code::ErrorCode;
 
-/// What is known of one code.
+/// The static properties of an error code.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ErrorInfo {
     pub(crate) code: ErrorCode,
@@ -22,31 +22,30 @@ impl ErrorCode {
         &ERRORS[(self as i16 + 1) as usize]
     }
 
-    /// Its number on the wire.
+    /// The value on the wire.
     #[must_use]
     pub const fn code(self) -> i16 {
         self as i16
     }
 
-    /// Its name as Kafka writes it: `NOT_LEADER_OR_FOLLOWER`.
+    /// Kafka's name for the error, such as `NOT_LEADER_OR_FOLLOWER`.
     #[must_use]
     pub fn name(self) -> &'static str {
         self.info().name
     }
 
-    /// Whether a client tries again by itself.
+    /// Whether clients retry automatically.
     #[must_use]
     pub fn retriable(self) -> bool {
         self.info().retriable
     }
 
-    /// Whether a client fetches metadata anew before it tries again.
+    /// Whether clients refresh their metadata before they retry.
     #[must_use]
     pub fn invalid_metadata(self) -> bool {
         self.info().invalid_metadata
     }
 
-    /// Whether it is no error.
     #[must_use]
     pub const fn is_none(self) -> bool {
         matches!(self, Self::None)
@@ -60,7 +59,7 @@ impl From<ErrorCode> for i16 {
 }
 
 impl TryFrom<i16> for ErrorCode {
-    /// The number that is no code.
+    /// The unknown error code.
     type Error = i16;
 
     fn try_from(code: i16) -> Result<Self, i16> {

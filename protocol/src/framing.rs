@@ -4,7 +4,7 @@ use crate::wire::{DecodeError, EncodeError, Reader, put_uvarint};
 
 const FRAME_VERSION: u32 = 1;
 
-/// Reads the frame, the body by `body(reader, type, version)`, and then nothing more.
+/// Decodes the frame, then the body with `body(reader, type, version)`. Trailing bytes are an error.
 pub(crate) fn decode<'a, T>(
     bytes: &'a [u8],
     body: impl FnOnce(&mut Reader<'a>, i16, i16) -> Result<T, DecodeError>,

@@ -1,23 +1,21 @@
-//! The headers before requests and responses.
+//! Request and response headers.
 
 use crate::api::{ApiKey, request_header_version, response_header_version};
 use crate::wire::{DecodeError, EncodeError, Reader, Str, put_i16, put_i32, put_string_opt};
 
-/// What stands before a request's body. The first three fields have the same place in both versions of the header.
+/// The first three fields have the same positions in header versions 1 and 2.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestHeader<'a> {
-    /// The API as it came; it may not exist.
+    /// The API key as received; it may be unknown.
     pub key: i16,
-    /// The version as it came; it may not exist.
+    /// The API version as received; it may be unsupported.
     pub version: i16,
-    /// What the response repeats.
     pub correlation_id: i32,
-    /// The client's name for itself.
     pub client_id: Option<Str<'a>>,
 }
 
 impl<'a> RequestHeader<'a> {
-    /// Reads the first eight bytes: key, version, correlation id. Leaves `r` behind them.
+    /// Consumes the first eight bytes: API key, version and correlation id.
     #[inline]
     pub fn decode_start(r: &mut Reader<'a>) -> Result<(i16, i16, i32), DecodeError> {
         Ok((r.i16()?, r.i16()?, r.i32()?))
@@ -29,8 +27,8 @@ impl<'a> RequestHeader<'a> {
     pub fn decode(r: &mut Reader<'a>) -> Result<Self, DecodeError> {
         let (key, version, correlation_id) = Self::decode_start(r)?;
         let header_version = request_header_version(ApiKey::try_from(key)?, version);
-        // The client id keeps its two-byte length even in header version 2, and so can be read before the version is
-        // understood.
+        // The client id keeps its two-byte length even in header version 2, and so can be read before the
+        // version is understood.
         let client_id = r.str_opt(false)?;
         if header_version >= 2 {
             r.tags(|_, _| Ok(false))?;
@@ -66,7 +64,7 @@ pub fn put_response_header(out: &mut Vec<u8>, key: ApiKey, version: i16, correla
     }
 }
 
-/// Reads the header of a response to a request that is known; gives the correlation id.
+/// Reads the response header for the given API and version, and returns the correlation id.
 pub fn read_response_header(r: &mut Reader<'_>, key: ApiKey, version: i16) -> Result<i32, DecodeError> {
     let correlation_id = r.i32()?;
     if response_header_version(key, version) >= 1 {

@@ -1,7 +1,7 @@
 //! Bytes to typed messages and record batches and back; bounded and panic-free on any input.
 //!
-//! Knows nothing of sockets, files or brokers. Decoding borrows from the frame; nothing is allocated by a length
-//! read off the wire.
+//! Knows nothing of sockets, files or brokers. Decoding borrows from the frame; nothing is allocated by a
+//! length read off the wire.
 
 pub mod api;
 mod base64;

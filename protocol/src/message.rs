@@ -1,4 +1,4 @@
-//! What all messages have in common.
+//! The traits that all messages implement.
 //!
 //! Every generated message also has `decode` and `encode` of its own, so that most callers need no trait.
 
@@ -7,33 +7,29 @@ use crate::wire::{DecodeError, EncodeError, Reader};
 
 /// A message with versions: request, response, record or file.
 pub trait Message<'a>: Sized {
-    /// Kafka's name for it.
+    /// Kafka's name for the message.
     const NAME: &'static str;
-    /// Lowest version.
     const MIN_VERSION: i16;
-    /// Highest version.
     const MAX_VERSION: i16;
 
     /// Whether the version has compact lengths and tags.
     fn flexible(v: i16) -> bool;
 
-    /// Reads one in version `v`; what follows it stays unread.
+    /// Decodes a message of version `v`. Trailing bytes stay unread.
     fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError>;
 
-    /// Appends it in version `v`. After an error, what was appended is to be cut off.
+    /// Appends the message in version `v`. After an error, the caller must truncate the partial output.
     fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError>;
 
-    /// Sets how long the client is to wait before it asks again, if it is a response that can say so.
+    /// Sets `throttle_time_ms` if the message has that field.
     fn set_throttle_time_ms(&mut self, _ms: i32) {}
 
-    /// Shows every error code that a response has, 0 for none included: of itself, and of its rows.
+    /// Visits every error code of a response, top-level and nested, including NONE.
     fn each_error_code(&self, _see: &mut dyn FnMut(i16)) {}
 }
 
-/// A request and the response that answers it.
+/// Links a request to its API key and response type.
 pub trait Request<'a>: Message<'a> {
-    /// The API.
     const KEY: ApiKey;
-    /// What answers it.
     type Response<'r>: Message<'r>;
 }

@@ -1,51 +1,51 @@
-//! What clients measure of themselves (KIP-714): `MetricsData` of OpenTelemetry's protocol, as far as clients fill it.
+//! Decodes client telemetry (KIP-714): the subset of OpenTelemetry's `MetricsData` that clients send.
 //!
-//! Values are handed on where they lie, one after the other. A library for protobuf makes a tree of everything first, and an empty message
-//! of two bytes takes some fifty there: too much for what anybody may send.
+//! Data points are visited in order and borrow from the input. A protobuf library would build a tree first,
+//! in which an empty two-byte message takes about 50 bytes. That is too much for untrusted input.
 //!
-//! Gauges and sums are read; of distributions, which no known client sends, it is only said that they are there.
+//! Gauges and sums are decoded. For histograms and summaries, which no known client sends, only their
+//! presence is reported.
 //!
-//! Invariant: nothing is allocated but the list of a value's attributes, and that is bounded.
+//! Invariant: only the attribute lists are allocated, and they are bounded.
 
 use std::borrow::Cow;
 
-/// More attributes than this has neither a value nor who measures.
+/// The limit for a data point and for a resource.
 pub const ATTRIBUTES_MAX: usize = 64;
 
-/// The bytes are no `MetricsData`, or have more attributes than any client.
+/// The input is not valid `MetricsData`, or exceeds `ATTRIBUTES_MAX`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Malformed;
 
-/// A name and what it says.
+/// A key and its value.
 pub type Attribute<'a> = (&'a str, Cow<'a, str>);
 
-/// What a value means.
+/// The type of a metric.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
-    /// It stands for itself.
+    /// A sampled value.
     Gauge,
-    /// It is added up: since the client's last message where it `is_delta`, otherwise since the client began.
+    /// A total since the client's last push if `is_delta`, otherwise since the client started.
     Sum { is_delta: bool, is_monotonic: bool },
-    /// It is a distribution, which is not read.
+    /// A histogram or summary, which is not decoded.
     Spread,
 }
 
-/// One value of a metric.
+/// One data point of a metric.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Point<'a, 'l> {
     /// The metric's name.
     pub name: &'a str,
-    /// What the value means.
     pub kind: Kind,
-    /// The value; 0 of a distribution.
+    /// 0 for a histogram or summary.
     pub value: f64,
-    /// What it was measured of.
+    /// The data point's labels.
     pub attributes: &'l [Attribute<'a>],
-    /// Who has measured it.
+    /// The resource attributes, which describe the client.
     pub resource: &'l [Attribute<'a>],
 }
 
-/// Hands on every value in `data`. What was handed on before an error holds.
+/// Visits every data point in `data`. The points visited before an error remain valid.
 pub fn read<'a>(data: &'a [u8], see: &mut impl FnMut(Point<'a, '_>)) -> Result<(), Malformed> {
     for field in Fields(data) {
         let (1, Field::Bytes(metrics)) = field? else { continue };
@@ -118,7 +118,7 @@ fn kind_of_sum(sum: &[u8]) -> Result<Kind, Malformed> {
     Ok(Kind::Sum { is_delta, is_monotonic })
 }
 
-/// Takes an attribute in, if this is the field that has them.
+/// Adds the field to `attributes` if its number is `wanted`.
 fn maybe_attribute<'a>(
     (number, field): (u64, Field<'a>),
     wanted: u64,
@@ -143,7 +143,7 @@ fn maybe_attribute<'a>(
     Ok(())
 }
 
-/// What an attribute says, as text; nothing where it is a list or bytes.
+/// Formats an attribute's value. Lists and bytes give an empty string.
 fn value_of(any: &[u8]) -> Result<Cow<'_, str>, Malformed> {
     let mut value = Cow::Borrowed("");
     for field in Fields(any) {
@@ -162,14 +162,14 @@ fn text(bytes: &[u8]) -> Result<&str, Malformed> {
     std::str::from_utf8(bytes).map_err(|_| Malformed)
 }
 
-/// A field of a message: a number of whatever width, or something that has a length.
+/// A protobuf field: a number of any width, or length-delimited bytes.
 #[derive(Clone, Copy)]
 enum Field<'a> {
     Number(u64),
     Bytes(&'a [u8]),
 }
 
-/// The fields of a protobuf message with their numbers, up to its end or the first that is none.
+/// Iterates over the numbered fields of a protobuf message, and stops after a malformed field.
 struct Fields<'a>(&'a [u8]);
 
 impl<'a> Iterator for Fields<'a> {
@@ -198,7 +198,7 @@ impl<'a> Fields<'a> {
                 Field::Bytes(self.take(size)?)
             }
             5 => Field::Number(u32::from_le_bytes(*self.take(4)?.first_chunk()?).into()),
-            // Groups, which nobody has written for years.
+            // The remaining wire types are protobuf's deprecated groups, or invalid.
             _ => return None,
         };
         Some((key >> 3, field))

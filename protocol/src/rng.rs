@@ -1,13 +1,13 @@
 //! The one random generator: small, seeded, the same on every machine (xoshiro256++ seeded by splitmix64).
 
-/// A generator whose whole future follows from its seed. Not for secrets.
+/// A deterministic generator. It must not be used for secrets.
 #[derive(Clone, Debug)]
 pub struct Rng {
     state: [u64; 4],
 }
 
 impl Rng {
-    /// A generator for `seed`; every seed gives a usable one.
+    /// Every seed is valid, including 0.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let mut x = seed;

@@ -1,7 +1,7 @@
-//! The numbers that could be swapped by accident, each a type of its own.
+//! Newtypes for the numbers that could be swapped by accident.
 //!
-//! Plain integers appear only at the wire; everything inside uses these. All of them order and hash as the number
-//! they hold.
+//! Plain integers appear only at the wire; everything inside uses these. All of them order and hash as the
+//! number they hold.
 
 use std::fmt;
 use std::time::Duration;
@@ -34,12 +34,12 @@ macro_rules! number {
 }
 
 number!(
-    /// The place of a record in a partition. An end offset is exclusive and called `end` or `next`; an inclusive
-    /// one is called `last`.
+    /// A record's offset in a partition. An end offset is exclusive and called `end` or `next`; an inclusive
+    /// offset is called `last`.
     Offset(i64)
 );
 number!(
-    /// How often a partition has changed its leader; -1 is "not known".
+    /// Increases with each leader change of a partition; -1 is "unknown".
     LeaderEpoch(i32)
 );
 number!(
@@ -101,12 +101,12 @@ impl BrokerEpoch {
 }
 
 impl ProducerId {
-    /// A batch of no idempotent producer.
+    /// The value in a batch whose producer is not idempotent.
     pub const NONE: Self = Self(-1);
 }
 
 impl ProducerEpoch {
-    /// A batch of no idempotent producer.
+    /// The value in a batch whose producer is not idempotent.
     pub const NONE: Self = Self(-1);
 }
 
@@ -115,7 +115,7 @@ impl Timestamp {
     pub const NONE: Self = Self(-1);
 }
 
-/// The monotonic clock, in nanoseconds since an arbitrary start. Timeouts use this one.
+/// The monotonic clock for timeouts, in nanoseconds since an arbitrary start.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct Mono(pub u64);
 
@@ -123,31 +123,29 @@ impl Mono {
     /// A time no clock reaches.
     pub const NEVER: Self = Self(u64::MAX);
 
-    /// This time and `duration` after it, saturating.
+    /// Adds `duration`, saturating.
     #[must_use]
     pub fn after(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
     }
 
-    /// This time and `ms` milliseconds after it, saturating; a negative `ms` counts as 0.
+    /// Adds `ms` milliseconds, saturating. A negative `ms` counts as 0.
     #[must_use]
     pub fn after_ms(self, ms: i64) -> Self {
         Self(self.0.saturating_add(u64::try_from(ms).unwrap_or(0).saturating_mul(1_000_000)))
     }
 
-    /// Time passed since `earlier`, 0 if that lies ahead.
+    /// The time since `earlier`, or 0 if `earlier` is later.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 }
 
-/// Both clocks at the start of a loop turn. Timeouts use the first, record time and retention the second.
+/// Both clocks at the start of a turn. Timeouts use `mono`; record timestamps and retention use `wall`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Now {
-    /// Monotonic.
     pub mono: Mono,
-    /// Wall clock.
     pub wall: Timestamp,
 }
 
@@ -169,8 +167,8 @@ impl Uuid {
         self == Self::ZERO
     }
 
-    /// A random id (version 4, variant 1) that does not begin with a dash and is none of the reserved ones, as
-    /// `Uuid.randomUuid`.
+    /// A random id (version 4, variant 1) that does not begin with a dash and is none of the reserved ones,
+    /// as `Uuid.randomUuid`.
     pub fn random(rng: &mut crate::Rng) -> Self {
         loop {
             let mut raw = [0; 16];
@@ -185,7 +183,8 @@ impl Uuid {
         }
     }
 
-    /// Reads the base64 form; `None` unless it decodes to 16 bytes. Padding and trailing bits are let pass, as Java does.
+    /// Parses the base64 form; `None` unless it decodes to 16 bytes. Padding and trailing bits are accepted,
+    /// as in Java.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim_end_matches('=');

@@ -1,15 +1,16 @@
-//! Variable-length integers as record batches hold them: seven bits a byte, low bits first, zigzag for signed ones.
+//! Variable-length integers as record batches hold them: seven bits a byte, low bits first, zigzag for signed
+//! ones.
 //!
-//! Reads are exactly as lenient as Kafka's: bits that fall off the top of the last allowed byte are dropped, a longer
-//! run of continuation bytes is refused. Knows nothing of what the numbers mean.
+//! Decoding is exactly as lenient as Kafka's: overflowing bits of the last allowed byte are dropped, and
+//! further continuation bytes are rejected.
 
-/// Most bytes of a 32-bit number.
+/// The maximum encoded size of a 32-bit number.
 pub const VARINT_SIZE_MAX: usize = 5;
-/// Most bytes of a 64-bit number.
+/// The maximum encoded size of a 64-bit number.
 pub const VARLONG_SIZE_MAX: usize = 10;
 
-/// Reads a zigzag 32-bit number from the front of `bytes`: the number and how many bytes it took. `None` when the
-/// bytes end inside it or it is longer than five bytes.
+/// Reads a zigzag 32-bit number from the front of `bytes`: the number and how many bytes it took. `None` when
+/// the bytes end inside it or it is longer than five bytes.
 #[inline]
 #[must_use]
 pub fn read_varint(bytes: &[u8]) -> Option<(i32, usize)> {
@@ -17,8 +18,8 @@ pub fn read_varint(bytes: &[u8]) -> Option<(i32, usize)> {
     Some((unzigzag(raw), size))
 }
 
-/// Reads a zigzag 64-bit number from the front of `bytes`: the number and how many bytes it took. `None` when the
-/// bytes end inside it or it is longer than ten bytes.
+/// Reads a zigzag 64-bit number from the front of `bytes`: the number and how many bytes it took. `None` when
+/// the bytes end inside it or it is longer than ten bytes.
 #[inline]
 #[must_use]
 pub fn read_varlong(bytes: &[u8]) -> Option<(i64, usize)> {
@@ -49,7 +50,7 @@ pub fn read_unsigned(bytes: &[u8]) -> Option<(u32, usize)> {
     if first < 0x80 {
         return Some((u32::from(first), 1));
     }
-    // Two bytes hold most sizes of values; a loop for them costs more than the record around it.
+    // Most value sizes fit into two bytes. A loop for them would cost more than the rest of the record.
     let second = *bytes.get(1)?;
     if second < 0x80 {
         return Some((u32::from(first & 0x7f) | u32::from(second) << 7, 2));

@@ -1,7 +1,7 @@
 //! Arrays read from the frame without allocation.
 //!
-//! Knows no message. An array is walked once when it is decoded; after that its elements cannot fail to decode, so
-//! iterating is infallible.
+//! An array's elements are validated once when it is decoded, so iteration cannot fail. This module knows no
+//! message type.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -9,9 +9,9 @@ use std::marker::PhantomData;
 use crate::Uuid;
 use crate::wire::{DecodeError, Reader};
 
-/// What an [`Array`] can hold.
+/// An element type of an [`Array`].
 pub trait View<'a>: Sized {
-    /// Reads one in version `v`.
+    /// Decodes one element in version `v`.
     fn read(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError>;
 }
 
@@ -28,9 +28,9 @@ macro_rules! primitives {
 
 primitives!(bool: bool, i8: i8, i16: i16, u16: u16, i32: i32, u32: u32, i64: i64, f64: f64, uuid: Uuid);
 
-/// An array whose elements lie in the frame, each decodable.
+/// An array whose validated elements stay encoded in the frame.
 pub struct Array<'a, T> {
-    /// The elements; what follows the array may follow them.
+    /// The encoded elements.
     bytes: &'a [u8],
     count: usize,
     version: i16,
@@ -38,7 +38,7 @@ pub struct Array<'a, T> {
 }
 
 impl<'a, T: View<'a>> Array<'a, T> {
-    /// Walks a nullable array.
+    /// Reads and validates a nullable array.
     #[inline]
     pub fn read_opt(r: &mut Reader<'a>, flexible: bool, version: i16) -> Result<Option<Self>, DecodeError> {
         let Some(count) = r.count_opt(flexible)? else { return Ok(None) };
@@ -50,7 +50,7 @@ impl<'a, T: View<'a>> Array<'a, T> {
         Ok(Some(Self { bytes, count, version, element: PhantomData }))
     }
 
-    /// Walks an array.
+    /// Reads and validates an array.
     #[inline]
     pub fn read(r: &mut Reader<'a>, flexible: bool, version: i16) -> Result<Self, DecodeError> {
         Self::read_opt(r, flexible, version)?.ok_or(DecodeError::Null)
@@ -64,13 +64,11 @@ impl<'a, T: View<'a>> Array<'a, T> {
 }
 
 impl<T> Array<'_, T> {
-    /// How many elements.
     #[must_use]
     pub fn len(&self) -> usize {
         self.count
     }
 
-    /// Whether there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.count == 0
@@ -115,7 +113,7 @@ impl<'a, T: View<'a>> IntoIterator for Array<'a, T> {
 /// The elements of an [`Array`].
 pub struct Iter<'a, T> {
     reader: Reader<'a>,
-    /// Its count goes down to 0.
+    /// `array.count` is the number of remaining elements.
     array: Array<'a, T>,
 }
 

@@ -1,29 +1,31 @@
-//! The primitive types of Kafka's wire format: a bounded reader over borrowed bytes, and functions that append.
+//! The primitive types of Kafka's wire format: a bounded reader over borrowed bytes, and functions that
+//! append.
 //!
-//! Knows no message. Generated code is made of calls to this file, so what Kafka accepts is decided here.
+//! This file knows no message type. The generated code calls it, so it decides which encodings are accepted.
 //!
 //! Invariants:
 //! - Reading never panics and never looks past the bytes given.
-//! - An array count is compared with the bytes left before anything is reserved for it. A request has a quarter of a
-//!   million elements at most.
-//! - What Kafka reads as null (any negative length), we read as null; what it refuses, we refuse.
-//! - A string that was read can be written: one that is too long once U+FFFD stands for what is no UTF-8 is refused, or the
-//!   answer that names it could not be sent.
+//! - An array count is compared with the bytes left before anything is reserved for it. A request has a
+//!   quarter of a million elements at most.
+//! - As in Kafka, any negative length is null. Input that Kafka rejects is rejected.
+//! - Every decoded string can be encoded. A string that is too long after U+FFFD replaces its invalid UTF-8
+//!   is rejected, because a response could not echo it.
 
 use std::borrow::Cow;
 use std::fmt;
 
 use crate::Uuid;
 
-/// Why bytes are not a message. The sender is told nothing more than Kafka would tell it, so no field is named.
+/// Why a message cannot be decoded. No field is named, because the client gets no more detail than from
+/// Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecodeError {
     /// The bytes end inside a field.
     UnexpectedEnd,
     /// A field that may not be null in this version is null.
     Null,
-    /// A string longer than 32,767 bytes as UTF-8, an array with more elements than bytes left, or more of them than a
-    /// request may have.
+    /// A string exceeds 32,767 bytes as UTF-8, or an array count exceeds the remaining bytes or the request's
+    /// element limit.
     InvalidLength,
     /// A varint of more than five bytes.
     InvalidVarint,
@@ -35,7 +37,7 @@ pub enum DecodeError {
     UnknownType(i32),
     /// The version of the frame around a record is not 1.
     UnknownFrame(u32),
-    /// Bytes follow a record where none may.
+    /// Unexpected bytes follow a record.
     TrailingBytes,
 }
 
@@ -57,12 +59,12 @@ impl fmt::Display for DecodeError {
 
 impl std::error::Error for DecodeError {}
 
-/// Why a value cannot be written in a version. What was appended so far is to be thrown away.
+/// Why a value cannot be encoded in a version. The caller must discard the partial output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EncodeError {
     /// The version does not exist.
     UnsupportedVersion(i16),
-    /// The field holds something that this version cannot carry and that must not be lost.
+    /// A non-ignorable field has a non-default value, and this version lacks the field.
     Unsupported(&'static str),
     /// The field is null, but must not be in this version.
     Null(&'static str),
@@ -83,21 +85,21 @@ impl fmt::Display for EncodeError {
 
 impl std::error::Error for EncodeError {}
 
-/// Most elements that the arrays of a request have together. A small element takes a hundred times the memory that it takes
-/// on the wire, and time beside it; a broker with a quarter of a million partitions would need more.
+/// The limit for the elements of all arrays in a request. A small element takes a hundred times more memory
+/// than wire bytes, and CPU time too. A broker with over 250,000 partitions would need a higher limit.
 const REQUEST_ELEMENTS_MAX: usize = 1 << 18;
-/// How much is reserved for an array before its elements have been seen.
+/// The maximum bytes reserved for an array before its elements are decoded.
 const RESERVE_SIZE_MAX: usize = 64 * 1024;
-/// Most bytes of a string.
+/// The protocol's maximum string length in bytes.
 const STRING_SIZE_MAX: usize = i16::MAX as usize;
-/// Bytes of U+FFFD, which takes the place of as little as one byte that is no UTF-8.
+/// The size of U+FFFD, which may replace a single invalid byte.
 const REPLACEMENT_SIZE: usize = char::REPLACEMENT_CHARACTER.len_utf8();
 
-/// Reads from the front of borrowed bytes; what it hands out borrows from them.
+/// Decodes from the front of a byte slice. The decoded values borrow from the slice.
 #[derive(Clone, Copy, Debug)]
 pub struct Reader<'a> {
     bytes: &'a [u8],
-    /// How many elements arrays may still have.
+    /// The remaining budget for array elements.
     elements_left: usize,
 }
 
@@ -121,7 +123,7 @@ impl<'a> Reader<'a> {
         Self { bytes, elements_left: usize::MAX }
     }
 
-    /// What follows is a request: all its arrays together are bounded.
+    /// Applies a request's limit to the elements of all following arrays together.
     #[inline]
     pub fn begin_request(&mut self) {
         self.elements_left = REQUEST_ELEMENTS_MAX;
@@ -172,7 +174,8 @@ impl<'a> Reader<'a> {
         Ok(Uuid(*head))
     }
 
-    /// Seven bits a byte, low ones first, at most five bytes; bits beyond the 32nd are dropped as Kafka drops them.
+    /// Seven bits a byte, low ones first, at most five bytes; bits beyond the 32nd are dropped as Kafka drops
+    /// them.
     #[inline]
     pub fn uvarint(&mut self) -> Result<u32, DecodeError> {
         match self.bytes.split_first() {
@@ -210,7 +213,7 @@ impl<'a> Reader<'a> {
         if flexible { Ok((self.uvarint()? as i32).wrapping_sub(1)) } else { self.i32() }
     }
 
-    /// A nullable string as the bytes it is made of.
+    /// Reads a nullable string as raw bytes.
     #[inline]
     pub fn str_opt(&mut self, flexible: bool) -> Result<Option<Str<'a>>, DecodeError> {
         let len = if flexible { self.length(true)? } else { i32::from(self.i16()?) };
@@ -221,25 +224,25 @@ impl<'a> Reader<'a> {
             return Err(DecodeError::InvalidLength);
         }
         let text = Str(self.take(len as usize)?);
-        // Only a long one can grow beyond the limit, and hardly any is long.
+        // Only a long string can grow beyond the limit, so nearly all strings skip the scan.
         if text.0.len() > STRING_SIZE_MAX / REPLACEMENT_SIZE && text.lossy_size() > STRING_SIZE_MAX {
             return Err(DecodeError::InvalidLength);
         }
         Ok(Some(text))
     }
 
-    /// A string as the bytes it is made of.
+    /// Reads a string as raw bytes.
     #[inline]
     pub fn str(&mut self, flexible: bool) -> Result<Str<'a>, DecodeError> {
         self.str_opt(flexible)?.ok_or(DecodeError::Null)
     }
 
-    /// A nullable string; bytes that are no UTF-8 become U+FFFD, as in Java.
+    /// Reads a nullable string. Invalid UTF-8 becomes U+FFFD, as in Java.
     pub fn string_opt(&mut self, flexible: bool) -> Result<Option<Cow<'a, str>>, DecodeError> {
         Ok(self.str_opt(flexible)?.map(Str::to_lossy))
     }
 
-    /// A string; bytes that are no UTF-8 become U+FFFD, as in Java.
+    /// Reads a string. Invalid UTF-8 becomes U+FFFD, as in Java.
     pub fn string(&mut self, flexible: bool) -> Result<Cow<'a, str>, DecodeError> {
         Ok(self.str(flexible)?.to_lossy())
     }
@@ -260,12 +263,10 @@ impl<'a> Reader<'a> {
         self.slice_opt(flexible)?.ok_or(DecodeError::Null)
     }
 
-    /// Nullable bytes.
     pub fn bytes_opt(&mut self, flexible: bool) -> Result<Option<Cow<'a, [u8]>>, DecodeError> {
         Ok(self.slice_opt(flexible)?.map(Cow::Borrowed))
     }
 
-    /// Bytes.
     pub fn bytes(&mut self, flexible: bool) -> Result<Cow<'a, [u8]>, DecodeError> {
         self.slice(flexible).map(Cow::Borrowed)
     }
@@ -312,15 +313,15 @@ impl<'a> Reader<'a> {
         self.array_opt(flexible, size_min, element)?.ok_or(DecodeError::Null)
     }
 
-    /// The tag section that ends a struct in flexible versions. `known` reads the value of a tag it knows and says
-    /// whether it did; the others are skipped. Order and repetition do not matter and the size of a known tag is
-    /// not looked at, as in Kafka.
+    /// Reads the tagged fields that end a struct in flexible versions. `known` decodes a known tag and
+    /// returns true; other tags are skipped. As in Kafka, order, duplicates and a known tag's size are not
+    /// checked.
     #[inline]
     pub fn tags(
         &mut self,
         known: impl FnMut(&mut Self, u32) -> Result<bool, DecodeError>,
     ) -> Result<(), DecodeError> {
-        // Most sections are empty, and the loop would cost their readers its registers.
+        // Most sections are empty, and inlining the loop would make the callers spill registers.
         let [0, rest @ ..] = self.bytes else { return self.some_tags(known) };
         self.bytes = rest;
         Ok(())
@@ -348,19 +349,19 @@ impl<'a> Reader<'a> {
 pub struct Str<'a>(pub &'a [u8]);
 
 impl<'a> Str<'a> {
-    /// The bytes as they came.
+    /// The bytes as received.
     #[must_use]
     pub fn as_bytes(self) -> &'a [u8] {
         self.0
     }
 
-    /// The string, unless the bytes are no UTF-8.
+    /// Returns `None` for invalid UTF-8.
     #[must_use]
     pub fn to_str(self) -> Option<&'a str> {
         std::str::from_utf8(self.0).ok()
     }
 
-    /// The string; allocates only when the bytes are no UTF-8.
+    /// Replaces invalid UTF-8 with U+FFFD, and allocates only in that case.
     #[inline]
     #[must_use]
     pub fn to_lossy(self) -> Cow<'a, str> {
@@ -373,13 +374,12 @@ impl<'a> Str<'a> {
         self.to_lossy().len()
     }
 
-    /// How many bytes it has, as they came.
+    /// The length in bytes, as received.
     #[must_use]
     pub fn len(self) -> usize {
         self.0.len()
     }
 
-    /// Whether it has no bytes.
     #[must_use]
     pub fn is_empty(self) -> bool {
         self.0.is_empty()
@@ -392,7 +392,7 @@ impl fmt::Debug for Str<'_> {
     }
 }
 
-/// The same value, borrowing nothing.
+/// Copies a borrowed value, so that it outlives the frame.
 #[must_use]
 pub fn own<T: ToOwned + ?Sized>(value: Cow<'_, T>) -> Cow<'static, T> {
     Cow::Owned(value.into_owned())
@@ -541,8 +541,8 @@ impl Tags {
         Self { count_at }
     }
 
-    /// Appends one tag; tags are put in rising order. The size before the value is one byte, and the value moves up
-    /// in the rare case that it needs more.
+    /// Appends a tagged field; tags must be in ascending order. One byte is reserved for the size, and the
+    /// value is shifted in the rare case that the size needs more.
     pub fn put(
         &self,
         out: &mut Vec<u8>,

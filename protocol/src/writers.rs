@@ -1,10 +1,10 @@
 //! Writes Produce, Fetch and DescribeConfigs responses piece by piece, without building them first.
 //!
-//! The caller says how many topics, and how many partitions of each, are to come, and then gives them in order; the
-//! writers put what stands between and behind them. Fetch writes no records: it writes their length and tells where
-//! they belong, so that a file range can be sent in their place.
+//! The caller declares the number of topics and of each topic's partitions, and then supplies them in order.
+//! The Fetch writer encodes only the length of the records and returns their position, so that they can be
+//! sent from a file range.
 //!
-//! Fields that a version does not have are left out; it is the caller's business to tell old clients by another way.
+//! Fields that a version lacks are dropped. The caller must inform older clients in another way.
 
 use crate::Uuid;
 use crate::client::{fetch, produce};
@@ -13,7 +13,7 @@ use crate::wire::{
     put_string, put_string_opt, put_uuid,
 };
 
-/// How many topics, and partitions of the topic begun last, are still to come.
+/// The number of topics, and of the current topic's partitions, that are still to be written.
 #[derive(Debug)]
 struct Open {
     topics: usize,
@@ -33,7 +33,7 @@ impl Open {
         Ok(())
     }
 
-    /// Ends a partition, and its topic with the last one. The partition's tags are written already.
+    /// Ends a partition, and after the last partition its topic. The partition's tags are written already.
     fn end_partition(&mut self, out: &mut Vec<u8>) {
         debug_assert!(self.partitions > 0, "topics and partitions come as announced");
         self.partitions -= 1;
@@ -58,7 +58,8 @@ pub struct FetchResponseWriter {
     open: Open,
 }
 
-/// One partition of a Fetch response, without its records. What is not set is as in a fresh [`fetch::PartitionData`].
+/// One partition of a Fetch response, without its records. The defaults are those of
+/// [`fetch::PartitionData`].
 #[derive(Clone, Copy, Debug)]
 pub struct FetchRow<'a> {
     pub partition_index: i32,
@@ -91,7 +92,7 @@ impl Default for FetchRow<'_> {
 }
 
 impl FetchResponseWriter {
-    /// Begins the body behind whatever `out` holds.
+    /// Begins the response body at the end of `out`.
     #[inline]
     pub fn begin(
         out: &mut Vec<u8>,
@@ -117,7 +118,7 @@ impl FetchResponseWriter {
         out[self.throttle_at..][..4].copy_from_slice(&throttle_time_ms.to_be_bytes());
     }
 
-    /// Begins a topic; up to version 12 it is known by its name, from 13 on by its id.
+    /// Begins a topic, which is identified by name up to v12 and by id from v13 on.
     #[inline]
     pub fn topic(
         &mut self,
@@ -134,8 +135,8 @@ impl FetchResponseWriter {
         self.open.begin_topic(out, partitions_count)
     }
 
-    /// Writes a partition with `records_size` bytes of records (`None`: null) but without these bytes, which belong
-    /// at the place in `out` that is returned. The size of the frame is that of `out` and of all records.
+    /// Writes a partition without its `records_size` bytes of records (`None` is null). Returns the position
+    /// in `out` at which the records must be sent. The frame's size includes all records.
     #[inline]
     pub fn partition(
         &mut self,
@@ -199,7 +200,7 @@ pub struct ProduceResponseWriter {
     open: Open,
 }
 
-/// One partition of a Produce response. What is not set is as in a fresh [`produce::PartitionProduceResponse`].
+/// One partition of a Produce response. The defaults are those of [`produce::PartitionProduceResponse`].
 #[derive(Clone, Copy, Debug)]
 pub struct ProduceRow<'a> {
     pub index: i32,
@@ -228,7 +229,7 @@ impl Default for ProduceRow<'_> {
 }
 
 impl ProduceResponseWriter {
-    /// Begins the body behind whatever `out` holds.
+    /// Begins the response body at the end of `out`.
     #[inline]
     pub fn begin(out: &mut Vec<u8>, version: i16, topics_count: usize) -> Result<Self, EncodeError> {
         let flexible = version >= 9;
@@ -236,7 +237,7 @@ impl ProduceResponseWriter {
         Ok(Self { version, open: Open { topics: topics_count, partitions: 0, flexible } })
     }
 
-    /// Begins a topic; up to version 12 it is known by its name, from 13 on by its id.
+    /// Begins a topic, which is identified by name up to v12 and by id from v13 on.
     #[inline]
     pub fn topic(
         &mut self,
@@ -300,8 +301,8 @@ impl ProduceResponseWriter {
     }
 }
 
-/// Writes a [`crate::client::describe_configs::DescribeConfigsResponse`]. The configs of a resource are encoded by the
-/// caller, who may have their bytes already.
+/// Writes a [`crate::client::describe_configs::DescribeConfigsResponse`]. The caller encodes each resource's
+/// configs, so that it can reuse encoded bytes.
 #[derive(Debug)]
 pub struct DescribeConfigsResponseWriter {
     flexible: bool,
@@ -309,7 +310,7 @@ pub struct DescribeConfigsResponseWriter {
 }
 
 impl DescribeConfigsResponseWriter {
-    /// Begins the body behind whatever `out` holds.
+    /// Begins the response body at the end of `out`.
     #[inline]
     pub fn begin(
         out: &mut Vec<u8>,
@@ -323,7 +324,7 @@ impl DescribeConfigsResponseWriter {
         Ok(Self { flexible, results: results_count })
     }
 
-    /// Writes a resource. `configs` appends so many encoded configs.
+    /// Writes a resource. `configs` must append `configs_count` encoded configs.
     pub fn result(
         &mut self,
         out: &mut Vec<u8>,

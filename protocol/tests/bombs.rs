@@ -1,4 +1,5 @@
-//! Batches of a few kilobytes that hold 200 MB: walking one costs no more memory than walking any other.
+//! Decompression bombs: validating a small batch that expands to 200 MB takes no more memory than any other
+//! batch.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::io::Write;
@@ -10,7 +11,7 @@ use protocol::records::{
 };
 use protocol::{Offset, Timestamp};
 
-/// Counts what is held, its peak, and how often memory is asked for.
+/// Counts the allocated bytes, their peak, and the number of allocations.
 struct Counting;
 
 static HELD: AtomicUsize = AtomicUsize::new(0);
@@ -38,9 +39,9 @@ static ALLOCATOR: Counting = Counting;
 
 const BOMB_SIZE: usize = 200 << 20;
 
-/// A batch that promises one record and holds zeros without end.
+/// Builds a compressed batch with one huge record of zeros.
 fn bomb(codec: Codec) -> Vec<u8> {
-    // One record with a value of nearly 200 MB of zeros: what is asked of the walk is to step over it.
+    // Validation must skip the 200 MB value without buffering it.
     let mut head = BatchBuilder::new(Offset::ZERO);
     head.append(Timestamp(5), Some(b"k"), Some(&vec![0; 1000]), []);
     let header = head.finish()[..BATCH_OVERHEAD].to_vec();
@@ -88,7 +89,7 @@ fn peak_above(work: impl FnOnce()) -> usize {
     PEAK.load(Relaxed) - before
 }
 
-// One test in this file, since the counters are the process's.
+// This file has only one test, because the counters are global to the process.
 #[test]
 fn bombs_stay_within_budget_and_good_batches_ask_for_no_memory() {
     let rules = ValidateRules {
@@ -111,7 +112,7 @@ fn bombs_stay_within_budget_and_good_batches_ask_for_no_memory() {
         assert!(peak < 300 << 10, "{codec:?} took {peak}");
         let budget = ValidateRules { unpacked_size_max: 8 << 20, ..rules };
         assert_eq!(validate(&batch, &budget, &mut scratch), Err(Reject::UnpackedTooLarge), "{codec:?}");
-        // Repacking must hold the batch, so its budget is of memory.
+        // Recompression buffers the batch, so its budget limits memory.
         let plain = ValidateRules { target: Some(Compression::NONE), ..rules };
         let peak = peak_above(|| {
             assert_eq!(
@@ -123,7 +124,7 @@ fn bombs_stay_within_budget_and_good_batches_ask_for_no_memory() {
         assert!(peak < 13 << 20, "{codec:?} took {peak}: a vector that doubles on its way to the budget");
     }
 
-    // A bare snappy block that claims all of it, with next to nothing behind the claim.
+    // A raw snappy block that declares 200 MB and has two bytes of data.
     let mut scratch = Scratch::new();
     let mut claim = bomb(Codec::Zstd)[..BATCH_OVERHEAD].to_vec();
     claim.extend_from_slice(&[0x80, 0x80, 0x80, 0x64, 0, 0]);
@@ -134,7 +135,7 @@ fn bombs_stay_within_budget_and_good_batches_ask_for_no_memory() {
     let peak = peak_above(|| assert!(validate(&claim, &rules, &mut scratch).is_err()));
     assert!(peak < 4096, "{peak}");
 
-    // A record count of two thousand million with nothing behind it.
+    // A record count of `i32::MAX` without any records.
     let mut count = bomb(Codec::Zstd)[..BATCH_OVERHEAD].to_vec();
     count[8..12].copy_from_slice(&49i32.to_be_bytes());
     count[22] = 0;
@@ -148,8 +149,8 @@ fn bombs_stay_within_budget_and_good_batches_ask_for_no_memory() {
     });
     assert_eq!(peak, 0);
 
-    // Once the scratch has warmed up, a batch asks for no memory at all, whatever its codec (zstd's and snappy's own
-    // tables aside, which the library counts for itself).
+    // With warm scratch buffers, no codec allocates. The tables that zstd and snappy manage themselves are
+    // not counted.
     for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let mut batch = BatchBuilder::new(Offset::ZERO).compression(Compression::new(codec));
         for number in 0..500 {

@@ -1,4 +1,4 @@
-//! Keys made for the fixed seed of our maps. Alone in its process, since the seed is the process's.
+//! Tests keys that collide under the fixed seed. It needs its own process, because the seed is global.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
@@ -6,7 +6,7 @@ use std::hash::BuildHasher;
 use protocol::Uuid;
 use protocol::map::{Seeded, seed_maps};
 
-/// Ids with one hash, for whoever has read the hasher's source: this number makes its product zero.
+/// Returns ids that all collide: this constant from the hasher's source makes its product zero.
 fn ids() -> impl Iterator<Item = Uuid> {
     let zero = 0x3f84_d5b5_b547_0917_u64.to_ne_bytes();
     (0..1_000_u64).map(move |n| {

@@ -1,8 +1,9 @@
-//! Bodies of any message in any version, made from the tables of `protocol/schema`: the one place where tests of the codec,
-//! of the simulated broker and of the built binary get messages that nobody has written by hand.
+//! Generates the body of any message in any version from the tables in `protocol/schema`, for the tests of
+//! the codec, the simulated broker and the binary.
 //!
-//! `writer` knows how values are encoded, and a `Fill` what they are: `random` has valid ones of every kind, `limits` the
-//! largest that the wire allows. `otlp` has what some of them carry. Nothing here uses the codec that it is to test.
+//! `writer` encodes the values that a `Fill` chooses: `random` chooses valid values of every kind, and
+//! `limits` the largest that the protocol allows. `otlp` builds telemetry payloads. Nothing here uses the
+//! codec under test.
 //!
 //! Only tests depend on this crate.
 
@@ -20,16 +21,16 @@ use protocol_codegen::schema::{self, Message};
 /// The tables of all messages.
 pub struct Tables {
     by_name: BTreeMap<String, Message>,
-    /// Names of requests.
+    /// The name of each API key's request.
     by_key: BTreeMap<i16, String>,
 }
 
 impl Tables {
-    /// Reads them.
+    /// Reads all tables in `protocol/schema`.
     ///
     /// # Panics
     ///
-    /// Where the repository is not whole.
+    /// If the schema files cannot be read.
     #[must_use]
     pub fn read() -> Self {
         let (mut by_name, mut by_key) = (BTreeMap::new(), BTreeMap::new());

@@ -1,8 +1,8 @@
-//! Bodies at the limits of the wire: strings as long as they may be, in every encoding, numbers at the ends of their ranges,
-//! arrays that take all the room there is, of one row again and again or of many, below names that are long or not.
+//! Bodies at the protocol's limits: maximum-length strings in every encoding, extreme numbers, and arrays
+//! that fill the request. The elements are repeated or distinct, and the names around them long or short.
 //!
-//! Most of a body is ordinary, so that what is behind the first checks is reached too: whoever asks gives the values that
-//! mean something to the one asked (`Known`).
+//! Most of a body is ordinary, so that it passes the first validation. The caller supplies values that the
+//! broker under test recognises (`Known`).
 
 use std::fmt;
 
@@ -11,20 +11,20 @@ use protocol_codegen::schema::{Field, Message, Type, element};
 
 use crate::writer::{self, At, Fill, Rows};
 
-/// The longest string there is.
+/// The protocol's maximum string length.
 pub const STRING_SIZE_MAX: usize = i16::MAX as usize;
-/// Rows of a long array that differ; those come again until it is full.
+/// The number of distinct elements in a long array. They are repeated until the array is full.
 const DIFFERENT_ROWS_COUNT: usize = 5_000;
-/// Rows of most long arrays: with what each of them holds nearly as many elements as a request may have.
+/// The length of most long arrays. With their nested arrays, this is close to a request's element limit.
 const ROWS_COUNT: usize = 80_000;
 
-/// What means something to the one asked. Values stand behind what their field is called or what its table says it names,
-/// as `topicName`; where a field has several, each of them may come.
+/// Values that the broker under test recognises, keyed by field name or by entity type, such as `topicName`.
+/// If a key has several values, one is chosen at random.
 #[derive(Clone, Copy)]
 pub struct Known<'a> {
-    /// Strings. A field that has none gets any of them.
+    /// Strings. A field without an entry gets a random string from the list.
     pub words: &'a [(&'a str, &'a str)],
-    /// Numbers of fields that get no others, since it depends on them whether there is an answer, and when.
+    /// The only numbers that these fields get, because they decide whether and when the broker responds.
     pub numbers: &'a [(&'a str, i64)],
     /// Bytes and records.
     pub bytes: &'a [(&'a str, Vec<u8>)],
@@ -35,35 +35,36 @@ pub struct Known<'a> {
 /// How strings are written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Text {
-    /// One that is known.
+    /// A string from `Known`.
     Known,
-    /// The same with a number behind it that no other has, which makes it no name of a topic.
+    /// A known string with a unique suffix, which makes it an invalid topic name.
     Numbered,
-    /// As long as can be, of letters, and no two are the same.
+    /// Unique ASCII strings of the maximum length.
     Letters,
-    /// As long as can be, of characters of three bytes.
+    /// The maximum length, in three-byte characters.
     Wide,
-    /// As long as can be and no UTF-8: U+FFFD takes the place of each byte and is three times as long.
+    /// The maximum length, in invalid UTF-8. Replacing each byte with U+FFFD triples the size.
     Broken,
-    /// Ids of groups and of transactions as long as can be, all else known.
+    /// Group ids and transactional ids have the maximum length; other strings are known.
     LongIds,
-    /// Each in a way of its own, most of them known.
+    /// A random choice for each string, mostly a known string.
     Any,
 }
 
-/// Which limit a body is taken to.
+/// The limit that a body tests.
 #[derive(Clone, Copy)]
 pub struct Shape<'m> {
-    /// An array, or bytes, that take all the room there is; without one every array has a row.
+    /// The array or bytes field that fills the request. Without it, every array has one element.
     pub long: Option<&'m Field>,
-    /// Strings that do not belong to its rows.
+    /// The strings outside the long array.
     pub outside: Text,
-    /// Strings in its rows. Where no two of them are the same, many rows differ; otherwise all are the same one.
+    /// The strings inside the long array. Unique strings give many distinct elements; otherwise one element
+    /// is repeated.
     pub inside: Text,
 }
 
 impl Shape<'_> {
-    /// Everything by chance.
+    /// All values are random.
     pub const ANY: Self = Self { long: None, outside: Text::Any, inside: Text::Any };
 }
 
@@ -110,7 +111,7 @@ fn is_id(field: &Field) -> bool {
     matches!(field.entity.as_deref(), Some("groupId" | "transactionalId"))
 }
 
-/// A body of that shape, its long array of at most `size_max` bytes.
+/// Builds a body of `shape`, whose long array has at most `size_max` bytes.
 pub fn body(
     message: &Message,
     version: i16,
@@ -141,7 +142,7 @@ impl Limits<'_> {
         if is_inside { self.shape.inside } else { self.shape.outside }
     }
 
-    /// One of those known for that field: by its name, otherwise by what it names.
+    /// Picks a known value for the field, by its name or else by its entity type.
     fn pick<'v, T>(&mut self, values: &'v [(&str, T)], field: &Field) -> Option<&'v T> {
         [Some(&field.name), field.entity.as_ref()].into_iter().flatten().find_map(|name| {
             let of_name = values.iter().filter(|(known, _)| known == name);
@@ -162,7 +163,7 @@ impl Fill for Limits<'_> {
     fn is_null(&mut self, at: At<'_>) -> bool {
         match self.shape {
             Shape { outside: Text::Any, .. } => self.rng.one_in(4),
-            // What leads to the long array has to be there.
+            // The fields that contain the long array must not be null.
             Shape { long: Some(_), .. } => at.field().ty == Type::String && self.rng.one_in(2),
             Shape { long: None, .. } => false,
         }
@@ -174,7 +175,7 @@ impl Fill for Limits<'_> {
 
     fn text(&mut self, at: At<'_>) -> Vec<u8> {
         match self.text_at(at) {
-            // A node may dial it: it is this machine, or too long for any name.
+            // A node may connect to the host, so it is either loopback or too long to resolve.
             text if at.field().name == "Host" && !matches!(text, Text::Letters) => b"127.0.0.1".to_vec(),
             Text::LongIds if is_id(at.field()) => vec![b'x'; STRING_SIZE_MAX],
             Text::Known | Text::LongIds => self.word(at.field()),
@@ -191,7 +192,7 @@ impl Fill for Limits<'_> {
             Text::Broken => vec![0xff; STRING_SIZE_MAX],
             Text::Any => match self.rng.below(12) {
                 0 => vec![b'x'; STRING_SIZE_MAX],
-                // With U+FFFD in the place of each byte just as long as can be, or longer.
+                // After U+FFFD replaces each byte, the string is just within the limit or just above it.
                 1 => vec![0xff; STRING_SIZE_MAX / 3 + self.rng.below(2) as usize],
                 2 => Vec::new(),
                 3 => vec![b'a'; 249],

@@ -1,11 +1,11 @@
-//! Random but valid bodies that have one encoding: who decodes and encodes them again gets the same bytes.
+//! Random valid bodies in canonical encoding: decoding and encoding them again gives the same bytes.
 
 use protocol::Rng;
 use protocol_codegen::schema::{Field, Message, Type};
 
 use crate::writer::{self, At, Fill, Rows};
 
-/// A body of `message` in `version`, in which tagged fields are there about every second time.
+/// Builds a body of `message` in `version`. Each tagged field is present half of the time.
 pub fn body(message: &Message, version: i16, rng: &mut Rng) -> Vec<u8> {
     writer::write(message, version, &mut Random(rng))
 }
@@ -48,7 +48,7 @@ impl Fill for Random<'_> {
     fn number(&mut self, at: At<'_>, size: usize) -> i64 {
         let (field, value) = (at.field(), self.0.next_u64() as i64);
         if field.ty == Type::Primitive("float64".into()) {
-            // A number that is one, and neither of the two zeros.
+            // Avoid NaN and both zeros.
             return ((value % 1000 + 1001) as f64 / 8.0).to_bits() as i64;
         }
         if !at.is_set {

@@ -1,43 +1,40 @@
-//! How values are put on the wire, by a message's table: lengths, nulls, structs and tags, compact or not.
+//! Encodes a message from its schema table: lengths, nulls, structs and tagged fields, compact or not.
 //!
-//! What the values are is up to a `Fill`, who is asked field by field, in the order of the wire.
+//! A `Fill` supplies the values, field by field in wire order.
 
 use protocol_codegen::schema::{Field, Message, Struct, Type};
 
-/// Where a value stands.
+/// The position of a value in a message.
 #[derive(Clone, Copy)]
 pub struct At<'a> {
-    /// The fields that lead to it, from the message down; the last one is its own.
+    /// The fields from the top of the message down to the value's own field.
     pub path: &'a [&'a Field],
-    /// Whether it, or the first value in it, must not be the field's default: a tagged field that is written says something.
+    /// Whether the value, or a struct's first value, must differ from the default. A tagged field with its
+    /// default value is never encoded.
     pub is_set: bool,
 }
 
 impl<'a> At<'a> {
-    /// The field it belongs to.
     #[must_use]
     pub fn field(&self) -> &'a Field {
         self.path.last().expect("every value belongs to a field")
     }
 }
 
-/// How many elements an array has: `count` that are filled one by one, and all of those again and again, `repeats` times
-/// together, as long as they take no more than `size_max` bytes.
+/// The size of an array: `count` elements are generated, and the sequence is written `repeats` times, or
+/// fewer times if it would exceed `size_max` bytes.
 #[derive(Clone, Copy)]
 pub struct Rows {
-    /// How many are filled.
     pub count: usize,
-    /// How often they stand there.
     pub repeats: usize,
-    /// Bytes that may be filled by repeating.
     pub size_max: usize,
 }
 
-/// What the values of a body are.
+/// Chooses the values of a body.
 pub trait Fill {
-    /// Whether a field that may be null is.
+    /// Whether a nullable field is null.
     fn is_null(&mut self, at: At<'_>) -> bool;
-    /// Whether a tagged field is there.
+    /// Whether a tagged field is present.
     fn is_tagged(&mut self, field: &Field) -> bool;
     /// The bytes of a string.
     fn text(&mut self, at: At<'_>) -> Vec<u8>;
@@ -47,11 +44,10 @@ pub trait Fill {
     fn rows(&mut self, at: At<'_>) -> Rows;
     /// An integer, a bool or the bits of a float, of which the lowest `size` bytes count.
     fn number(&mut self, at: At<'_>, size: usize) -> i64;
-    /// A uuid.
     fn id(&mut self, at: At<'_>) -> [u8; 16];
 }
 
-/// A whole body of a message.
+/// Encodes a whole message body.
 pub fn write(message: &Message, version: i16, fill: &mut dyn Fill) -> Vec<u8> {
     let flexible = message.flexible.contains(version);
     let mut writer = Writer { message, version, flexible, fill, out: Vec::new(), path: Vec::new() };
@@ -77,7 +73,7 @@ impl<'m> Writer<'m, '_> {
         self.out.push(value as u8);
     }
 
-    /// `None` is null; `size` is that of an inflexible length.
+    /// `None` is null. `size` is the width of the length field in non-flexible versions.
     fn length(&mut self, len: Option<usize>, size: usize) {
         if self.flexible {
             self.uvarint(len.map_or(0, |len| len + 1));

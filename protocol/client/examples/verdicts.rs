@@ -1,8 +1,9 @@
-//! Produces odd batches to a broker and prints what it answers and stores, one line a case: topic, Produce version, the
-//! clock, the batch in hex, error code, indexes of refused records, and the stored batch in hex.
+//! Produces unusual and malformed batches to a broker. Prints one line per case: topic, Produce version,
+//! time, the batch in hex, error code, indexes of rejected records, and the stored batch in hex.
 //!
-//! `cargo run -p client --example verdicts -- 127.0.0.1:9092 | gzip -9n > protocol/tests/data/records/verdicts.tsv.gz`
-//! against Apache Kafka makes the table that the validation of batches is tested with.
+//! To make the expected results for the tests of batch validation, run
+//! `cargo run -p client --example verdicts -- 127.0.0.1:9092 | gzip -9n` against Apache Kafka, and save the
+//! output as `protocol/tests/data/records/verdicts.tsv.gz`.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -60,7 +61,7 @@ fn now() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }
 
-/// Error code, indexes of refused records, base offset.
+/// Returns the error code, the indexes of rejected records and the base offset.
 fn produce(
     connection: &mut Connection,
     topic: &str,
@@ -96,7 +97,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// What to produce to this topic, and in which version.
+/// Returns the batches for `topic`, each with its Produce version.
 fn cases(topic: &str, rng: &mut Rng) -> Vec<(i16, Vec<u8>)> {
     let mut cases = Vec::new();
     for codec in CODECS {
@@ -233,7 +234,7 @@ fn odd(codec: Codec) -> Vec<Vec<u8>> {
         }
         cases.push(wrong.finish());
     }
-    // Records that are odd in themselves, under every codec.
+    // Malformed records, under every codec.
     let plain = good(Codec::None, 3, 5).finish();
     let records = &plain[BATCH_OVERHEAD..];
     let mut bodies = vec![
@@ -261,7 +262,7 @@ fn odd(codec: Codec) -> Vec<Vec<u8>> {
     cases
 }
 
-/// Random damage below a checksum that is right.
+/// Corrupts a batch at random, and recomputes its CRC.
 fn noise(codec: Codec, rng: &mut Rng) -> Vec<Vec<u8>> {
     let batch = good(codec, 3, 5).finish();
     let mut cases = Vec::new();

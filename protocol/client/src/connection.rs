@@ -1,8 +1,8 @@
-//! The socket: frames out, frames in, and which answer belongs to which request.
+//! Sends and receives frames, and matches responses to requests.
 //!
 //! Invariants:
-//! - Answers are taken in the order the requests were sent; each is checked against the request it is for.
-//! - The receive buffer grows with the bytes that arrive, never with the length announced.
+//! - Responses are read in request order, and each correlation id is checked.
+//! - The receive buffer grows with the bytes that arrive, never with the size prefix.
 
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Write};
@@ -16,37 +16,37 @@ use protocol::{ApiKey, Message, Reader, Request};
 use crate::error::Error;
 use crate::stream::Stream;
 
-/// The largest frame taken unless set otherwise: the same as a broker's default for requests, and some.
+/// The default limit for a response: a little above the default of `socket.request.max.bytes`.
 pub const FRAME_SIZE_MAX: usize = 128 * 1024 * 1024;
 
-/// What is asked of the socket at least, so that small answers that came together are read together.
+/// The minimum read size, so that small responses that arrived together take one read.
 const READ_SIZE_MIN: usize = 16 * 1024;
-/// What is asked of it at most while less has arrived.
+/// The maximum read size, which bounds how far the buffer grows ahead of the data.
 const READ_SIZE_MAX: usize = 256 * 1024;
 
 /// One connection to one broker.
 #[derive(Debug)]
 pub struct Connection {
     pub(crate) stream: Stream,
-    /// When to authenticate again, if the SASL session has an end.
+    /// When to re-authenticate, if the SASL session expires.
     pub(crate) reauthentication: Option<(Instant, crate::secure::Authenticator)>,
     client_id: Option<String>,
     timeout: Duration,
     frame_size_max: usize,
     next_correlation_id: i32,
-    /// Requests sent and not answered: correlation id, API, version.
+    /// The requests in flight: correlation id, API key and version.
     pending: VecDeque<(i32, ApiKey, i16)>,
-    /// What is being sent, with how much of it the socket has taken.
+    /// The send buffer. Its first `sent` bytes have been written to the socket.
     out: Vec<u8>,
     sent: usize,
     pub(crate) is_nonblocking: bool,
-    /// Received bytes; those of the frame given out last are dropped at the next receive.
+    /// The receive buffer. The frame returned last is dropped at the next receive.
     input: Vec<u8>,
     consumed: usize,
     versions: Option<Versions>,
 }
 
-/// What a broker's ApiVersions lists.
+/// The version ranges of a broker's ApiVersions response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Versions {
     ranges: Vec<(i16, i16, i16)>,
@@ -60,7 +60,7 @@ impl Versions {
         listed.map(|&(_, min, max)| (min, max))
     }
 
-    /// The highest version that the broker lists, we know, and the caller allows.
+    /// The highest version up to `at_most` that both the broker and this client support.
     #[must_use]
     pub fn highest(&self, key: ApiKey, at_most: i16) -> Option<i16> {
         let (min, max) = self.range(key)?;
@@ -71,7 +71,7 @@ impl Versions {
 }
 
 impl Connection {
-    /// Connects. `timeout` bounds the connecting and then every wait for an answer.
+    /// Connects. `timeout` applies to connecting, and then to each response.
     pub fn connect(address: impl ToSocketAddrs, client_id: &str, timeout: Duration) -> Result<Self, Error> {
         let mut failed = Error::Missing("address");
         for address in address.to_socket_addrs()? {
@@ -105,9 +105,9 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Changes how long an answer may take.
+    /// Sets the request timeout.
     pub fn set_timeout(&mut self, timeout: Duration) -> Result<(), Error> {
-        // Zero would mean for ever.
+        // A socket timeout of zero would mean no timeout.
         let timeout = timeout.max(Duration::from_millis(1));
         if timeout == self.timeout {
             return Ok(());
@@ -118,21 +118,21 @@ impl Connection {
         Ok(())
     }
 
-    /// From now on nothing waits, for callers with several connections: requests leave as the socket takes them (`push`), and an
-    /// answer is to be taken when it is whole (`pull`).
+    /// Makes the connection non-blocking, for callers with several connections. They call `push` to send
+    /// queued requests, and `pull` until a response is complete.
     pub fn set_nonblocking(&mut self) -> Result<(), Error> {
         self.stream.socket.set_nonblocking(true)?;
         self.is_nonblocking = true;
         Ok(())
     }
 
-    /// Whether a part of what was sent waits for room in the socket.
+    /// Whether request bytes are waiting for space in the socket buffer.
     #[must_use]
     pub fn has_unsent(&self) -> bool {
         self.sent < self.out.len() || self.stream.has_unsent()
     }
 
-    /// Sends what the socket takes now.
+    /// Writes queued bytes until the socket would block.
     pub fn push(&mut self) -> Result<(), Error> {
         while self.has_unsent() {
             let written = match &self.out[self.sent..] {
@@ -150,7 +150,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Reads what is there. Says whether the next answer is whole, so that `recv` need not wait for it.
+    /// Reads the available bytes. Returns whether the next response is complete, so that `recv` does not
+    /// block.
     pub fn pull(&mut self) -> Result<bool, Error> {
         self.drop_consumed();
         loop {
@@ -167,7 +168,7 @@ impl Connection {
         }
     }
 
-    /// Changes the largest frame that is taken.
+    /// Sets the maximum size of a response.
     pub fn set_frame_size_max(&mut self, size: usize) {
         self.frame_size_max = size;
     }
@@ -178,38 +179,39 @@ impl Connection {
         &self.stream.socket
     }
 
-    /// The socket and its TLS session, for a caller that does its own framing from here on. Nothing may be in flight, and the
-    /// SASL session is no longer renewed.
+    /// The socket and its TLS session, for a caller that does its own framing from here on. Nothing may be in
+    /// flight, and the SASL session is no longer renewed.
     pub fn into_transport(mut self) -> std::io::Result<(TcpStream, Option<Box<tls::Session>>)> {
         Ok((self.stream.socket.try_clone()?, self.stream.tls.take()))
     }
 
-    /// How many requests wait for an answer.
+    /// The number of requests in flight.
     #[must_use]
     pub fn pending(&self) -> usize {
         self.pending.len()
     }
 
-    /// Sends a request and waits for its answer, which borrows from the connection (`into_owned` frees it).
+    /// Sends a request and waits for the response, which borrows from the connection until `into_owned`.
     pub fn call<'q, R: Request<'q>>(&mut self, request: &R, version: i16) -> Result<R::Response<'_>, Error> {
         self.send(request, version)?;
         self.recv::<R>()
     }
 
-    /// Sends a request in the highest version that the broker lists and we know, asking for the list if need be.
+    /// Like `call`, in the highest common version. Sends ApiVersions first if needed.
     pub fn call_highest<'q, R: Request<'q>>(&mut self, request: &R) -> Result<R::Response<'_>, Error> {
         let version = self.version(R::KEY, i16::MAX)?;
         self.call(request, version)
     }
 
-    /// Sends a request; its answer is to be taken by `recv` in its turn. Gives the correlation id.
+    /// Sends a request and returns its correlation id. `recv` reads the responses in order.
     pub fn send<'q, R: Request<'q>>(&mut self, request: &R, version: i16) -> Result<i32, Error> {
         let correlation_id = self.send_unanswered(request, version)?;
         self.pending.push_back((correlation_id, R::KEY, version));
         Ok(correlation_id)
     }
 
-    /// Sends a request that has no answer (Produce with acks 0) or whose answer will be taken by `recv_frame`.
+    /// Sends a request that gets no response (Produce with `acks=0`), or whose response `recv_frame` will
+    /// read.
     pub fn send_unanswered<'q, R: Request<'q>>(&mut self, request: &R, version: i16) -> Result<i32, Error> {
         self.maybe_reauthenticate()?;
         let correlation_id = self.next_correlation_id;
@@ -227,7 +229,7 @@ impl Connection {
         Ok(correlation_id)
     }
 
-    /// Takes the answer to the oldest request that waits, which must be one of `R`.
+    /// Reads the response to the oldest request in flight, which must be of type `R`.
     pub fn recv<'q, R: Request<'q>>(&mut self) -> Result<R::Response<'_>, Error> {
         let &(expected, key, version) = self.pending.front().ok_or(Error::NothingPending)?;
         if key != R::KEY {
@@ -240,7 +242,7 @@ impl Connection {
         if found != expected {
             return Err(Error::Correlation { expected, found });
         }
-        // A broker that does not serve the version answers in version 0, so that whoever asked can read it.
+        // A broker responds to an unsupported ApiVersions version in v0, which every client can read.
         let mut fallback = reader;
         match <R::Response<'_> as Message<'_>>::decode(&mut reader, version) {
             Err(_) if key == ApiKey::ApiVersions && version > 0 => {
@@ -250,16 +252,17 @@ impl Connection {
         }
     }
 
-    /// Whether the next answer has been received already, with the one given out last: no descriptor tells of it any more.
+    /// Whether the next response is already in the receive buffer. The socket does not poll as readable for
+    /// it.
     #[must_use]
     pub fn has_answer(&self) -> bool {
         let ahead = &self.input[self.consumed..];
         let size = ahead.first_chunk().map(|&size| i32::from_be_bytes(size));
-        // A size that is refused is an answer too: `recv` says so.
+        // A negative size counts too, so that `recv` reports the error.
         size.is_some_and(|size| usize::try_from(size).map_or(true, |size| ahead.len() - 4 >= size))
     }
 
-    /// Sends these bytes as one frame, whatever they are.
+    /// Sends arbitrary bytes as one frame.
     pub fn send_frame(&mut self, body: &[u8]) -> Result<(), Error> {
         let at = self.begin_frame();
         self.out.extend_from_slice(body);
@@ -267,19 +270,19 @@ impl Connection {
         self.push()
     }
 
-    /// Sends these bytes as they are, without a length before them.
+    /// Sends raw bytes without a size prefix.
     pub fn send_bytes(&mut self, bytes: &[u8]) -> Result<(), Error> {
         self.stream.write_all(bytes)?;
         Ok(self.stream.flush()?)
     }
 
-    /// Takes the next frame, whatever it answers, without its length.
+    /// Reads the next frame, without its size prefix and without matching it to a request.
     pub fn recv_frame(&mut self) -> Result<&[u8], Error> {
         let frame = self.recv_into_buffer()?;
         Ok(&self.input[frame])
     }
 
-    /// What the broker lists, asked once.
+    /// Returns the broker's API versions. They are requested once and cached.
     pub fn versions(&mut self) -> Result<&Versions, Error> {
         if self.versions.is_none() {
             let request = ApiVersionsRequest {
@@ -287,7 +290,7 @@ impl Connection {
                 client_software_version: env!("CARGO_PKG_VERSION").into(),
                 ..ApiVersionsRequest::default()
             };
-            // Version 3 every broker of today knows; one that does not answers in version 0.
+            // All current brokers support v3. An older broker rejects it with a v0 response.
             let answer: ApiVersionsResponse<'_> = self.call(&request, 3)?;
             const UNSUPPORTED_VERSION: i16 = 35;
             let unsupported = answer.error_code == UNSUPPORTED_VERSION;
@@ -300,12 +303,12 @@ impl Connection {
         self.versions.as_ref().ok_or(Error::Missing("list of versions"))
     }
 
-    /// The highest version of an API that the broker lists, we know, and the caller allows.
+    /// The highest version up to `at_most` that both the broker and this client support.
     pub fn version(&mut self, key: ApiKey, at_most: i16) -> Result<i16, Error> {
         self.versions()?.highest(key, at_most).ok_or(Error::NoVersion(key))
     }
 
-    /// Makes room for a frame's size behind what is still to be sent, and says where that is.
+    /// Reserves a size prefix at the end of the send buffer, and returns its position.
     fn begin_frame(&mut self) -> usize {
         self.out.drain(..self.sent);
         self.sent = 0;
@@ -314,7 +317,7 @@ impl Connection {
         at
     }
 
-    /// Brings one whole frame into the buffer: where it lies, without its length.
+    /// Reads one whole frame, and returns its range in the buffer without the size prefix.
     fn recv_into_buffer(&mut self) -> Result<std::ops::Range<usize>, Error> {
         let deadline = Instant::now() + self.timeout;
         self.drop_consumed();
@@ -349,7 +352,7 @@ impl Connection {
 
     /// Reads once towards `end`.
     fn fill_some(&mut self, end: usize) -> Result<(), Error> {
-        // Grown with what arrives, so that an announced length alone costs nothing.
+        // The buffer grows with the received data, so a large size prefix alone allocates little.
         let have = self.input.len();
         let step = (end - have).clamp(READ_SIZE_MIN, READ_SIZE_MAX);
         match self.stream.read_into(&mut self.input, step) {

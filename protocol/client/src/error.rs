@@ -1,4 +1,4 @@
-//! What can go wrong between a caller and a broker.
+//! The errors of a connection to a broker.
 
 use std::fmt;
 use std::io;
@@ -6,12 +6,12 @@ use std::io;
 use protocol::records::{BatchError, RecordError};
 use protocol::{ApiKey, DecodeError, EncodeError, ErrorCode};
 
-/// Why a call has no answer, or not the one hoped for.
+/// Why a request failed.
 #[derive(Debug)]
 pub enum Error {
     /// The socket failed.
     Io(io::Error),
-    /// Nothing, or not all, came within the connection's timeout. The connection is of no more use.
+    /// The response was not complete within the timeout. The connection is unusable afterwards.
     Timeout,
     /// The broker closed the connection.
     Closed,
@@ -21,45 +21,41 @@ pub enum Error {
     Sasl(String),
     /// The broker announced a frame of this size, which is negative or above the connection's bound.
     FrameSize(i32),
-    /// Nothing was sent that could be answered.
+    /// No request is in flight.
     NothingPending,
-    /// The answer is to another request than the one that waits.
+    /// The response's correlation id is not that of the oldest request in flight.
     Correlation {
-        /// Of the request that waits.
         expected: i32,
-        /// In the answer.
         found: i32,
     },
-    /// The answer that comes next is to another API or version than asked for.
+    /// The caller expects the response of another API than that of the oldest request in flight.
     Api {
-        /// What waits next.
+        /// The API key and version of that request.
         pending: (ApiKey, i16),
     },
-    /// The answer cannot be read.
+    /// The response cannot be decoded.
     Decode(DecodeError),
-    /// The request cannot be written in this version.
+    /// The request cannot be encoded in this version.
     Encode(EncodeError),
-    /// The broker and we have no version of this API in common.
+    /// The broker and this client have no common version of the API.
     NoVersion(ApiKey),
-    /// The broker answered with an error.
+    /// The response has an error code.
     Kafka {
-        /// Its code.
         code: i16,
-        /// What it says of it.
         message: Option<String>,
     },
-    /// The answer lacks what was asked for.
+    /// The response lacks the requested item.
     Missing(&'static str),
-    /// A batch in an answer is broken.
+    /// A fetched batch is corrupt.
     Batch(BatchError),
-    /// A record in an answer is broken.
+    /// A fetched record is corrupt.
     Record(RecordError),
-    /// A compressed batch in an answer cannot be unpacked.
+    /// A fetched batch cannot be decompressed.
     Unpack,
 }
 
 impl Error {
-    /// The broker's error code, if it answered with one.
+    /// The Kafka error code, if the broker returned an error response.
     #[must_use]
     pub fn code(&self) -> Option<i16> {
         match self {
@@ -77,7 +73,7 @@ impl Error {
             || codes.iter().any(|code| self.code() == Some(code.code()))
     }
 
-    /// Makes an error of a code other than 0.
+    /// Converts a non-zero error code into an error.
     pub(crate) fn of_code(code: i16, message: Option<&str>) -> Result<(), Self> {
         if code == 0 { Ok(()) } else { Err(Self::Kafka { code, message: message.map(str::to_owned) }) }
     }

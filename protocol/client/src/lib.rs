@@ -1,7 +1,7 @@
 //! A small blocking Kafka connection for tools, tests and the rig.
 //!
-//! One socket, requests in order, answers in order. It does what it is told: no retries, no metadata cache, no leader to
-//! look for, no background threads. Whoever wants to send what no client would send can (`send_frame`, `send_bytes`).
+//! It has one socket with ordered requests and responses, and no retries, metadata cache, leader discovery or
+//! background threads. Tests can send malformed requests with `send_frame` and `send_bytes`.
 
 mod connection;
 mod error;

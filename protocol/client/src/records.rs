@@ -1,4 +1,4 @@
-//! Produce and Fetch of one partition, the records decoded.
+//! Produce and Fetch for one partition, with decoded records.
 
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -13,13 +13,12 @@ use crate::error::Error;
 const PRODUCE_BY_NAME_MAX: i16 = 12;
 const FETCH_BY_NAME_MAX: i16 = 12;
 
-/// The most one fetched batch may unpack to.
+/// The maximum decompressed size of a fetched batch.
 const UNPACKED_SIZE_MAX: u64 = 1 << 30;
 
-/// How to produce.
 #[derive(Clone, Copy, Debug)]
 pub struct ProduceOptions<'a> {
-    /// -1, 0 or 1. With 0 there is no answer.
+    /// -1, 0 or 1. With 0 there is no response.
     pub acks: i16,
     /// How long the broker may wait for replicas.
     pub timeout_ms: i32,
@@ -35,27 +34,25 @@ impl Default for ProduceOptions<'_> {
     }
 }
 
-/// Where a batch went.
+/// The result of a Produce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Produced {
-    /// Of its first record; -1 where the broker was not asked to answer.
+    /// -1 with `acks=0`.
     pub base_offset: Offset,
     /// The broker's timestamp, where the topic has LogAppendTime; otherwise -1.
     pub log_append_time: Timestamp,
-    /// The partition's first offset.
     pub log_start_offset: Offset,
 }
 
-/// How to fetch.
 #[derive(Clone, Copy, Debug)]
 pub struct FetchOptions {
     /// How long the broker may wait for `min_bytes`.
     pub max_wait_ms: i32,
-    /// How many bytes are worth an answer.
+    /// As the consumer's `fetch.min.bytes`.
     pub min_bytes: i32,
-    /// How many bytes an answer should have at most.
+    /// The size limit of both the response and the partition.
     pub max_bytes: i32,
-    /// Leave out what belongs to transactions that are open or aborted.
+    /// Whether to leave out the records of open and aborted transactions.
     pub read_committed: bool,
 }
 
@@ -65,27 +62,25 @@ impl Default for FetchOptions {
     }
 }
 
-/// What one fetch of one partition gave.
+/// The result of a Fetch of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fetched {
-    /// Behind the last record that all replicas have.
+    /// The offset after the last record that all in-sync replicas have.
     pub high_watermark: Offset,
-    /// Behind the last record of no open transaction.
+    /// The first offset of the oldest open transaction, or the high watermark.
     pub last_stable_offset: Offset,
-    /// The partition's first offset.
     pub log_start_offset: Offset,
-    /// Where to fetch next: behind the last whole batch.
+    /// The next fetch offset: after the last complete batch.
     pub next_offset: Offset,
-    /// The records at and behind the offset asked for, those of control batches left out.
+    /// The records from the fetch offset on, without control records.
     pub records: Vec<FetchedRecord>,
 }
 
 /// One record, owned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchedRecord {
-    /// Its place in the partition.
     pub offset: Offset,
-    /// The producer's or, with LogAppendTime, the broker's.
+    /// The create time or, with LogAppendTime, the broker's append time.
     pub timestamp: Timestamp,
     /// Null and empty differ.
     pub key: Option<Vec<u8>>,
@@ -172,14 +167,15 @@ impl Connection {
     }
 }
 
-/// The records in the bytes of a fetch, at and behind `from`, and the offset behind the last whole batch (`from` if
-/// there is none). Batches of every format are read, checksums verified, control batches stepped over; a batch that is
-/// cut off at the end is left out.
+/// Decodes the fetched records from offset `from` on. Also returns the offset after the last complete batch,
+/// or `from` if there is none. Reads all message formats, verifies CRCs, and skips control batches and a
+/// partial batch at the end.
 pub fn unpack_records(bytes: &[u8], from: Offset) -> Result<(Vec<FetchedRecord>, Offset), Error> {
     unpack_committed(bytes, from, Vec::new())
 }
 
-/// The same without what aborted transactions have written: the first offset and the producer of each, as the answer lists them.
+/// Like `unpack_records`, but skips aborted transactions. `aborted` has the first offset and producer id of
+/// each, from the Fetch response.
 pub fn unpack_committed(
     mut bytes: &[u8],
     from: Offset,
@@ -241,23 +237,24 @@ pub fn unpack_committed(
     Ok((records, next))
 }
 
-/// The aborted transactions in the bytes of a fetch: each reaches from its first offset to its producer's next marker.
+/// The aborted transactions of a Fetch response. Each runs from its first offset to its producer's next abort
+/// marker.
 #[derive(Clone, Debug, Default)]
 pub struct Aborted {
-    /// Those that begin further on, the next one last.
+    /// The transactions not reached yet, by descending first offset.
     ahead: Vec<(Offset, ProducerId)>,
     open: Vec<ProducerId>,
 }
 
 impl Aborted {
-    /// The first offset and the producer of each, as the answer lists them.
+    /// Takes each transaction's first offset and producer id from the Fetch response.
     #[must_use]
     pub fn new(mut ahead: Vec<(Offset, ProducerId)>) -> Self {
         ahead.sort_unstable_by_key(|(first, _)| std::cmp::Reverse(*first));
         Self { ahead, open: Vec::new() }
     }
 
-    /// Whether a batch belongs to one. Asked of every batch, in order.
+    /// Whether a batch belongs to an aborted transaction. Must be called for every batch, in offset order.
     pub fn has(&mut self, batch: &BatchView<'_>) -> bool {
         while let Some((_, producer)) = self.ahead.pop_if(|(first, _)| *first <= batch.last_offset()) {
             self.open.push(producer);

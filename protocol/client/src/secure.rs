@@ -33,7 +33,7 @@ pub(crate) struct Authenticator {
 }
 
 impl Security {
-    /// From stores and credentials that are loaded already, such as a broker's own.
+    /// Uses stores and credentials that are loaded already, such as a broker's own.
     #[must_use]
     pub fn new(tls: Option<Arc<tls::Context>>, login: Option<(Method, Mechanisms)>) -> Self {
         Self { tls, login }
@@ -106,7 +106,7 @@ fn system_properties() -> BTreeMap<String, String> {
     properties
 }
 
-/// 32 bytes from the kernel.
+/// Reads 32 random bytes from the kernel.
 pub fn random_secret() -> std::io::Result<Secret> {
     let mut seed = [0; 32];
     std::fs::File::open("/dev/urandom")?.read_exact(&mut seed)?;
@@ -138,8 +138,8 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Re-authenticates if the session is near its end (KIP-368) and nothing is in flight. Otherwise the broker may close the
-    /// connection, as it may at any time.
+    /// Re-authenticates if the session is near its end (KIP-368) and nothing is in flight. Otherwise the
+    /// broker may close the connection, as it may at any time.
     pub(crate) fn maybe_reauthenticate(&mut self) -> Result<(), Error> {
         let is_idle = self.pending() == 0 && !self.has_unsent();
         let Some((_, login)) = self.reauthentication.take_if(|(due, _)| is_idle && *due <= Instant::now())

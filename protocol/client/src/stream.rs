@@ -1,13 +1,14 @@
 //! A socket, with or without TLS.
 //!
-//! Invariant: a read hands over all the plaintext that it has decrypted, so the socket's readiness is all there is to wait for.
+//! Invariant: a read hands over all the plaintext that it has decrypted, so the socket's readiness is all
+//! there is to wait for.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::TcpStream;
 
 use tls::Session;
 
-/// The most that is encrypted ahead of the socket.
+/// The maximum bytes that are encrypted before the socket accepts them.
 const ENCRYPTED_SIZE_MAX: usize = 64 << 10;
 
 #[derive(Debug)]
@@ -17,7 +18,8 @@ pub struct Stream {
 }
 
 impl Stream {
-    /// Reads from the socket once, `size` bytes at most, and appends what that yields. Returns false at the end of the stream.
+    /// Reads from the socket once, `size` bytes at most, and appends what that yields. Returns false at the
+    /// end of the stream.
     pub fn read_into(&mut self, input: &mut Vec<u8>, size: usize) -> io::Result<bool> {
         let have = input.len();
         input.resize(have + size, 0);

@@ -1,4 +1,4 @@
-//! Topics: making and deleting them, where they lie, and their offsets.
+//! Topic requests: CreateTopics, DeleteTopics, Metadata and ListOffsets.
 
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use protocol::client::delete_topics::DeleteTopicsRequest;
@@ -13,8 +13,8 @@ use crate::error::Error;
 const DELETE_BY_NAME_MAX: i16 = 5;
 
 impl Connection {
-    /// Makes a topic; -1 for either number takes the broker's default. Gives the topic's id, zero where the broker's
-    /// version does not tell it.
+    /// Creates a topic; -1 for either number means the broker's default. Returns the topic id, which is zero
+    /// if the response version has none.
     pub fn create_topic(
         &mut self,
         name: &str,
@@ -40,7 +40,6 @@ impl Connection {
         Ok(row.topic_id)
     }
 
-    /// Deletes a topic.
     pub fn delete_topic(&mut self, name: &str) -> Result<(), Error> {
         let version = self.version(ApiKey::DeleteTopics, DELETE_BY_NAME_MAX)?;
         let request = DeleteTopicsRequest {
@@ -53,7 +52,7 @@ impl Connection {
         Error::of_code(row.error_code, row.error_message.as_deref())
     }
 
-    /// Brokers and topics; `None` asks for all topics. Makes no topic.
+    /// Requests Metadata for `topics`, or for all topics with `None`. Topics are not auto-created.
     pub fn metadata(&mut self, topics: Option<&[&str]>) -> Result<MetadataResponse<'_>, Error> {
         let version = self.version(ApiKey::Metadata, i16::MAX)?;
         let named = |name: &&str| MetadataRequestTopic {
@@ -68,7 +67,8 @@ impl Connection {
         self.call(&request, version)
     }
 
-    /// The offset and timestamp that ListOffsets gives for a timestamp, or for -1 (end), -2 (start), -3 (max timestamp).
+    /// The offset and timestamp that ListOffsets gives for a timestamp, or for -1 (end), -2 (start), -3 (max
+    /// timestamp).
     pub fn list_offset(
         &mut self,
         topic: &str,

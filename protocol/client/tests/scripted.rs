@@ -47,7 +47,7 @@ fn answer<'a>(key: ApiKey, version: i16, correlation_id: i32, body: &impl Messag
     frame
 }
 
-/// Answers ApiVersions with these ranges.
+/// Responds to ApiVersions with these ranges.
 fn serve_versions(stream: &mut TcpStream, ranges: &[(ApiKey, i16, i16)]) {
     let frame = read_frame(stream);
     let header = RequestHeader::decode(&mut Reader::new(&frame)).unwrap();
@@ -73,7 +73,7 @@ fn a_call_carries_client_id_and_correlation_and_decodes_the_answer() {
             let request = MetadataRequest::decode(&mut reader, 12).unwrap();
             assert!(request.allow_auto_topic_creation);
             let body = MetadataResponse { controller_id: 40 + expected, ..MetadataResponse::default() };
-            // In pieces, since a socket may give them so.
+            // The response arrives in fragments, as it may on a real network.
             for piece in answer(ApiKey::Metadata, 12, expected, &body).chunks(3) {
                 stream.write_all(piece).unwrap();
             }
@@ -108,7 +108,7 @@ fn pipelined_answers_come_in_order_and_belong_to_their_requests() {
     assert!(!connection.has_answer());
     for correlation_id in 0..10 {
         assert_eq!(connection.recv::<MetadataRequest<'_>>().unwrap().controller_id, correlation_id);
-        // They came in one piece.
+        // All responses arrived in one read.
         assert_eq!(connection.has_answer(), correlation_id < 9);
     }
     assert!(matches!(connection.recv::<MetadataRequest<'_>>().unwrap_err(), Error::NothingPending));
@@ -153,7 +153,7 @@ fn announced_lengths_are_bounded_and_allocate_nothing() {
         drop(connection);
         broker.join().unwrap();
     }
-    // Within the bound, but never coming.
+    // The size is within the limit, but the body never arrives.
     let (address, broker) = broker(|mut stream| {
         read_frame(&mut stream);
         stream.write_all(&100_000_000i32.to_be_bytes()).unwrap();
@@ -348,7 +348,8 @@ fn a_batch_cut_off_is_left_out_and_a_broken_one_is_an_error() {
     assert_eq!(unpack_records(b"", Offset(3)).unwrap(), (vec![], Offset(3)));
 }
 
-/// Producers 7 and 8 write in turn: 7 at 0, 8 at 1, 7 is aborted at 2, writes again at 3, and is committed at 4.
+/// Producers 7 and 8 write in turn: 7 at 0, 8 at 1, 7 is aborted at 2, writes again at 3, and is committed at
+/// 4.
 #[test]
 fn what_an_aborted_transaction_wrote_is_left_out() {
     let epoch = ProducerEpoch(0);

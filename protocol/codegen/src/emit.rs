@@ -1,7 +1,7 @@
 //! Turns one schema table into the text of one Rust module: a struct per struct, its decoder, its encoder.
 //!
-//! The generated code is calls into `protocol::wire`; what is decided by the version is decided here, as tests on `v`
-//! that are left out where every version in question agrees.
+//! The generated code calls `protocol::wire`. Differences between versions become conditions on `v`, which
+//! are omitted where all relevant versions agree.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -9,7 +9,7 @@ use std::fmt::Write;
 use protocol_codegen::names::{field_name, snake};
 use protocol_codegen::schema::{Field, Message, Struct, Type, Versions};
 
-/// Everything the emitter asks about a message while writing it.
+/// A message, with the facts that the emitter derives from it.
 pub struct Context<'m> {
     pub message: &'m Message,
     /// Rust name by table name, where they differ.
@@ -18,7 +18,7 @@ pub struct Context<'m> {
 }
 
 impl<'m> Context<'m> {
-    /// Looks through `message`; `renamed` gives other names to structs that both messages of a table define.
+    /// Analyses `message`. `renamed` has new names for the structs that both messages of a table define.
     pub fn new(message: &'m Message, renamed: BTreeMap<String, String>) -> Self {
         let mut context = Self { message, renamed, borrowing: BTreeSet::new() };
         for one in &message.structs {
@@ -38,7 +38,8 @@ impl<'m> Context<'m> {
             .unwrap_or_else(|| panic!("{}: no struct {name}", self.message.name))
     }
 
-    /// Walks the struct's tree; a schema whose structs contain themselves would decode recursively without bound.
+    /// Walks the struct's tree; a schema whose structs contain themselves would decode recursively without
+    /// bound.
     fn borrows_at_depth(&self, ty: &Type, depth: usize) -> bool {
         assert!(depth < 16, "{}: structs nest too deep", self.message.name);
         match ty {
@@ -100,7 +101,7 @@ impl<'m> Context<'m> {
         self.message.flexible
     }
 
-    /// What `flex` is in the code of a struct that is used in `versions`.
+    /// The expression for `flex` in the code of a struct that is used in `versions`.
     pub fn flex_expression(&self, versions: Versions) -> String {
         condition(self.flexible(), versions).unwrap_or_else(|| "true".into())
     }
@@ -151,7 +152,7 @@ pub fn primitive(name: &str) -> (&'static str, &'static str, usize) {
     }
 }
 
-/// The test for `versions` among `within`: nothing when it always holds.
+/// The condition that selects `versions` among `within`; `None` if it always holds.
 pub fn condition(versions: Versions, within: Versions) -> Option<String> {
     let versions = versions.and(within);
     if versions == within {
@@ -170,7 +171,7 @@ pub fn condition(versions: Versions, within: Versions) -> Option<String> {
     })
 }
 
-/// The whole of one message but the `use` lines.
+/// Emits all code of one message except the `use` lines.
 pub fn message(out: &mut String, context: &Context<'_>, skip: &BTreeSet<String>) {
     let message = context.message;
     for one in &message.structs {
@@ -476,7 +477,7 @@ fn implementation(out: &mut String, context: &Context<'_>, one: &Struct) {
         &format!("pub fn encode(&self, {o}: &mut Vec<u8>, {v}: i16) -> Result<(), EncodeError> {{ {body} }}"),
     );
 
-    // Owning.
+    // `into_owned`.
     if context.borrowing.contains(&one.name) {
         w(out, "/// The same value, borrowing nothing.");
         w(out, &format!("pub fn into_owned(self) -> {name}<'static> {{ {name} {{"));
@@ -566,7 +567,7 @@ fn not_default(context: &Context<'_>, field: &Field) -> String {
     }
 }
 
-/// Whether `word` stands alone somewhere in `text`.
+/// Whether `text` contains `word` as a whole identifier.
 fn uses(text: &str, word: &str) -> bool {
     text.split(|c: char| !c.is_alphanumeric() && c != '_').any(|one| one == word)
 }
@@ -664,7 +665,7 @@ fn write_expression(context: &Context<'_>, field: &Field, versions: Versions, ta
     }
 }
 
-/// Code that shows every error code in a struct.
+/// Emits code that visits every error code in a struct.
 fn error_codes(context: &Context<'_>, name: &str, access: &str, depth: usize) -> String {
     let mut code = String::new();
     for field in &context.definition(name).fields {

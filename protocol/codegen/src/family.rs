@@ -11,7 +11,7 @@ const VIEWED: [&str; 2] = ["ProduceRequest", "FetchRequest"];
 
 /// One table file.
 pub struct Table {
-    /// The module: the file's name without number and ending.
+    /// The module name: the file name without number and extension.
     module: String,
     file: String,
     messages: Vec<Message>,
@@ -21,7 +21,7 @@ pub struct Table {
 pub struct Family {
     /// The folder and module.
     pub name: String,
-    /// By file name.
+    /// Sorted by file name.
     pub tables: Vec<Table>,
 }
 
@@ -33,8 +33,8 @@ impl Table {
         Self { module: module.into(), file: file.into(), messages }
     }
 
-    /// New names for structs that both messages of the table define differently, and the structs of the second message
-    /// that are the first one's.
+    /// Returns the structs that both messages of the table define: those that differ and need new names, and
+    /// those that are identical.
     fn collisions(&self) -> (BTreeSet<String>, BTreeSet<String>) {
         let [first, second] = &self.messages[..] else { return Default::default() };
         let (mut differ, mut equal) = (BTreeSet::new(), BTreeSet::new());
@@ -99,7 +99,7 @@ impl Table {
     }
 }
 
-/// What generated code may use of `protocol::wire`.
+/// The items of `protocol::wire` that generated code may use.
 const WIRE: [&str; 22] = [
     "DecodeError",
     "EncodeError",
@@ -125,7 +125,7 @@ const WIRE: [&str; 22] = [
     "put_uuid",
 ];
 
-/// Whether two messages of a table define a struct, and all below it, alike.
+/// Whether two messages of a table define a struct and its nested structs identically.
 fn same(first: &Message, second: &Message, name: &str) -> bool {
     let find = |message: &Message| -> Option<Struct> {
         message.structs.iter().find(|one| one.name == name).cloned()
@@ -207,7 +207,7 @@ impl Family {
     }
 }
 
-/// The variant of a message in its family's enum: its name without the ending that all share.
+/// The variant of a message in its family's enum: its name without the common suffix.
 fn variant(message: &Message) -> &str {
     let name = message.name.as_str();
     ["Key", "Value"]

@@ -1,4 +1,4 @@
-//! What the tables of `protocol/schema` say, for the generator beside it and for tests that make messages from them.
+//! Parses the tables in `protocol/schema`, for the code generator and for tests that generate messages.
 
 pub mod names;
 pub mod schema;

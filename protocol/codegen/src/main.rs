@@ -1,8 +1,9 @@
 //! Turns the schema tables of `protocol/schema` into the checked-in Rust of `protocol/src/generated`.
 //!
-//! `cargo run -p protocol-codegen` writes the files, formats them with rustfmt and writes `generated/manifest.txt`: two
-//! hashes a file, of what was emitted and of what lies on disk. The test here emits everything again in memory and
-//! compares hashes, so that stale or hand-edited code is found without running rustfmt.
+//! `cargo run -p protocol-codegen` writes the files, formats them with rustfmt and writes
+//! `generated/manifest.txt`. The manifest has two hashes per file: before and after formatting. The test here
+//! emits everything again in memory and compares hashes, so it finds stale or hand-edited code without
+//! rustfmt.
 
 mod emit;
 mod family;

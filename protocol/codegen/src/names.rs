@@ -17,7 +17,7 @@ pub fn snake(name: &str) -> String {
     out
 }
 
-/// The name of a struct field; keywords get an underscore behind.
+/// The name of a struct field. Keywords get a trailing underscore.
 pub fn field_name(name: &str) -> String {
     let name = snake(name);
     if matches!(name.as_str(), "type" | "match" | "ref" | "self" | "move" | "use" | "in" | "where") {

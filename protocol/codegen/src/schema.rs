@@ -1,13 +1,14 @@
-//! Reads the schema tables: messages, structs, fields, versions. The notation is described in `protocol/schema/README.md`.
+//! Reads the schema tables: messages, structs, fields, versions. The notation is described in
+//! `protocol/schema/README.md`.
 //!
-//! Knows nothing of Rust. A table that does not follow the notation stops the tool with a panic that names the line.
+//! Knows nothing of Rust. A table that does not follow the notation stops the tool with a panic that names
+//! the line.
 
 /// An inclusive range of versions; `first > last` is none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Versions {
-    /// Lowest.
     pub first: i16,
-    /// Highest, `i16::MAX` for "and up".
+    /// `i16::MAX` for an open range.
     pub last: i16,
 }
 
@@ -28,7 +29,7 @@ impl Versions {
         }
     }
 
-    /// The versions in both.
+    /// Returns the intersection.
     pub fn and(self, other: Self) -> Self {
         let both = Self { first: self.first.max(other.first), last: self.last.min(other.last) };
         if both.is_none() { Self::NONE } else { both }
@@ -39,18 +40,16 @@ impl Versions {
         self.first > self.last
     }
 
-    /// Whether `version` is one.
     pub fn contains(self, version: i16) -> bool {
         self.first <= version && version <= self.last
     }
 }
 
-/// What a field holds.
+/// The type of a field.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Type {
     /// `bool`, an integer, `float64` or `uuid`, by its name in the table.
     Primitive(String),
-    /// Text.
     String,
     /// Bytes or records.
     Bytes,
@@ -63,34 +62,31 @@ pub enum Type {
 /// One line under `fields` or `struct`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Field {
-    /// As in the table.
     pub name: String,
-    /// What it holds.
     pub ty: Type,
-    /// Whether it holds records, which start as null where they may be null.
+    /// Whether the type is `records`. Such a field defaults to null where it is nullable.
     pub records: bool,
-    /// Where it exists.
+    /// The versions that have the field.
     pub versions: Versions,
-    /// Where it may be null.
+    /// The versions in which the field may be null.
     pub nullable: Versions,
-    /// Its tag and where it is a tagged field.
+    /// The tag, and the versions in which the field is tagged.
     pub tag: Option<(u32, Versions)>,
-    /// The text of its default.
+    /// The default value as written in the table.
     pub default: Option<String>,
-    /// Whether it may be dropped by versions without it.
+    /// Whether a non-default value may be dropped in versions without the field.
     pub ignorable: bool,
-    /// Whether it is never flexible.
+    /// Whether the field keeps its non-compact encoding in flexible versions.
     pub inflexible: bool,
-    /// What its value names.
+    /// The entity type, such as `topicName`.
     pub entity: Option<String>,
 }
 
 /// A struct with its fields.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Struct {
-    /// As in the table.
     pub name: String,
-    /// Where it is used.
+    /// The versions that use the struct.
     pub versions: Versions,
     /// In wire order.
     pub fields: Vec<Field>,
@@ -101,7 +97,6 @@ pub struct Struct {
 pub struct Message {
     /// request, response, header, data, metadata, coordinator-key, coordinator-value.
     pub kind: String,
-    /// As in the table.
     pub name: String,
     /// API key or record type.
     pub key: Option<i16>,
@@ -183,7 +178,7 @@ pub fn parse(text: &str) -> Vec<Message> {
             structs[owner].fields.push(field);
         }
     }
-    // Fields of versions that are gone, and structs that only such fields had.
+    // Drop the fields of removed versions, and the structs that only those fields used.
     for message in &mut messages {
         for one in &mut message.structs {
             one.fields.retain(|field| !field.versions.is_none());

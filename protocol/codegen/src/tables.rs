@@ -15,7 +15,7 @@ fn range(text: &str) -> Option<(&str, &str)> {
     if matches!(text, "none" | "-") { None } else { Some(text.split_once('-').unwrap_or((text, text))) }
 }
 
-/// `ApiKey` and the table of what is known of each.
+/// Emits `ApiKey` and the `ApiInfo` of each API.
 pub fn api_keys(apis: &str, headers: &str) -> String {
     let mut flexible_from: BTreeMap<&str, &str> = BTreeMap::new();
     for row in rows(headers) {
@@ -72,7 +72,7 @@ pub fn api_keys(apis: &str, headers: &str) -> String {
     out
 }
 
-/// `ErrorCode`.
+/// Emits `ErrorCode` and the `ErrorInfo` of each code.
 pub fn error_codes(errors: &str) -> String {
     let errors: Vec<Vec<&str>> = rows(errors).collect();
     let mut out = String::from(
@@ -105,8 +105,8 @@ pub fn error_codes(errors: &str) -> String {
     out
 }
 
-/// The enums that fields of messages hold: table name and package, Rust name, integer type, the attribute with the
-/// number, the attribute with the text (or the constant's own name).
+/// The enums that fields of messages hold: table name and package, Rust name, integer type, the attribute
+/// with the number, the attribute with the text (or the constant's own name).
 const ENUMS: [(&str, &str, &str, &str, &str, &str); 34] = [
     ("AclOperation", "acl", "AclOperation", "i8", "code", ""),
     ("AclPermissionType", "acl", "AclPermissionType", "i8", "code", ""),

@@ -1,4 +1,4 @@
-//! Emits the views of a message: its structs as they lie in the frame, decoded without allocation.
+//! Emits the views of a message: structs that borrow from the frame and are decoded without allocation.
 //!
 //! A view has the fields of its struct; arrays are validated once and read lazily, strings stay bytes.
 

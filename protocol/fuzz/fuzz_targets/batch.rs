@@ -1,4 +1,4 @@
-//! Record batches of every format: read, unpacked, validated and repacked.
+//! Parses, decompresses, validates and recompresses record batches of every format.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -36,7 +36,7 @@ fuzz_target!(|bytes: &[u8]| {
         }
     }
 
-    // As a produced batch, with the checksum put right, since no fuzzer guesses one.
+    // As a produced batch. The CRC is recomputed, because the fuzzer cannot guess it.
     let mut batch = bytes.to_vec();
     let crc = batch_crc(&batch);
     if let Some(stored) = batch.get_mut(17..21) {
@@ -54,7 +54,7 @@ fuzz_target!(|bytes: &[u8]| {
         if verdict.rewrite == Rewrite::MaxTimestamp {
             set_max_timestamp(&mut stamped, rules.timestamp_type, verdict.max_timestamp);
             let again = validate(&stamped, &rules, &mut scratch);
-            // One that claimed LogAppendTime has lost what it claimed, and its records' own timestamps count.
+            // A batch that had the LogAppendTime bit has lost it, so its records' own timestamps count now.
             if BatchView::parse(&batch).expect("it is valid").timestamp_type() == rules.timestamp_type {
                 assert_eq!(again, Ok(Verdict { rewrite: Rewrite::Nothing, ..verdict }));
             }
@@ -73,8 +73,8 @@ fuzz_target!(|bytes: &[u8]| {
     }
 });
 
-/// All records, unless one of them is bad. However many the header promises, they end at the first that is bad, and
-/// each of them has bytes of its own.
+/// Returns all records, or `None` if any is malformed. Checks that iteration ends at the first error whatever
+/// the record count, and that each record consumes bytes.
 fn read(plain: &[u8], count: i32) -> Option<Vec<Record<'_>>> {
     let mut records = Records::new(plain, count);
     let good: Vec<_> = records.by_ref().map_while(Result::ok).collect();
@@ -88,7 +88,7 @@ fn read(plain: &[u8], count: i32) -> Option<Vec<Record<'_>>> {
     (good.len() as i64 == i64::from(count) && size == plain.len()).then_some(good)
 }
 
-/// A walk without holding anything learns the same of records that are good.
+/// Checks that the streaming reader agrees with the full parser on valid records.
 fn streams(view: &BatchView<'_>, codec: Codec, records: &[Record<'_>], scratch: &mut Scratch) {
     let mut stream = RecordStream::new(view, codec, BUDGET, i32::MAX, scratch);
     for record in records {

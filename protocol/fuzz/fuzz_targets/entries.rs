@@ -1,5 +1,5 @@
-//! Every message with what must hold of any bytes: decoding allocates by the bytes present, and what decodes can be
-//! encoded, decodes to the same again and then encodes to the same bytes.
+//! The properties of every message's codec on any input: allocation is bounded by the input size, and a
+//! decoded value survives a round trip with a stable encoding.
 
 #[path = "../../tests/messages/allocation.rs"]
 mod allocation;
@@ -10,13 +10,14 @@ use protocol::{EncodeError, Message, Reader};
 /// Checks a body in a version.
 pub type Check = fn(&[u8], i16);
 
-/// What decoding may allocate in all: a few structs of Rust for each byte, since the smallest elements on the wire have
-/// one byte, and what arrays reserve before their first element is read.
+/// The allocation limit for decoding `len` bytes: a few Rust structs per byte, because the smallest wire
+/// element has one byte, plus the initial capacity of arrays.
 fn allocated_max(len: usize) -> usize {
     64 * len + 3 * 64 * 1024
 }
 
-/// The value as text, since a float may be no number, and its encoding; none if it does not decode.
+/// Returns the decoded value and its encoding, or `None` if decoding fails. The value is returned as text,
+/// because a NaN does not equal itself.
 fn once<'a, T: Message<'a> + std::fmt::Debug>(bytes: &'a [u8], v: i16) -> Option<(String, Vec<u8>)> {
     let (value, _, allocated) = counted(|| T::decode(&mut Reader::new(bytes), v));
     assert!(allocated <= allocated_max(bytes.len()), "{} allocated {allocated}", T::NAME);
@@ -24,7 +25,7 @@ fn once<'a, T: Message<'a> + std::fmt::Debug>(bytes: &'a [u8], v: i16) -> Option
     let mut out = Vec::new();
     match value.encode(&mut out, v) {
         Ok(()) => Some((format!("{value:?}"), out)),
-        // A string grows when its bytes are no UTF-8.
+        // Replacing invalid UTF-8 makes a string longer.
         Err(EncodeError::TooLong) => None,
         Err(error) => panic!("{error}"),
     }

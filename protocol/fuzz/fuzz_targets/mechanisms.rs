@@ -1,4 +1,5 @@
-//! The parsers of OAUTHBEARER and GSSAPI. Their sources are included, so that the target builds without a cryptography library.
+//! The parsers of OAUTHBEARER and GSSAPI. Their sources are included, so that the target builds without a
+//! cryptography library.
 #![no_main]
 #![allow(dead_code)]
 

@@ -27,7 +27,7 @@ fuzz_target!(|bytes: &[u8]| {
     }
 });
 
-/// A view reads what full decoding reads, stops where it stops, refuses for the same reason, and allocates nothing.
+/// Checks that a view has the same values, end position and errors as full decoding, and does not allocate.
 fn agree<'a, V: Debug, T: Debug>(
     body: &'a [u8],
     version: i16,

@@ -1,4 +1,5 @@
-//! The parsers of the crate `tls`, included as source: depending on the crate would compile AWS-LC for every check of these targets.
+//! The parsers of the crate `tls`, included as source: depending on the crate would compile AWS-LC for every
+//! check of these targets.
 #![allow(dead_code, reason = "each target uses one check")]
 
 #[path = "../../tls/src/properties/checks.rs"]

@@ -1,4 +1,4 @@
-//! The codecs alone: what comes out stays within the budget, in chunks as in one piece, and what goes in comes out again.
+//! The compression codecs: the output stays within the budget, and compressed data survives a round trip.
 #![no_main]
 
 #[path = "../../tests/messages/allocation.rs"]
@@ -8,7 +8,7 @@ use allocation::counted;
 use libfuzzer_sys::fuzz_target;
 use protocol::compress::{Codec, Compression, Scratch, UnpackError, compress, decompress};
 
-/// What a chunk and the codec's own tables may take beside what comes out.
+/// The memory allowed for a chunk and the codec's own tables, in addition to the output.
 const OVERHEAD_MAX: usize = 1 << 20;
 /// An lz4 block, the largest piece that a codec may need at once whatever its input.
 const BLOCK_MAX: usize = 4 << 20;
@@ -33,7 +33,7 @@ fuzz_target!(|bytes: &[u8]| {
         bytes.len(),
         plain.len()
     );
-    // What an input unpacks to depends neither on the buffers' past nor on how much more would have been allowed.
+    // The output depends neither on earlier use of the buffers nor on unused budget.
     let size = plain.len() as u64;
     match result {
         Ok(()) => {

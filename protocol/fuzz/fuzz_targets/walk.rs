@@ -1,12 +1,12 @@
-//! Records of any bytes behind any count, walked while they are unpacked: the walk ends, learns what a walk over the whole
-//! learns, and does not depend on where the pieces that come out of the codec begin and end.
+//! Streams arbitrary record bytes with an arbitrary record count. `RecordStream` must terminate, agree with
+//! the full parser, and not depend on chunk boundaries.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 use protocol::compress::{Codec, Scratch};
 use protocol::records::{BATCH_OVERHEAD, BatchView, PartialRecord, RecordStream, Records, WalkError};
 
-/// What one literal of snappy holds at most with its length in the tag.
+/// The longest snappy literal whose length fits into its tag byte.
 const PIECE_MAX: usize = 60;
 
 type Walked = (Vec<PartialRecord>, Result<(), WalkError>);
@@ -59,7 +59,7 @@ fn batch(codec: Codec, count: i32, payload: &[u8]) -> Vec<u8> {
     batch
 }
 
-/// All of it in one block.
+/// Compresses `plain` into one lz4 block.
 fn stored(plain: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     protocol::compress::compress(protocol::compress::Compression::new(Codec::Lz4), plain, &mut out);

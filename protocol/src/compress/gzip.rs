@@ -1,12 +1,12 @@
-//! Gzip members (RFC 1952), read as Java's `GZIPInputStream` reads them: members may follow one another, and bytes behind
-//! a member that do not begin another one are ignored. Checksum and length of each member are verified.
+//! Gzip members (RFC 1952), read like Java's `GZIPInputStream`: members may be concatenated, and trailing
+//! bytes that begin no member are ignored. Each member's checksum and length are verified.
 
 use flate2::{Crc, Decompress, FlushDecompress, Status};
 
 use crate::compress::UnpackError;
 use crate::compress::unpack::{CHUNK_SIZE, Chunk, take};
 
-/// A member is never shorter: ten bytes of header and eight of trailer.
+/// Ten bytes of header and eight of trailer.
 const MEMBER_SIZE_MIN: usize = 18;
 
 const FLAG_HEADER_CRC: u8 = 2;
@@ -14,7 +14,7 @@ const FLAG_EXTRA: u8 = 4;
 const FLAG_NAME: u8 = 8;
 const FLAG_COMMENT: u8 = 16;
 
-/// The inflate state, 40 KiB and used again.
+/// The reusable inflate state, 40 KiB.
 pub struct Inflate(Decompress);
 
 impl Default for Inflate {
@@ -23,7 +23,6 @@ impl Default for Inflate {
     }
 }
 
-/// Where in the sequence of members the reader stands.
 #[derive(Default)]
 pub struct GzipState {
     crc: Crc,
@@ -36,10 +35,10 @@ enum Place {
     #[default]
     Start,
     InMember,
-    /// Behind a member's data. What came out is handed over before the checksum is looked at, as in Java: of a bad
-    /// stream of bad records, the records are found first.
+    /// After a member's data. As in Java, the output is returned before the checksum is verified, so a
+    /// malformed record is reported before a corrupt stream.
     Trailer,
-    /// Behind a member, where the end, another member or anything else may be.
+    /// After a member. The end of input, another member or trailing bytes may follow.
     Between,
 }
 
@@ -89,7 +88,8 @@ impl GzipState {
             if status == Status::StreamEnd {
                 self.place = Place::Trailer;
             } else if read == 0 && written == 0 {
-                // No progress with room left: the stream ends inside a member. What came before it goes out first.
+                // No progress despite free output space: the member is truncated. Return the output so far
+                // first.
                 if filled > 0 {
                     break;
                 }
@@ -101,7 +101,7 @@ impl GzipState {
     }
 }
 
-/// Steps over a member's header; leaves `input` where it was and says false if there is none.
+/// Skips a member's header. Returns false and leaves `input` unchanged if there is no valid header.
 fn skip_header(input: &mut &[u8]) -> bool {
     let whole = *input;
     let mut rest = whole;

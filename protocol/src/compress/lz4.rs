@@ -1,8 +1,8 @@
 //! The lz4 frame (1.5.1) as Kafka reads it, which is less than the format allows:
-//! - blocks must be independent of each other, or nothing is read; so must version and reserved bits be right;
-//! - content size and content checksum are stepped over, not verified; block checksums are verified;
-//! - whatever follows the end mark is ignored, another frame too;
-//! - the header checksum of format 0 was computed over the wrong bytes by old clients, and is not looked at.
+//! - dependent blocks, a wrong version and set reserved bits are rejected;
+//! - content size and content checksum are skipped; block checksums are verified;
+//! - all bytes after the end mark are ignored, even another frame;
+//! - the header checksum is ignored in message format 0, where old clients computed it over the wrong bytes.
 
 use crate::compress::unpack::{Chunk, take};
 use crate::compress::{UnpackError, lz4_hc};
@@ -15,15 +15,14 @@ const FLAG_BLOCK_CHECKSUM: u8 = 0x10;
 const FLAG_CONTENT_SIZE: u8 = 0x08;
 const FLAG_CONTENT_CHECKSUM: u8 = 0x04;
 const FLAGS_RESERVED: u8 = 0x03;
-/// A block that is stored as it is.
+/// Set in the size of a block that is stored uncompressed.
 const UNCOMPRESSED_BIT: u32 = 1 << 31;
-/// One byte of a length run stands for 255 bytes, none for more.
+/// The highest compression ratio: one byte of a match length encodes at most 255 bytes.
 const RATIO_MAX: usize = 255;
 /// The block size of Kafka's writer: code 4.
 const BLOCK_SIZE: usize = 64 * 1024;
 const BLOCK_SIZE_CODE: u8 = 4;
 
-/// Where in the frame the reader stands.
 pub struct Lz4State {
     skip_header_checksum: bool,
     place: Place,
@@ -61,7 +60,7 @@ impl Lz4State {
     }
 }
 
-/// Reads magic and descriptor: the flags and the largest block.
+/// Reads the magic and the frame descriptor. Returns the flags and the maximum block size.
 fn header(input: &mut &[u8], skip_checksum: bool) -> Option<(u8, usize)> {
     if take(input, 4)? != MAGIC {
         return None;
@@ -111,8 +110,8 @@ fn block(input: &mut &[u8], flags: u8, block_size_max: usize, chunk: &mut Chunk)
     Some(true)
 }
 
-/// Appends one frame of independent 64 KiB blocks without checksums. Level 9, the default, is lz4's fast mode, as in
-/// Kafka; every other level searches chains of matches, longer ones the higher it is.
+/// Appends one frame of independent 64 KiB blocks without checksums. Level 9, the default, is lz4's fast
+/// mode, as in Kafka; every other level searches chains of matches, longer ones the higher it is.
 pub fn compress(level: i32, input: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(&MAGIC);
     let descriptor = [FLAG_VERSION_1 | FLAG_INDEPENDENT, BLOCK_SIZE_CODE << 4];

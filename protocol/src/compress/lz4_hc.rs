@@ -1,8 +1,8 @@
 //! The high-compression mode of lz4: a block encoder that follows chains of earlier occurrences.
 //!
-//! Greedy with one step of lookahead. A level searches 2^(level-1) candidates a place, at most 4,096, since a hostile
-//! batch may make every one of them count. What it writes any lz4 reader reads; the sizes are near, not equal to, those
-//! of the reference encoder.
+//! The search is greedy with one step of lookahead. It tries 2^(level-1) candidates per position, and at most
+//! 4,096, because a hostile batch can force it to try them all. The output is standard lz4, and its size is
+//! close to that of the reference encoder.
 
 /// Matches shorter than this are not written.
 const MATCH_SIZE_MIN: usize = 4;
@@ -16,9 +16,9 @@ const NOWHERE: u32 = u32::MAX;
 
 /// The tables of one encoder, used from block to block.
 pub struct Chains {
-    /// Hash of four bytes to the place they were seen last.
+    /// Maps the hash of four bytes to their latest position.
     heads: Vec<u32>,
-    /// Place to the one before it with the same hash.
+    /// Maps a position to the previous position with the same hash.
     previous: Vec<u32>,
     attempts_max: u32,
 }

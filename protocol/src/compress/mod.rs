@@ -1,8 +1,8 @@
-//! The codecs of record batches, both ways.
+//! Compression and decompression of record batch payloads.
 //!
-//! Unpacking is a stream of chunks out of buffers that the caller owns (`Scratch`), under a budget on what comes out:
-//! a bomb costs the window of its codec and one chunk, never what it claims. What each stream may look like is what
-//! Kafka's own readers take, quirks included; they are listed at each codec. Knows nothing of records.
+//! Decompression yields chunks in buffers that the caller owns (`Scratch`), under a budget for the output
+//! size. A decompression bomb costs only the codec's window and one chunk. Each codec accepts the same
+//! streams as Kafka, and its file lists the quirks. This module does not parse records.
 
 mod gzip;
 mod lz4;
@@ -32,7 +32,7 @@ pub enum Codec {
 }
 
 impl Codec {
-    /// The codec with this id; 5 to 7 are nobody's.
+    /// The codec with this id. Ids 5 to 7 are unassigned.
     #[must_use]
     pub fn of_id(id: u8) -> Option<Self> {
         Some(match id {
@@ -45,7 +45,8 @@ impl Codec {
         })
     }
 
-    /// The levels that `compression.*.level` takes (gzip takes -1, its default, besides). `None` where there are none.
+    /// The valid range of `compression.*.level`; `None` for codecs without levels. Gzip also accepts -1, its
+    /// default.
     #[must_use]
     pub fn levels(self) -> Option<RangeInclusive<i32>> {
         match self {
@@ -68,7 +69,7 @@ impl Codec {
     }
 }
 
-/// A codec and how hard it tries.
+/// A codec and its compression level.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Hash)]
 pub struct Compression {
     codec: Codec,
@@ -85,7 +86,7 @@ impl Compression {
         Self { codec, level: codec.default_level() }
     }
 
-    /// The codec at a level, which is brought into the codec's range if it lies outside; the default level always stays.
+    /// Clamps `level` to the codec's range. The default level is always kept.
     #[must_use]
     pub fn with_level(codec: Codec, level: i32) -> Self {
         let level = match codec.levels() {
@@ -95,13 +96,11 @@ impl Compression {
         Self { codec, level }
     }
 
-    /// The codec.
     #[must_use]
     pub fn codec(self) -> Codec {
         self.codec
     }
 
-    /// The level.
     #[must_use]
     pub fn level(self) -> i32 {
         self.level
@@ -119,8 +118,8 @@ pub fn compress(compression: Compression, input: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-/// Appends all that `payload` unpacks to, at most `budget` bytes, to `out`. `magic` is the format of the batch around
-/// it: the lz4 of format 0 has a broken header checksum. On an error `out` holds what came before it.
+/// Decompresses `payload` and appends at most `budget` bytes to `out`. `magic` is the batch's format, because
+/// lz4 has a broken header checksum in format 0. On an error, `out` keeps the output so far.
 pub fn decompress(
     codec: Codec,
     magic: i8,

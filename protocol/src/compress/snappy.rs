@@ -1,8 +1,8 @@
 //! Snappy in the framing of xerial's Java library, and bare.
 //!
-//! Framed: eight bytes of magic, two version numbers, then blocks each behind its size; the magic and versions may come
-//! again between blocks, where alone the version is looked at. A size cut short ends the stream, as it does in xerial's reader. Whatever does not begin with
-//! the magic is one bare block to the end, which is how librdkafka writes.
+//! A framed stream has eight bytes of magic, two version numbers, and size-prefixed blocks. The header may
+//! repeat between blocks, and only a repeated header's version is checked. A truncated size ends the stream,
+//! as in xerial's reader. Input without the magic is one raw block, as librdkafka writes it.
 
 use crate::compress::UnpackError;
 use crate::compress::unpack::{Chunk, take};
@@ -11,10 +11,9 @@ const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 const HEADER_SIZE: usize = 16;
 /// The block size of xerial's writer.
 const BLOCK_SIZE: usize = 32 * 1024;
-/// Three bytes of snappy can stand for 64 bytes, none for more.
+/// The highest compression ratio: three bytes of snappy encode at most 64 bytes.
 const RATIO_MAX: usize = 22;
 
-/// Where in the blocks the reader stands.
 #[derive(Default)]
 pub enum SnappyState {
     #[default]

@@ -1,9 +1,9 @@
-//! The one way bytes come out of a codec: chunk by chunk, into the caller's buffer, counted against a budget.
+//! Streaming decompression for all codecs: chunk by chunk into the caller's buffer, within a budget.
 //!
 //! Invariants:
-//! - Between two calls at most one chunk is held. A chunk is at most 64 KiB, one lz4 block (4 MiB), or one snappy block,
-//!   whose claimed size is believed only as far as the compressed bytes present can reach.
-//! - No more than the budget ever comes out.
+//! - At most one chunk is held between two calls. A chunk is at most 64 KiB, one lz4 block (4 MiB), or one
+//!   snappy block, whose declared size must be plausible for its compressed size.
+//! - The total output never exceeds the budget.
 
 use crate::compress::gzip::GzipState;
 use crate::compress::lz4::Lz4State;
@@ -11,24 +11,23 @@ use crate::compress::snappy::SnappyState;
 use crate::compress::zstandard::{self, ZstdState};
 use crate::compress::{Codec, gzip};
 
-/// What a chunk holds where the codec does not dictate it.
+/// The chunk size for codecs that have no block size.
 pub(super) const CHUNK_SIZE: usize = 64 * 1024;
-/// A chunk buffer beyond this is given back after its batch.
+/// A larger chunk buffer is freed after its batch.
 const CHUNK_SIZE_KEPT: usize = 1024 * 1024;
 
-/// Why nothing more comes out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum UnpackError {
-    /// The bytes are not what the codec writes.
+    /// The input is not valid for the codec.
     Corrupt,
-    /// More would come out than the budget allows.
+    /// The output would exceed the budget.
     Budget,
 }
 
-/// The bytes between a codec and its reader. Room once made stays, so that a small batch does not pay for clearing 64 KiB.
+/// A codec's output buffer. It stays initialised, so that a small batch does not pay for zeroing 64 KiB.
 #[derive(Default)]
 pub(super) struct Chunk {
-    /// At least as long as `len`; what lies behind that is left over from before.
+    /// At least `len` bytes long. The bytes after `len` are stale.
     bytes: Vec<u8>,
     len: usize,
 }
@@ -38,7 +37,7 @@ impl Chunk {
         self.len == 0
     }
 
-    /// `size` bytes to write into, whatever they hold; `set_len` says how many were written.
+    /// Returns `size` writable bytes with stale content. The caller then calls `set_len`.
     pub(super) fn room(&mut self, size: usize) -> &mut [u8] {
         if self.bytes.len() < size {
             self.bytes.resize(size, 0);
@@ -51,7 +50,7 @@ impl Chunk {
         self.len = len;
     }
 
-    /// Becomes a copy of `bytes`.
+    /// Replaces the content with `bytes`.
     pub(super) fn set(&mut self, bytes: &[u8]) {
         self.room(bytes.len()).copy_from_slice(bytes);
         self.len = bytes.len();
@@ -63,7 +62,7 @@ impl Chunk {
     }
 }
 
-/// Buffers and codec states for unpacking, used again from batch to batch: one per core or job.
+/// Reusable buffers and codec states for decompression. Each shard or job has its own.
 #[derive(Default)]
 pub struct Scratch {
     pub(super) chunk: Chunk,
@@ -74,13 +73,13 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    /// Empty; buffers come with the first use.
+    /// Buffers are allocated on first use.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Gives back what one large batch made grow.
+    /// Frees the buffers that a large batch has grown.
     pub fn trim(&mut self) {
         for buffer in [&mut self.chunk.bytes, &mut self.whole] {
             if buffer.capacity() > CHUNK_SIZE_KEPT {
@@ -108,17 +107,17 @@ enum State {
     Ended,
 }
 
-/// A payload being unpacked.
+/// Decompresses one payload.
 pub struct Unpacker<'s, 'p> {
     scratch: &'s mut Scratch,
-    /// What the codec has not read yet.
+    /// The remaining compressed input.
     input: &'p [u8],
     state: State,
     budget: u64,
 }
 
 impl<'s, 'p> Unpacker<'s, 'p> {
-    /// Begins on `payload`; nothing is looked at yet. `magic` is the format of the batch around it.
+    /// Reads no input yet. `magic` is the format of the enclosing batch.
     #[must_use]
     pub fn new(scratch: &'s mut Scratch, codec: Codec, magic: i8, payload: &'p [u8], budget: u64) -> Self {
         scratch.chunk.set_len(0);
@@ -132,7 +131,7 @@ impl<'s, 'p> Unpacker<'s, 'p> {
         Self { scratch, input: payload, state, budget }
     }
 
-    /// The next bytes; none at the end. After an error there are none either.
+    /// Returns the next chunk. It is empty at the end of the stream and after an error.
     pub fn next_chunk(&mut self) -> Result<&[u8], UnpackError> {
         self.scratch.chunk.set_len(0);
         let filled = self.fill();
@@ -152,7 +151,7 @@ impl<'s, 'p> Unpacker<'s, 'p> {
         Ok(self.scratch.chunk.filled())
     }
 
-    /// The chunk given out last.
+    /// The chunk that `next_chunk` returned last.
     #[inline]
     pub(crate) fn chunk(&self) -> &[u8] {
         self.scratch.chunk.filled()

@@ -1,15 +1,15 @@
-//! Zstandard frames, one behind the other. No bytes at all are an empty stream, as in Kafka's reader.
+//! Concatenated Zstandard frames. Empty input is an empty stream, as in Kafka's reader.
 //!
-//! The library takes windows of up to 128 MiB, which is what level 22 writes. It reserves a window from the header
-//! alone, but touches only what comes out, so what a bomb costs is bounded by budget and window, whichever is less;
-//! `Scratch::trim` gives a large one back.
+//! The library accepts windows of up to 128 MiB, as level 22 writes them. It reserves the window that the
+//! header declares, but touches only as much as it outputs. So a bomb's memory is bounded by the smaller of
+//! budget and window. `Scratch::trim` frees a large window.
 
 use zstd::zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, compress_bound};
 
 use crate::compress::UnpackError;
 use crate::compress::unpack::{CHUNK_SIZE, Chunk};
 
-/// A decompression context, used again.
+/// A reusable decompression context.
 pub struct Context(DCtx<'static>);
 
 impl Default for Context {
@@ -19,13 +19,12 @@ impl Default for Context {
 }
 
 impl Context {
-    /// Bytes it holds, the window included.
+    /// The context's memory in bytes, including the window.
     pub fn size(&self) -> usize {
         self.0.sizeof()
     }
 }
 
-/// Where in the frames the reader stands.
 #[derive(Default)]
 pub struct ZstdState {
     begun: bool,
@@ -55,7 +54,8 @@ impl ZstdState {
             filled += written;
             self.in_frame = hint != 0;
             if read == 0 && written == 0 && self.in_frame {
-                // No progress with room left: the stream ends inside a frame. What came before it goes out first.
+                // No progress despite free output space: the frame is truncated. Return the output so far
+                // first.
                 if filled > 0 {
                     break;
                 }

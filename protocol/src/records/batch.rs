@@ -1,22 +1,22 @@
 //! The header of a record batch of format 2, read and stamped in place.
 //!
-//! Knows the 61 bytes in front of the records and the checksum; the records themselves are `record.rs`'s.
+//! This file handles the 61 header bytes and the CRC. `record.rs` parses the records.
 //!
 //! Invariants:
 //! - A `BatchView` holds exactly the bytes of one batch, at least a whole header, so no accessor can fail.
-//! - The checksum covers everything from the attributes on. Base offset, length, leader epoch and magic may be written
-//!   without touching it.
+//! - The checksum covers everything from the attributes on. Base offset, length, leader epoch and magic may
+//!   be written without touching it.
 //! - Sums that a hostile header can overflow saturate.
 
 use crate::compress::Codec;
 use crate::records::record::Records;
 use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 
-/// Base offset and length: what lies before the bytes that the length counts. All formats share it.
+/// The size of the base offset and length fields, which the length excludes. It is the same in all formats.
 pub const LOG_OVERHEAD: usize = 12;
 /// The whole header of a batch of format 2.
 pub const BATCH_OVERHEAD: usize = 61;
-/// What `peek_header` needs: up to and with the magic byte, which stands at the same place in every format.
+/// The bytes that `peek_header` needs, through the magic byte. Its position is the same in every format.
 pub const HEAD_SIZE: usize = 17;
 
 const LENGTH_AT: usize = 8;
@@ -40,37 +40,35 @@ const TRANSACTIONAL_BIT: u8 = 0x10;
 const CONTROL_BIT: u8 = 0x20;
 const DELETE_HORIZON_BIT: u8 = 0x40;
 
-/// The smallest total size of a message of format 0: below it no format can be.
+/// The smallest total size of a message of format 0, and so of any format.
 const MESSAGE_V0_SIZE_MIN: usize = LOG_OVERHEAD + 14;
 
-/// Who put the timestamps: attribute bit 3.
+/// Attribute bit 3.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Hash)]
 pub enum TimestampType {
-    /// The producer; each record has its own.
+    /// The producer set each record's timestamp.
     CreateTime,
-    /// The broker; the batch's max timestamp counts for every record.
+    /// The broker set the batch's max timestamp, which applies to every record.
     LogAppendTime,
 }
 
 /// Why bytes are not a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BatchError {
-    /// The bytes end before the batch does: `need` bytes would be there, `have` are. A torn tail, or more to read.
+    /// The input ends inside the batch: the tail is torn, or the caller must read more.
     Torn {
         /// Bytes from the start of the batch that are present.
         have: usize,
-        /// Bytes that it takes to go on: the header's size, or the whole batch's.
+        /// The bytes needed to continue: the size of the header or of the whole batch.
         need: usize,
     },
     /// The length field is smaller than the format's own overhead.
     Length(i32),
     /// A format that the called function does not read.
     Magic(i8),
-    /// The checksum over the batch is not the one it carries.
+    /// The CRC in the header differs from the computed CRC.
     Crc {
-        /// In the header.
         stored: u32,
-        /// Over the bytes.
         computed: u32,
     },
 }
@@ -86,19 +84,19 @@ impl std::fmt::Display for BatchError {
     }
 }
 
-/// What stands in front of a batch of any format.
+/// The header fields that all formats share.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchHead {
-    /// Of format 2 the first offset; of the older ones the offset of the message, for a wrapper that of its last.
+    /// The first offset in format 2. In older formats the message's offset, or a wrapper's last offset.
     pub base_offset: Offset,
-    /// Bytes of the whole batch, overhead included. At least what its format needs.
+    /// The size of the whole batch, including the log overhead. It is at least the format's minimum.
     pub total_len: usize,
     /// Format: 0, 1 or 2.
     pub magic: i8,
 }
 
-/// Reads base offset, total length and magic from the first 17 bytes of a batch of any format. More bytes are ignored:
-/// whether the whole batch is there is for the caller to compare.
+/// Reads base offset, total length and magic from the first 17 bytes of a batch of any format. The caller
+/// must check that the batch is complete.
 #[inline]
 pub fn peek_header(bytes: &[u8]) -> Result<BatchHead, BatchError> {
     let Some(head) = bytes.first_chunk::<HEAD_SIZE>() else {
@@ -124,7 +122,7 @@ pub struct BatchView<'a> {
 }
 
 impl<'a> BatchView<'a> {
-    /// The batch at the front of `bytes`; what follows it is left alone. The checksum is not looked at.
+    /// Parses the first batch in `bytes` and ignores the rest. Does not verify the CRC.
     #[inline]
     pub fn parse(bytes: &'a [u8]) -> Result<Self, BatchError> {
         let head = peek_header(bytes)?;
@@ -149,7 +147,7 @@ impl<'a> BatchView<'a> {
         self.bytes.len()
     }
 
-    /// The records' bytes as they stand: compressed if `codec` says so.
+    /// The bytes after the header, still compressed if the batch has a codec.
     #[must_use]
     pub fn payload(&self) -> &'a [u8] {
         &self.bytes[BATCH_OVERHEAD..]
@@ -167,7 +165,7 @@ impl<'a> BatchView<'a> {
         self.i32_at(LENGTH_AT)
     }
 
-    /// The epoch of the leader that stamped the offsets; not covered by the checksum.
+    /// The partition leader epoch, which the CRC does not cover.
     #[must_use]
     pub fn leader_epoch(&self) -> LeaderEpoch {
         LeaderEpoch(self.i32_at(LEADER_EPOCH_AT))
@@ -185,7 +183,7 @@ impl<'a> BatchView<'a> {
         self.i32_at(CRC_AT) as u32
     }
 
-    /// All sixteen attribute bits. Bits 7 to 15 mean nothing and may be set.
+    /// All sixteen attribute bits. Bits 7 to 15 are unused and may be set.
     #[must_use]
     pub fn attributes(&self) -> i16 {
         i16::from_be_bytes(array(self.bytes, ATTRIBUTES_AT))
@@ -197,7 +195,6 @@ impl<'a> BatchView<'a> {
         Codec::of_id(id).ok_or(id)
     }
 
-    /// Who put the timestamps.
     #[must_use]
     pub fn timestamp_type(&self) -> TimestampType {
         if self.flags() & LOG_APPEND_TIME_BIT == 0 {
@@ -207,31 +204,33 @@ impl<'a> BatchView<'a> {
         }
     }
 
-    /// Part of a transaction.
+    /// Whether the batch is part of a transaction.
     #[must_use]
     pub fn is_transactional(&self) -> bool {
         self.flags() & TRANSACTIONAL_BIT != 0
     }
 
-    /// Its records speak to the log, not to consumers.
+    /// Whether the batch has control records, which applications do not see.
     #[must_use]
     pub fn is_control(&self) -> bool {
         self.flags() & CONTROL_BIT != 0
     }
 
-    /// When the cleaner may drop tombstones and markers of this batch (KIP-534). It lies in the base timestamp's place.
+    /// When the cleaner may drop this batch's tombstones and markers (KIP-534). It is stored in the base
+    /// timestamp field.
     #[must_use]
     pub fn delete_horizon(&self) -> Option<Timestamp> {
         (self.flags() & DELETE_HORIZON_BIT != 0).then(|| self.base_timestamp())
     }
 
-    /// Last offset less base offset; stays when the cleaner thins the batch.
+    /// The last offset minus the base offset. Compaction preserves it.
     #[must_use]
     pub fn last_offset_delta(&self) -> i32 {
         self.i32_at(LAST_OFFSET_DELTA_AT)
     }
 
-    /// The timestamp that record deltas are added to (of an emptied batch -1, with a delete horizon that).
+    /// The timestamp that record deltas are added to. It is the delete horizon if the batch has one, and -1
+    /// in a batch that compaction has emptied.
     #[must_use]
     pub fn base_timestamp(&self) -> Timestamp {
         Timestamp(self.i64_at(BASE_TIMESTAMP_AT))
@@ -243,13 +242,13 @@ impl<'a> BatchView<'a> {
         Timestamp(self.i64_at(MAX_TIMESTAMP_AT))
     }
 
-    /// The idempotent producer, or -1.
+    /// -1 if the producer is not idempotent.
     #[must_use]
     pub fn producer_id(&self) -> ProducerId {
         ProducerId(self.i64_at(PRODUCER_ID_AT))
     }
 
-    /// Its incarnation, or -1.
+    /// -1 if the producer is not idempotent.
     #[must_use]
     pub fn producer_epoch(&self) -> ProducerEpoch {
         ProducerEpoch(i16::from_be_bytes(array(self.bytes, PRODUCER_EPOCH_AT)))
@@ -270,7 +269,7 @@ impl<'a> BatchView<'a> {
         }
     }
 
-    /// The count field: how many records the header promises. Negative only in a corrupt batch.
+    /// The record count that the header declares. It is negative only in a corrupt batch.
     #[must_use]
     pub fn record_count(&self) -> i32 {
         self.i32_at(COUNT_AT)
@@ -282,7 +281,7 @@ impl<'a> BatchView<'a> {
         self.base_offset().plus(i64::from(self.last_offset_delta()))
     }
 
-    /// The offset behind the batch.
+    /// The offset after the batch.
     #[must_use]
     pub fn next_offset(&self) -> Offset {
         self.last_offset().plus(1)
@@ -294,14 +293,14 @@ impl<'a> BatchView<'a> {
         if stored == computed { Ok(()) } else { Err(BatchError::Crc { stored, computed }) }
     }
 
-    /// The records, read lazily, of a batch that is not compressed. `None` for one that is: unpack its `payload` first
-    /// and use `Records::new` on the result.
+    /// Iterates lazily over an uncompressed batch. Returns `None` for a compressed batch: decompress its
+    /// `payload` and pass the result to `Records::new`.
     #[must_use]
     pub fn records(&self) -> Option<Records<'a>> {
         (self.flags() & CODEC_MASK == 0).then(|| Records::new(self.payload(), self.record_count()))
     }
 
-    /// The timestamp of a record with this delta: the batch's for LogAppendTime, otherwise base and delta.
+    /// A record's timestamp: the max timestamp for LogAppendTime, otherwise the base timestamp plus `delta`.
     #[must_use]
     pub fn record_timestamp(&self, delta: i64) -> Timestamp {
         match self.timestamp_type() {
@@ -340,8 +339,8 @@ impl std::fmt::Debug for BatchView<'_> {
     }
 }
 
-/// Batches of format 2 one behind the other. Yields an error once, at the first bytes that are no whole batch, and
-/// then ends; `position` then still says where that was.
+/// Iterates over consecutive batches of format 2. At an incomplete or invalid batch it yields one error and
+/// ends; `position` is then the start of that batch.
 #[derive(Clone, Debug)]
 pub struct Batches<'a> {
     bytes: &'a [u8],
@@ -350,13 +349,12 @@ pub struct Batches<'a> {
 }
 
 impl<'a> Batches<'a> {
-    /// Walks `bytes` from its first one.
     #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
         Self { bytes, position: 0, failed: false }
     }
 
-    /// How many bytes the batches given out so far took.
+    /// The total size of the batches yielded so far.
     #[must_use]
     pub fn position(&self) -> usize {
         self.position
@@ -379,7 +377,8 @@ impl<'a> Iterator for Batches<'a> {
     }
 }
 
-/// Writes base offset and leader epoch into the batch at the front of `bytes`. The checksum does not cover them.
+/// Writes base offset and leader epoch into the batch at the front of `bytes`. The checksum does not cover
+/// them.
 ///
 /// # Panics
 /// When `bytes` is shorter than a header: parse first.
@@ -390,8 +389,8 @@ pub fn stamp(bytes: &mut [u8], base_offset: Offset, leader_epoch: LeaderEpoch) {
     bytes[LEADER_EPOCH_AT..LEADER_EPOCH_AT + 4].copy_from_slice(&leader_epoch.0.to_be_bytes());
 }
 
-/// Sets max timestamp and timestamp type of the one batch that `bytes` is, and its checksum. Does nothing, unknown
-/// attribute bits included, when both are right already; otherwise unknown bits are cleared, as Kafka does.
+/// Sets the max timestamp and timestamp type, and updates the CRC. `bytes` must be exactly one batch. If both
+/// fields already match, nothing changes; otherwise unknown attribute bits are cleared, as in Kafka.
 ///
 /// # Panics
 /// When `bytes` is shorter than a header: parse first.
@@ -408,7 +407,7 @@ pub fn set_max_timestamp(bytes: &mut [u8], timestamp_type: TimestampType, max_ti
     put_crc(bytes);
 }
 
-/// Sets the producer of the one batch that `bytes` is, with the sequence number of its first record, and its checksum.
+/// Sets the producer id, epoch and base sequence, and updates the CRC. `bytes` must be exactly one batch.
 ///
 /// # Panics
 /// When `bytes` is shorter than a header: parse first.
@@ -420,13 +419,13 @@ pub fn set_producer(bytes: &mut [u8], id: ProducerId, epoch: ProducerEpoch, base
     put_crc(bytes);
 }
 
-/// The checksum that the one batch that `bytes` is should carry; 0 for what is shorter than a header.
+/// Computes the CRC of `bytes`, which must be exactly one batch. Returns 0 if it is shorter than a header.
 #[must_use]
 pub fn batch_crc(bytes: &[u8]) -> u32 {
     if bytes.len() < BATCH_OVERHEAD { 0 } else { crate::crc::crc32c(&bytes[ATTRIBUTES_AT..]) }
 }
 
-/// The fields of a header that is written, not read. Length and checksum follow from the bytes.
+/// The fields for writing a header. The length and the CRC are computed from the bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HeaderFields {
     pub base_offset: Offset,
@@ -446,7 +445,7 @@ pub(crate) struct HeaderFields {
 }
 
 impl HeaderFields {
-    /// Writes the header over the first 61 bytes of `batch`, which is the whole batch, records in place.
+    /// Writes the header over the first 61 bytes of `batch`, which already contains the records.
     pub(crate) fn put(&self, batch: &mut [u8]) {
         let length =
             i32::try_from(batch.len() - LOG_OVERHEAD).expect("the builder keeps a batch below 2 GiB");
@@ -475,7 +474,7 @@ impl HeaderFields {
     }
 }
 
-/// `sequence` and `by` more; wraps from 2^31-1 to 0.
+/// Adds `by` to `sequence`, wrapping from 2^31-1 to 0.
 pub(crate) fn increment_sequence(sequence: i32, by: i32) -> i32 {
     if sequence > i32::MAX.wrapping_sub(by) {
         by.wrapping_sub(i32::MAX.wrapping_sub(sequence)).wrapping_sub(1)

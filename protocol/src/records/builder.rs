@@ -1,7 +1,7 @@
 //! Builds batches of format 2, for clients, for the metadata log and for every record a broker writes itself.
 //!
-//! Records are laid out behind room for the header, so an uncompressed batch is finished without a copy. Base
-//! timestamp, max timestamp, last offset delta and count follow from what was appended.
+//! Space for the header is reserved before the records, so an uncompressed batch is finished without a copy.
+//! Base timestamp, max timestamp, last offset delta and count are derived from the records.
 //!
 //! Invariant: appending keeps the batch below 2 GiB.
 
@@ -12,10 +12,10 @@ use crate::records::record::Header;
 use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::varint::{varlong_size, write_varint, write_varlong};
 
-/// A batch that grows. Set fields by the chained setters, append, then `finish`.
+/// Set the header fields with the chained setters, append records, then call `finish`.
 #[derive(Clone, Debug)]
 pub struct BatchBuilder {
-    /// The header's room, then the records.
+    /// Space for the header, then the records.
     buffer: Vec<u8>,
     fields: HeaderFields,
     compression: Compression,
@@ -25,13 +25,13 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// An empty batch that starts at `base_offset` (0 for what a client sends).
+    /// Starts an empty batch at `base_offset`, which is 0 for a producer's batch.
     #[must_use]
     pub fn new(base_offset: Offset) -> Self {
         Self::with_buffer(base_offset, Vec::new())
     }
 
-    /// The same in a buffer that was used before; its contents are dropped, its capacity kept.
+    /// Like `new`, but reuses the capacity of `buffer` and drops its contents.
     #[must_use]
     pub fn with_buffer(base_offset: Offset, mut buffer: Vec<u8>) -> Self {
         buffer.clear();
@@ -69,7 +69,7 @@ impl BatchBuilder {
         self
     }
 
-    /// How the records are compressed; not at all unless set.
+    /// Sets the compression. The default is none.
     #[must_use]
     pub fn compression(mut self, compression: Compression) -> Self {
         self.compression = compression;
@@ -85,21 +85,19 @@ impl BatchBuilder {
         self
     }
 
-    /// Part of a transaction.
     #[must_use]
     pub fn transactional(mut self, yes: bool) -> Self {
         self.fields.is_transactional = yes;
         self
     }
 
-    /// A control batch.
     #[must_use]
     pub fn control(mut self, yes: bool) -> Self {
         self.fields.is_control = yes;
         self
     }
 
-    /// LogAppendTime: `timestamp` becomes the batch's max timestamp, whatever the records say.
+    /// Sets LogAppendTime, with `timestamp` as the max timestamp regardless of the records.
     #[must_use]
     pub fn log_append_time(mut self, timestamp: Timestamp) -> Self {
         self.fields.timestamp_type = TimestampType::LogAppendTime;
@@ -107,14 +105,14 @@ impl BatchBuilder {
         self
     }
 
-    /// Fixes the base timestamp, which otherwise is that of the first record.
+    /// Overrides the base timestamp, which defaults to that of the first record.
     #[must_use]
     pub fn base_timestamp(mut self, timestamp: Timestamp) -> Self {
         self.base_timestamp = Some(timestamp);
         self
     }
 
-    /// Marks the batch with a delete horizon, which takes the base timestamp's place.
+    /// Sets a delete horizon, which is stored in the base timestamp field.
     #[must_use]
     pub fn delete_horizon(mut self, horizon: Timestamp) -> Self {
         self.fields.has_delete_horizon = true;
@@ -122,21 +120,22 @@ impl BatchBuilder {
         self
     }
 
-    /// Fixes the last offset delta, which otherwise is that of the last record: a batch thinned by the cleaner keeps it.
+    /// Overrides the last offset delta, which defaults to that of the last record. Compaction must preserve
+    /// it.
     #[must_use]
     pub fn last_offset_delta(mut self, delta: i32) -> Self {
         self.last_offset_delta = Some(delta);
         self
     }
 
-    /// Fixes a lower bound of the max timestamp: a batch thinned by the cleaner to nothing keeps the one it had.
+    /// Sets a lower bound for the max timestamp. A batch that compaction empties keeps its max timestamp.
     #[must_use]
     pub fn max_timestamp_at_least(mut self, timestamp: Timestamp) -> Self {
         self.max_timestamp = self.max_timestamp.max(timestamp);
         self
     }
 
-    /// Appends a record behind the last one. Headers are given by anything that can be walked twice.
+    /// Appends a record at the next offset. `headers` is iterated twice.
     ///
     /// # Panics
     /// When the batch would reach 2 GiB.
@@ -155,7 +154,7 @@ impl BatchBuilder {
         self.append_at(delta, timestamp, key, value, headers);
     }
 
-    /// Appends a record at an offset delta of the caller's: copies of thinned batches have holes.
+    /// Appends a record at `offset_delta`. Compacted batches have offset gaps.
     ///
     /// # Panics
     /// When the batch would reach 2 GiB.
@@ -208,7 +207,6 @@ impl BatchBuilder {
         self.append(timestamp, Some(&control.key()), Some(body), []);
     }
 
-    /// How many records were appended.
     #[must_use]
     pub fn record_count(&self) -> i32 {
         self.fields.record_count
@@ -220,17 +218,16 @@ impl BatchBuilder {
         self.buffer.len()
     }
 
-    /// Whether nothing was appended.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.fields.record_count == 0
     }
 
-    /// Compresses the records, writes the header and gives the batch out.
+    /// Compresses the records, writes the header and returns the batch.
     #[must_use]
     pub fn finish(mut self) -> Vec<u8> {
         let fields = self.finished_fields();
-        // A batch without records has nothing to decompress, whatever its codec says.
+        // A batch without records has an empty payload with every codec.
         if self.compression.codec() != Codec::None && !self.is_empty() {
             let mut packed = Vec::with_capacity(BATCH_OVERHEAD + self.buffer.len() / 2);
             packed.resize(BATCH_OVERHEAD, 0);
@@ -251,7 +248,7 @@ impl BatchBuilder {
         fields
     }
 
-    /// A transaction marker as a batch of its own, base offset 0 and leader epoch unknown: stamp them.
+    /// Builds a batch with one transaction marker. The caller must `stamp` its base offset and leader epoch.
     #[must_use]
     pub fn end_txn(
         timestamp: Timestamp,

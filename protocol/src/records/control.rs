@@ -1,9 +1,9 @@
 //! Control records: their types by key, and the body of a transaction marker.
 //!
-//! The other bodies (leader change, snapshot header and footer, KRaft version and voters) are messages of the KRaft
-//! family; here they are bytes.
+//! The other bodies (leader change, snapshot header and footer, KRaft version and voters) are messages of the
+//! KRaft family; here they are bytes.
 
-/// What a control record says; the second half of its key.
+/// The type of a control record: the second field of its key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Hash)]
 pub enum ControlType {
     /// The transaction of this producer is aborted.
@@ -20,13 +20,13 @@ pub enum ControlType {
     KRaftVersion,
     /// Sets the voters (KIP-853).
     KRaftVoters,
-    /// A type of later Kafka: skipped by those who do not know it.
+    /// A type from a later Kafka version. Readers skip it.
     Unknown(i16),
 }
 
 impl ControlType {
-    /// The type in a control record's key: version, then type, then whatever later versions add. `None` when the key
-    /// is null, too short or of a negative version.
+    /// The type in a control record's key: version, then type, then whatever later versions add. `None` when
+    /// the key is null, too short or of a negative version.
     #[must_use]
     pub fn of_key(key: Option<&[u8]>) -> Option<Self> {
         let &[v0, v1, t0, t1] = key?.first_chunk::<4>()?;
@@ -72,7 +72,7 @@ impl ControlType {
 pub struct EndTxnMarker {
     /// Commit, or abort.
     pub commit: bool,
-    /// Of the coordinator that decided; an older one's marker is refused.
+    /// A marker with an older coordinator epoch is rejected.
     pub coordinator_epoch: i32,
 }
 

@@ -1,7 +1,7 @@
-//! Record batches as they travel and lie on disk: views over bytes, in-place stamping, lazy records, and a builder.
+//! Record batches in their wire and disk format: views, in-place header updates, lazy records, and a builder.
 //!
-//! Everything here works on bytes that were written by others; a view borrows them and nothing is copied until
-//! somebody asks. It knows no topics, no partitions, no files.
+//! All input is untrusted. Views borrow it and copy only on request. This module knows no topics, partitions
+//! or files.
 
 mod batch;
 mod builder;

@@ -1,8 +1,8 @@
-//! Messages of formats 0 and 1, read from disk only: nobody writes them any more.
+//! Reads the legacy message formats 0 and 1 from old segments. They are no longer written.
 //!
-//! A message is one record, or a wrapper whose value is a compressed set of messages. In format 0 the messages inside
-//! have their own offsets; in format 1 theirs count from the first of them, and the wrapper has that of the last.
-//! Knows nothing of format 2, except that both may follow one another (`MixedBatches`).
+//! A message is one record, or a wrapper whose value is a compressed message set. Inner offsets are absolute
+//! in format 0. In format 1 they are relative, and the wrapper has the absolute offset of the last message.
+//! `MixedBatches` reads logs that mix these formats with format 2.
 
 use flate2::Crc;
 
@@ -14,7 +14,7 @@ const CRC_AT: usize = 12;
 const MAGIC_AT: usize = 16;
 const ATTRIBUTES_AT: usize = 17;
 const TIMESTAMP_AT: usize = 18;
-/// Behind the attributes, where format 0 has its key and format 1 its timestamp.
+/// The position after the attributes: the key in format 0, the timestamp in format 1.
 const BODY_AT: usize = 18;
 const CODEC_MASK: u8 = 0x07;
 const LOG_APPEND_TIME_BIT: u8 = 0x08;
@@ -22,9 +22,9 @@ const LOG_APPEND_TIME_BIT: u8 = 0x08;
 /// Why a message cannot be read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OldError {
-    /// It is no whole message, or its checksum is wrong.
+    /// The message is incomplete, or its header or CRC is wrong.
     Batch(BatchError),
-    /// Key and value do not fill it.
+    /// The key and value sizes do not match the message size.
     Structure,
     /// Codec 4 to 7, or a wrapper inside a wrapper.
     Codec,
@@ -32,7 +32,7 @@ pub enum OldError {
     Empty,
     /// A wrapper of format 1 with an offset below that of its last message.
     Offset,
-    /// The codec's bytes are bad, or too many come out.
+    /// The compressed data is corrupt or exceeds the budget.
     Unpack(UnpackError),
 }
 
@@ -47,7 +47,6 @@ pub struct OldMessage<'a> {
 /// One record out of a message, its offset made absolute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OldRecord<'a> {
-    /// Its place in the partition.
     pub offset: Offset,
     /// -1 in format 0.
     pub timestamp: Timestamp,
@@ -58,7 +57,7 @@ pub struct OldRecord<'a> {
 }
 
 impl<'a> OldMessage<'a> {
-    /// The message at the front of `bytes`; what follows it is left alone. The checksum is not looked at.
+    /// Parses the first message in `bytes` and ignores the rest. Does not verify the CRC.
     pub fn parse(bytes: &'a [u8]) -> Result<Self, OldError> {
         let head = peek_header(bytes).map_err(OldError::Batch)?;
         if head.magic > 1 {
@@ -88,13 +87,13 @@ impl<'a> OldMessage<'a> {
         self.bytes[MAGIC_AT] as i8
     }
 
-    /// The offset of the record, of a wrapper that of its last one.
+    /// The record's offset, or the offset of a wrapper's last record.
     #[must_use]
     pub fn last_offset(&self) -> Offset {
         Offset(i64::from_be_bytes(*self.bytes.first_chunk().expect("a message has a header")))
     }
 
-    /// The offset behind the message.
+    /// The offset after the message.
     #[must_use]
     pub fn next_offset(&self) -> Offset {
         self.last_offset().plus(1)
@@ -110,7 +109,7 @@ impl<'a> OldMessage<'a> {
         Timestamp(i64::from_be_bytes(*field))
     }
 
-    /// Who put the timestamp; `None` in format 0.
+    /// `None` in format 0.
     #[must_use]
     pub fn timestamp_type(&self) -> Option<TimestampType> {
         let own = self.bytes[ATTRIBUTES_AT] & LOG_APPEND_TIME_BIT != 0;
@@ -121,7 +120,7 @@ impl<'a> OldMessage<'a> {
         })
     }
 
-    /// Of a wrapper how it is compressed; `Err` has the id of a codec that these formats do not know.
+    /// A wrapper's codec. `Err` has the id of a codec that these formats do not support.
     pub fn codec(&self) -> Result<Codec, u8> {
         let id = self.bytes[ATTRIBUTES_AT] & CODEC_MASK;
         Codec::of_id(id).filter(|&codec| codec != Codec::Zstd).ok_or(id)
@@ -142,7 +141,8 @@ impl<'a> OldMessage<'a> {
         if stored == computed { Ok(()) } else { Err(BatchError::Crc { stored, computed }) }
     }
 
-    /// The records: this one, or those inside the wrapper, unpacked into `buffer` (at most `budget` bytes of them).
+    /// Returns the message's own record, or a wrapper's inner records. At most `budget` bytes are
+    /// decompressed into `buffer`.
     pub fn records<'b>(
         &self,
         budget: u64,
@@ -159,7 +159,7 @@ impl<'a> OldMessage<'a> {
         let payload = self.value.ok_or(OldError::Empty)?;
         buffer.clear();
         decompress(codec, self.magic(), payload, budget, scratch, buffer).map_err(OldError::Unpack)?;
-        // A message cut short at the end is left out, as Kafka does.
+        // A truncated last message is ignored, as in Kafka.
         let mut end = 0;
         let mut last_inner = None;
         while let Some(message) = match OldMessage::parse(&buffer[end..]) {
@@ -191,7 +191,7 @@ pub struct OldRecords<'a> {
     bytes: &'a [u8],
     /// Added to every offset.
     base: i64,
-    /// The wrapper's timestamp, where the broker put it.
+    /// The wrapper's timestamp, if its type is LogAppendTime.
     stamped: Option<Timestamp>,
 }
 
@@ -213,14 +213,12 @@ impl<'a> Iterator for OldRecords<'a> {
 /// A batch of any format.
 #[derive(Clone, Copy, Debug)]
 pub enum MixedBatch<'a> {
-    /// Of format 2.
     V2(BatchView<'a>),
-    /// Of format 0 or 1.
     Old(OldMessage<'a>),
 }
 
 impl<'a> MixedBatch<'a> {
-    /// The batch at the front of `bytes`; the checksum is not looked at.
+    /// Parses the first batch in `bytes`. Does not verify the CRC.
     pub fn parse(bytes: &'a [u8]) -> Result<Self, OldError> {
         match peek_header(bytes).map_err(OldError::Batch)?.magic {
             2 => BatchView::parse(bytes).map(Self::V2).map_err(OldError::Batch),
@@ -264,15 +262,14 @@ impl<'a> MixedBatch<'a> {
     }
 }
 
-/// Batches of any format one behind the other. Yields an error once, at the first bytes that are no whole batch, and
-/// then ends.
+/// Iterates over consecutive batches of any format. At an incomplete or invalid batch it yields one error and
+/// ends.
 #[derive(Clone, Debug)]
 pub struct MixedBatches<'a> {
     bytes: &'a [u8],
 }
 
 impl<'a> MixedBatches<'a> {
-    /// Walks `bytes` from its first one.
     #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
         Self { bytes }

@@ -1,7 +1,7 @@
-//! Single records of format 2, read lazily from unpacked bytes.
+//! Records of format 2, parsed lazily from uncompressed bytes.
 //!
-//! A record's structure is checked as a whole when it is given out, headers included, so that what is borrowed from it
-//! cannot fail later. Deltas are left as they stand: whether they fit the batch is `validate`'s business.
+//! A record's whole structure, including its headers, is checked when it is parsed, so its accessors cannot
+//! fail. `validate` checks the deltas against the batch.
 
 use crate::varint::{VARINT_SIZE_MAX, read_varint, read_varlong};
 
@@ -10,13 +10,13 @@ use crate::varint::{VARINT_SIZE_MAX, read_varint, read_varlong};
 pub enum RecordError {
     /// The bytes end before the records do.
     Truncated,
-    /// The size in front of a record does not end within five bytes.
+    /// The record's length varint is longer than five bytes.
     SizeOverlong,
     /// A size or count that contradicts the record around it.
     Structure,
-    /// All records promised were read, and bytes are left.
+    /// Bytes remain after the declared number of records.
     Surplus,
-    /// The batch promises a negative number of records.
+    /// The batch declares a negative record count.
     Count(i32),
 }
 
@@ -35,7 +35,7 @@ impl std::fmt::Display for RecordError {
 /// One record, borrowed from its batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record<'a> {
-    /// Meaningless so far; kept so that nothing is lost.
+    /// Unused by Kafka, but preserved.
     pub attributes: i8,
     /// Added to the batch's base timestamp.
     pub timestamp_delta: i64,
@@ -47,13 +47,13 @@ pub struct Record<'a> {
     pub value: Option<&'a [u8]>,
     /// Bytes of the record with its length field.
     pub size: usize,
-    /// What the length field says.
+    /// The value of the length field.
     pub body_size: usize,
     headers: Headers<'a>,
 }
 
 impl<'a> Record<'a> {
-    /// The record at the front of `bytes`; its `size` says where the next one starts.
+    /// Parses the first record in `bytes`. The next record starts at its `size`.
     #[inline]
     pub fn parse(bytes: &'a [u8]) -> Result<Self, RecordError> {
         let Some((body_size, at)) = read_varint(bytes) else {
@@ -110,7 +110,7 @@ pub struct Header<'a> {
     pub value: Option<&'a [u8]>,
 }
 
-/// The headers of one record, checked when the record was.
+/// The headers of one record, which were validated when it was parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Headers<'a> {
     bytes: &'a [u8],
@@ -135,8 +135,8 @@ impl<'a> Iterator for Headers<'a> {
 
 impl ExactSizeIterator for Headers<'_> {}
 
-/// The records of a batch, from its unpacked bytes. Yields an error once and then ends. Bytes left behind the last
-/// record promised are an error as well, except in a batch that promises none.
+/// Iterates over a batch's uncompressed records, and ends after the first error. Bytes after the last
+/// declared record are an error, unless the record count is 0.
 #[derive(Clone, Debug)]
 pub struct Records<'a> {
     bytes: &'a [u8],
@@ -144,13 +144,13 @@ pub struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    /// Walks `count` records through `bytes`.
+    /// `count` is the record count from the batch header.
     #[must_use]
     pub fn new(bytes: &'a [u8], count: i32) -> Self {
         Self { bytes, left: count }
     }
 
-    /// The bytes not yet walked.
+    /// The bytes not parsed yet.
     #[must_use]
     pub fn rest(&self) -> &'a [u8] {
         self.bytes

@@ -1,19 +1,19 @@
-//! Walks the records of a compressed batch while it is being unpacked: counts, deltas, and whether there is a key. Keys,
-//! values and headers are stepped over, so the walk holds one chunk, however large the batch or a record in it.
+//! Reads the deltas and key presence of a batch's records while it is decompressed. Keys, values and headers
+//! are skipped, so only one chunk is in memory, however large the batch or a record is.
 //!
-//! It is as lenient as Kafka's own walk: that the parts of a record fill exactly the size it claims is not looked at.
+//! Like Kafka's skipping iterator, it does not check that a record's fields add up to its declared size.
 
 use crate::compress::{Codec, Scratch, UnpackError, Unpacker};
 use crate::records::batch::BatchView;
 use crate::records::record::{Record, RecordError};
 use crate::varint::{VARINT_SIZE_MAX, VARLONG_SIZE_MAX, read_varint, read_varlong};
 
-/// Why a walk ended early.
+/// Why a `RecordStream` failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum WalkError {
-    /// The codec's bytes are bad, or too many come out.
+    /// The compressed data is corrupt or exceeds the budget.
     Unpack(UnpackError),
-    /// What came out is not records.
+    /// A decompressed record is malformed.
     Record(RecordError),
 }
 
@@ -29,7 +29,7 @@ impl From<RecordError> for WalkError {
     }
 }
 
-/// What the walk learns of a record.
+/// The fields of a record that validation needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PartialRecord {
     /// Added to the batch's base timestamp.
@@ -40,18 +40,18 @@ pub struct PartialRecord {
     pub has_key: bool,
 }
 
-/// The records of one batch, walked without being held.
+/// Streams the records of one batch without buffering them.
 pub struct RecordStream<'s, 'p> {
     unpacker: Unpacker<'s, 'p>,
-    /// Into the unpacker's chunk.
+    /// The read position in the current chunk.
     position: usize,
     left: i32,
     body_size_max: i32,
 }
 
 impl<'s, 'p> RecordStream<'s, 'p> {
-    /// Begins on the records of `batch`, whose codec is `codec`. At most `budget` bytes are unpacked, and a record that
-    /// claims a body larger than `body_size_max` is refused.
+    /// Starts reading `batch` with `codec`. At most `budget` bytes are decompressed, and a record that
+    /// declares a body larger than `body_size_max` is rejected.
     #[must_use]
     pub fn new(
         batch: &BatchView<'p>,
@@ -64,10 +64,11 @@ impl<'s, 'p> RecordStream<'s, 'p> {
         Self { unpacker, position: 0, left: batch.record_count().max(0), body_size_max }
     }
 
-    /// The next record; `None` behind the last one that the header promises. Bytes behind that one are an error.
+    /// Returns `None` after the declared number of records. Trailing bytes are an error.
     #[inline]
     pub fn next_record(&mut self) -> Result<Option<PartialRecord>, WalkError> {
-        // Nearly every record lies within one chunk. The strict parser accepts nothing that the lenient walk rejects.
+        // Nearly every record is within one chunk. The strict parser accepts nothing that the lenient path
+        // rejects.
         if self.left > 1
             && let Ok(record) = Record::parse(self.ahead())
             && record.body_size as i64 <= i64::from(self.body_size_max)
@@ -154,7 +155,7 @@ impl<'s, 'p> RecordStream<'s, 'p> {
         Ok(read_varlong(&bytes[..size]).ok_or(RecordError::Truncated)?.0)
     }
 
-    /// The bytes of one variable-length number that may lie across chunks.
+    /// Collects the bytes of a varint that may span chunks.
     #[cold]
     fn gather<const N: usize>(&mut self) -> Result<([u8; N], usize), WalkError> {
         let mut bytes = [0; N];
@@ -167,7 +168,7 @@ impl<'s, 'p> RecordStream<'s, 'p> {
         Err(RecordError::Structure.into())
     }
 
-    /// Steps over `count` bytes; a negative count is null and takes none.
+    /// Skips `count` bytes. A negative count means null and skips nothing.
     #[inline]
     fn skip(&mut self, count: i32) -> Result<(), WalkError> {
         let mut count = usize::try_from(count).unwrap_or(0);

@@ -1,16 +1,16 @@
-//! What a broker checks before it appends a producer's batch, in Kafka's order and with Kafka's outcome: framing,
-//! checksum, header, then every record.
+//! Validates a produced batch before it is appended, in Kafka's order and with Kafka's errors: framing, CRC,
+//! header, then every record.
 //!
-//! Knows one partition's records field and the rules of its topic; offsets, epochs, sequences against producer state
-//! and transactions are the owner's business. It decides whether bytes must be rewritten, and `rewrite` does it.
+//! The inputs are one partition's records field and the topic's config. The partition checks offsets, epochs,
+//! sequences and transactions. `validate` decides whether the batch must be rewritten, and `rewrite` does it.
 //!
-//! Cost: an uncompressed batch is one checksum and one walk over its bytes, without allocation. A compressed one is
-//! unpacked through `Scratch`, a chunk at a time. Only repacking holds a whole batch.
+//! Cost: an uncompressed batch takes one CRC and one scan, without allocation. A compressed batch is
+//! decompressed through `Scratch`, one chunk at a time. Only recompression buffers a whole batch.
 //!
-//! Kafka's quirks, kept: trailing bytes that begin no batch, reserved attribute bits, record attributes and the
-//! LogAppendTime bit are accepted; wrong offset deltas are accepted uncompressed, put right when repacked, and refused
-//! where a compressed batch would stay as it is; a stream that ends cleanly but too early is invalid, one that ends
-//! inside the codec's frame is unknown.
+//! Kafka's quirks are kept. Trailing bytes that begin no batch, reserved attribute bits, record attributes
+//! and the LogAppendTime bit are accepted. Wrong offset deltas are accepted in an uncompressed batch,
+//! corrected by recompression, and otherwise rejected. A compressed stream with too few records gives
+//! INVALID_RECORD, and a truncated codec frame gives UNKNOWN_SERVER_ERROR.
 
 use crate::compress::{Codec, Compression, Scratch, UnpackError, decompress};
 use crate::records::batch::{BATCH_OVERHEAD, BatchError, BatchView, HEAD_SIZE, LOG_OVERHEAD, TimestampType};
@@ -24,23 +24,23 @@ const PRODUCER_ID_END: usize = 51;
 
 const _: () = assert!(PRODUCER_ID_END < BATCH_OVERHEAD);
 
-/// How many records one rejection names; the count goes on behind it.
+/// The maximum number of record errors in a rejection. Further errors are only counted.
 pub const RECORD_REJECTS_COUNT_MAX: usize = 10_000;
 
-/// The rules of a topic, and what of the request matters.
+/// The topic configs and request fields that validation depends on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ValidateRules {
-    /// Of the Produce request: zstd is for 7 and up.
+    /// Zstd requires Produce v7 or later.
     pub produce_version: i16,
     /// `max.message.bytes`.
     pub batch_size_max: usize,
     /// `max.decompressed.message.bytes`: the largest record body in a compressed batch.
     pub record_size_max: i32,
-    /// The most that may come out of one compressed batch while it is walked, which costs time alone; our own bound.
+    /// Our own limit on a batch's decompressed size during validation, which costs time but no memory.
     pub unpacked_size_max: u64,
-    /// The same where it is repacked, which holds all of it in memory.
+    /// Our own limit on the decompressed size during recompression, which buffers the whole batch.
     pub repacked_size_max: u64,
-    /// `cleanup.policy` contains `compact`: keys must be there.
+    /// Whether `cleanup.policy` contains `compact`, which requires keys.
     pub compacted: bool,
     /// `message.timestamp.type`.
     pub timestamp_type: TimestampType,
@@ -55,7 +55,7 @@ pub struct ValidateRules {
 }
 
 impl Default for ValidateRules {
-    /// Kafka's defaults, at time 0. Of our own bounds, 2 GiB to walk and 256 MiB to repack.
+    /// Kafka's defaults, at time 0. Our own limits are 2 GiB for validation and 256 MiB for recompression.
     fn default() -> Self {
         Self {
             produce_version: i16::MAX,
@@ -73,29 +73,29 @@ impl Default for ValidateRules {
     }
 }
 
-/// A batch that may be appended.
+/// The result of validating a batch that may be appended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Verdict {
-    /// Bytes of the batch; what follows them in the records field is dropped.
+    /// The size of the batch. Any further bytes in the records field are dropped.
     pub batch_size: usize,
-    /// Records, which is also how many offsets the batch takes.
+    /// Also the number of offsets that the batch takes.
     pub record_count: i32,
-    /// What the batch's max timestamp is or, after rewriting, will be.
+    /// The batch's max timestamp after any rewrite.
     pub max_timestamp: Timestamp,
     /// Offset delta of the first record with the largest timestamp of its own; 0 for LogAppendTime.
     pub max_timestamp_delta: i32,
-    /// What must be done before it is appended, besides stamping.
+    /// The change needed before the append, apart from assigning offsets and the leader epoch.
     pub rewrite: Rewrite,
 }
 
-/// What must be done to a batch's bytes.
+/// The change that a valid batch needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Rewrite {
-    /// Nothing: stamp and append as it came.
+    /// The batch is appended as received.
     Nothing,
     /// `set_max_timestamp` with the rules' timestamp type and the verdict's max timestamp.
     MaxTimestamp,
-    /// `rewrite`: the topic compresses otherwise.
+    /// The topic's `compression.type` differs, so `rewrite` must recompress the batch.
     Repack,
 }
 
@@ -104,32 +104,33 @@ pub enum Rewrite {
 pub enum Reject {
     /// CORRUPT_MESSAGE (2).
     Corrupt(BatchError),
-    /// MESSAGE_TOO_LARGE (10): the size, as sent or as repacked.
+    /// MESSAGE_TOO_LARGE (10), with the size as sent or after recompression.
     TooLarge(usize),
     /// UNSUPPORTED_COMPRESSION_TYPE (76): zstd in a Produce below version 7.
     ZstdTooEarly,
-    /// INVALID_RECORD (87) without a word on single records.
+    /// INVALID_RECORD (87) without record errors.
     Invalid(Invalid),
-    /// INVALID_RECORD (87) or, if any record is refused for its timestamp, INVALID_TIMESTAMP (32); names the records.
+    /// INVALID_RECORD (87) with record errors, or INVALID_TIMESTAMP (32) if any of them is about a timestamp.
     Records(RecordRejects),
-    /// UNKNOWN_SERVER_ERROR (-1), where Kafka trips over the input.
+    /// UNKNOWN_SERVER_ERROR (-1), for input on which Kafka throws an unexpected exception.
     Unknown(Unknown),
-    /// More came out of the codec than our own bounds allow; Kafka has none.
+    /// The decompressed size exceeds our own limit. Kafka has no such limit.
     UnpackedTooLarge,
 }
 
-/// What is wrong with a batch as a whole.
+/// Why a whole batch is rejected with INVALID_RECORD.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Invalid {
-    /// No whole batch.
+    /// The records field has no complete batch.
     NoBatch,
     /// A format before 2.
     OldFormat,
-    /// A second batch behind the first.
+    /// The records field has more than one batch.
     SeveralBatches,
-    /// A client's batch begins at 0.
+    /// A producer's batch must have base offset 0.
     BaseOffset(Offset),
-    /// The last offset delta is negative. Counts as invalid offset or sequence, as do all below but `Record`.
+    /// The last offset delta is negative. This and the variants below, except `Record`, count as an invalid
+    /// offset or sequence.
     OffsetRange,
     /// The record count is not positive.
     Count(i32),
@@ -139,14 +140,14 @@ pub enum Invalid {
     Control,
     /// A producer id without a sequence number.
     Sequence(i32),
-    /// The bytes are not the records that the header promises.
+    /// The records are malformed or do not match the record count.
     Record(RecordError),
 }
 
-/// What Kafka trips over.
+/// Input for which Kafka returns UNKNOWN_SERVER_ERROR.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Unknown {
-    /// The header ends before its producer id does, which is looked at first.
+    /// The header ends before the end of the producer id, which Kafka reads first.
     ShortHeader,
     /// The size of an uncompressed record does not end within five bytes.
     RecordSize,
@@ -154,36 +155,35 @@ pub enum Unknown {
     Codec(u8),
     /// The codec cannot read its payload.
     Undecodable,
-    /// A compressed batch that would stay as it is, with offset deltas other than 0, 1, 2...
+    /// A compressed batch that is not recompressed has offset deltas other than 0, 1, 2...
     OffsetDeltas,
-    /// A record to be repacked with a timestamp below -1.
+    /// A record to be recompressed has a timestamp below -1.
     NegativeTimestamp,
 }
 
-/// Single records that are refused.
+/// The record errors of a rejected batch (KIP-467).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct RecordRejects {
-    /// The first ones, in order: the record's index in the batch, and why.
+    /// The first rejected records in order, each with its batch index and reason.
     pub first: Vec<(i32, RecordReject)>,
-    /// All of them.
+    /// The total number of rejected records.
     pub count: usize,
-    /// Whether any is refused for its timestamp.
+    /// Whether any record is rejected for its timestamp.
     pub any_timestamp: bool,
 }
 
-/// Why a record is refused.
+/// Why a record is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecordReject {
     /// A null key in a compacted topic.
     NoKey,
-    /// The timestamp lies outside the topic's window around now.
+    /// The timestamp violates `message.timestamp.before.max.ms` or `message.timestamp.after.max.ms`.
     TimestampRange {
-        /// The record's.
         timestamp: Timestamp,
-        /// As the record has it, before offsets are given.
+        /// The record's offset as sent, before offsets are assigned.
         offset: Offset,
     },
-    /// The producer claims LogAppendTime, which is not its to claim.
+    /// The producer set LogAppendTime, which only the broker may set.
     LogAppendTime,
 }
 
@@ -211,16 +211,16 @@ pub fn validate(records: &[u8], rules: &ValidateRules, scratch: &mut Scratch) ->
     walk.verdict(codec)
 }
 
-/// Whether the topic compresses otherwise than this batch, so that it must be repacked if it is valid. Looks at the
-/// header alone, so that `rewrite` can be made a job at once.
+/// Whether the topic's codec differs from the batch's, so that a valid batch must be recompressed. Reads only
+/// the header, so that the caller can start `rewrite` as a job at once.
 #[must_use]
 pub fn must_repack(records: &[u8], rules: &ValidateRules) -> bool {
     let codec = BatchView::parse(records).ok().and_then(|batch| batch.codec().ok());
     codec.is_some_and(|codec| target_of(codec, rules) != codec)
 }
 
-/// Checks as `validate` does, and gives the batch out in the topic's compression and timestamp type. The verdict is that
-/// of the new bytes; its `rewrite` says `Nothing`.
+/// Validates the batch, and returns it in the topic's compression and timestamp type. The verdict describes
+/// the new bytes, so its `rewrite` is `Nothing`.
 pub fn rewrite(
     records: &[u8],
     rules: &ValidateRules,
@@ -229,7 +229,7 @@ pub fn rewrite(
     let (batch, codec) = check_header(records, rules)?;
     let target = rules.target.unwrap_or(Compression::new(codec));
     if target.codec() == codec {
-        // Nothing asks for it, so it may not let pass what would be refused without it.
+        // No recompression is needed, so rewriting must not accept a batch that `validate` rejects.
         validate(records, rules, scratch)?;
     }
     let mut builder = BatchBuilder::new(Offset::ZERO)
@@ -260,7 +260,7 @@ fn check_header<'a>(records: &'a [u8], rules: &ValidateRules) -> Result<(BatchVi
         return Err(Reject::Invalid(Invalid::OldFormat));
     }
     let early = rules.produce_version < 7;
-    // The codec's bits lie within even the shortest frame.
+    // Even the shortest frame contains the codec bits.
     if early && records[22] & 7 == Codec::Zstd as u8 {
         return Err(Reject::ZstdTooEarly);
     }
@@ -298,7 +298,8 @@ fn check_header<'a>(records: &'a [u8], rules: &ValidateRules) -> Result<(BatchVi
     Err(Reject::Invalid(invalid))
 }
 
-/// The frame at the front of `bytes`: total length and magic. `None` when no whole one is there, which is no error.
+/// Returns the total length and magic of the first batch in `bytes`. An incomplete batch gives `None`, not an
+/// error.
 fn frame(bytes: &[u8]) -> Result<Option<(usize, i8)>, Reject> {
     const LENGTH_MIN: i32 = 14;
     let Some(&[_, _, _, _, _, _, _, _, l0, l1, l2, l3]) = bytes.first_chunk::<LOG_OVERHEAD>() else {
@@ -320,7 +321,7 @@ fn target_of(codec: Codec, rules: &ValidateRules) -> Codec {
     rules.target.map_or(codec, Compression::codec)
 }
 
-/// Kafka reads the sizes of uncompressed records outside of what it guards.
+/// Kafka reads an uncompressed record's length outside the code that maps failures to INVALID_RECORD.
 fn invalid_plain_record(error: RecordError) -> Reject {
     match error {
         RecordError::SizeOverlong => Reject::Unknown(Unknown::RecordSize),
@@ -342,7 +343,8 @@ impl From<WalkError> for Reject {
     }
 }
 
-/// Unpacks the whole batch and walks it strictly; `take` gets each record and its timestamp until one is refused.
+/// Decompresses the whole batch and parses it strictly. `take` gets each record and its timestamp until a
+/// record is rejected.
 fn walk_whole<'a>(
     batch: &BatchView<'a>,
     codec: Codec,
@@ -375,7 +377,7 @@ fn walk_whole<'a>(
                 }
                 continue;
             }
-            // What is missing is what the codec did not give.
+            // The record is truncated because decompression failed. That error is returned below.
             Err(RecordError::Truncated) if unpacked.is_err() => {}
             Err(error) if codec == Codec::None => result = Err(invalid_plain_record(error)),
             Err(error) => result = Err(invalid_record(error)),
@@ -388,7 +390,7 @@ fn walk_whole<'a>(
     unpacked.map_err(|error| WalkError::Unpack(error).into())
 }
 
-/// What a walk over the records gathers.
+/// Checks a batch's records one by one, and collects the results.
 struct Walk<'r> {
     rules: &'r ValidateRules,
     batch_size: usize,
@@ -396,7 +398,7 @@ struct Walk<'r> {
     batch_type: TimestampType,
     base_timestamp: i64,
     header_max_timestamp: Timestamp,
-    /// Records seen.
+    /// The number of records checked so far.
     seen: i32,
     max_timestamp: i64,
     max_timestamp_delta: i32,

@@ -1,4 +1,4 @@
-//! Counts what the current thread allocates.
+//! Counts the current thread's allocations.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -20,7 +20,7 @@ fn count(size: usize) {
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size());
-        // SAFETY: the caller's promise about `layout` is passed on.
+        // SAFETY: the caller upholds the contract for `layout`.
         unsafe { System.alloc(layout) }
     }
 
@@ -39,7 +39,7 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static COUNTING: Counting = Counting;
 
-/// Runs `work` and tells how many allocations it made and of how many bytes together.
+/// Runs `work`. Also returns the number of its allocations and their total size.
 pub fn counted<T>(work: impl FnOnce() -> T) -> (T, usize, usize) {
     let before = ALLOCATED.get();
     let value = work();

@@ -1,11 +1,11 @@
-//! Compares what `Debug` shows of a generated value with Kafka's JSON of the same value, by the message's table.
+//! Compares a decoded message's `Debug` output with Kafka's JSON for it, guided by the schema table.
 
 use serde_json::Value;
 
 use protocol_codegen::names::field_name;
 use protocol_codegen::schema::{Field, Message, Struct, Type};
 
-/// Panics where the value shown in `text` is not `json`.
+/// Panics if the value in `text` differs from `json`.
 pub fn compare(text: &str, json: &Value, message: &Message, version: i16) {
     let mut cursor = Cursor { text, rest: text, message, version };
     cursor.structure(&message.structs[0], json);
@@ -92,7 +92,7 @@ impl<'t> Cursor<'t> {
                 _ => Value::from(number(default.unwrap_or("0"))),
             },
         };
-        // Records that are never null are empty rather than null with us.
+        // Our default for a non-nullable records field is empty, not null.
         let value = if value.is_null() && !optional { Value::from("") } else { value };
         self.value(&field.ty, optional, &value);
     }

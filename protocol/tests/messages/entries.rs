@@ -1,11 +1,11 @@
-//! Every message as a row of plain functions.
+//! A table of all messages, with type-erased functions for each.
 
 use protocol::{DecodeError, EncodeError, Message, Reader};
 
-/// How many bytes were not read, and what was encoded.
+/// The number of unread bytes, and the re-encoded message.
 pub type Again = (usize, Result<Vec<u8>, EncodeError>);
 
-/// What can be done with any message.
+/// The versions and the codec of one message.
 pub struct Entry {
     pub family: &'static str,
     pub name: &'static str,
@@ -14,11 +14,11 @@ pub struct Entry {
     pub flexible: fn(i16) -> bool,
     /// Decodes and drops.
     pub decode: fn(&[u8], i16) -> Result<(), DecodeError>,
-    /// Decodes and encodes; also the bytes not read.
+    /// Decodes and re-encodes.
     pub again: fn(&[u8], i16) -> Result<Again, DecodeError>,
-    /// Decodes, and shows the value.
+    /// Decodes, and formats the value with `Debug`.
     pub debug: fn(&[u8], i16) -> Result<String, DecodeError>,
-    /// Encodes a fresh object.
+    /// Encodes the default value.
     pub fresh: fn(i16) -> Result<Vec<u8>, EncodeError>,
 }
 
@@ -52,7 +52,7 @@ macro_rules! entries {
 
 protocol::for_each_message!(entries);
 
-/// The row of a message.
+/// Finds a message by name.
 pub fn find(name: &str) -> &'static Entry {
     ENTRIES.iter().find(|entry| entry.name == name).unwrap_or_else(|| panic!("no message {name}"))
 }

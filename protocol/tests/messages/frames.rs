@@ -8,7 +8,7 @@ use protocol::header::{RequestHeader, put_request_header, put_response_header, r
 
 use crate::{data, entries, hex, unhex};
 
-/// One request and what answered it, header included, size not.
+/// A request and its response, with headers but without size prefixes.
 pub struct Exchange {
     pub client: String,
     pub key: ApiKey,

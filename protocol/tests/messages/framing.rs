@@ -1,4 +1,5 @@
-//! Records with the frames around them, as Kafka's own serialisers wrote them, and rules that only single messages show.
+//! Framed metadata and coordinator records as Kafka serialises them, and encoding rules of individual
+//! messages.
 
 use protocol::api::{self, ApiKey};
 use protocol::client::fetch::{FetchRequest, ReplicaState};
@@ -99,14 +100,14 @@ fn api_table_and_messages_name_the_same_versions() {
 fn a_value_that_the_version_cannot_carry_is_an_error_unless_it_may_be_dropped() {
     let mut request = FetchRequest { replica_id: 3, rack_id: "r".into(), ..Default::default() };
     assert_eq!(request.encode(&mut Vec::new(), 14), Ok(()));
-    // The rack may be dropped.
+    // `rack_id` is ignorable.
     assert_eq!(request.encode(&mut Vec::new(), 10), Ok(()));
     assert_eq!(request.encode(&mut Vec::new(), 15), Err(EncodeError::Unsupported("replica_id")));
     request.replica_id = -1;
     request.replica_state = ReplicaState { replica_id: 3, replica_epoch: 1 };
     assert_eq!(request.encode(&mut Vec::new(), 15), Ok(()));
     assert_eq!(request.encode(&mut Vec::new(), 14), Err(EncodeError::Unsupported("replica_state")));
-    // All topics are asked for by null from version 1 on, and by none in version 0.
+    // A request for all topics has a null array from v1 on, and an empty array in v0.
     let all = MetadataRequest { topics: None, ..Default::default() };
     assert_eq!(all.encode(&mut Vec::new(), 1), Ok(()));
     assert_eq!(all.encode(&mut Vec::new(), 0), Err(EncodeError::Null("topics")));
@@ -122,16 +123,16 @@ fn tags_are_read_as_kafka_reads_them() {
         FetchRequest::decode(&mut Reader::new(&bytes), version).map(FetchRequest::into_owned)
     };
     let cluster_id = |version, tags| read(version, tags).map(|request| request.cluster_id);
-    // Unknown ones are skipped, in any order.
+    // Unknown tags are skipped, in any order.
     assert_eq!(cluster_id(15, &[2, 9, 3, 1, 2, 3, 0, 2, 2, b'a']), Ok(Some("a".into())));
-    // The last of equal ones counts.
+    // The last duplicate of a tag wins.
     assert_eq!(cluster_id(15, &[2, 0, 2, 2, b'a', 0, 2, 2, b'b']), Ok(Some("b".into())));
-    // The size of a known one does not.
+    // The size of a known tag is ignored.
     assert_eq!(cluster_id(15, &[1, 0, 99, 2, b'a']), Ok(Some("a".into())));
-    // One of a later version is refused.
+    // A tag of a later version is rejected.
     let state = [1, 1, 13, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0];
     assert_eq!(read(14, &state), Err(DecodeError::InvalidTag));
     assert_eq!(read(15, &state).unwrap().replica_state, ReplicaState { replica_id: 1, replica_epoch: 2 });
-    // A size beyond the end is refused.
+    // A size beyond the end of the input is rejected.
     assert_eq!(cluster_id(15, &[1, 9, 3, 1, 2]), Err(DecodeError::UnexpectedEnd));
 }

@@ -6,7 +6,6 @@ use bodies::Tables;
 
 use crate::{data, debug, entries, hex, unhex};
 
-/// One body.
 pub struct Golden {
     pub name: String,
     pub version: i16,
@@ -15,7 +14,6 @@ pub struct Golden {
     pub json: String,
 }
 
-/// All bodies.
 pub fn golden() -> Vec<Golden> {
     let text = data("codec.txt.gz");
     let mut name = "";

@@ -1,4 +1,4 @@
-//! Bytes that are no message: every decoder refuses or reads them without panic and without large allocation.
+//! Malformed input: every decoder rejects or decodes it without a panic or a large allocation.
 
 use bodies::{Tables, random};
 use protocol::Rng;
@@ -7,8 +7,8 @@ use crate::allocation::counted;
 use crate::entries::{ENTRIES, Entry};
 use crate::{entries, golden};
 
-/// What decoding `len` bytes may allocate in all: a few structs of Rust for each byte, since the smallest elements on
-/// the wire have one byte, and what arrays reserve before their first element is read.
+/// The allocation limit for decoding `len` bytes: a few Rust structs per byte, because the smallest wire
+/// element has one byte, plus the initial capacity of arrays.
 fn allocated_max(len: usize) -> usize {
     64 * len + 3 * 64 * 1024
 }
@@ -48,7 +48,7 @@ fn flipped_bits_never_panic_and_what_decodes_can_be_encoded_again() {
             bytes[bit / 8] ^= 1 << (bit % 8);
             if decode(entry, &bytes, one.version) && rng.one_in(8) {
                 let (_, encoded) = (entry.again)(&bytes, one.version).unwrap();
-                // A string grows when its bytes are no UTF-8, which may make it too long; nothing else may fail.
+                // Encoding could fail only if replacing invalid UTF-8 made a string too long.
                 let encoded = encoded.unwrap();
                 let (rest, twice) = (entry.again)(&encoded, one.version).unwrap();
                 assert_eq!((rest, twice), (0, Ok(encoded)), "{} v{}", one.name, one.version);
@@ -87,7 +87,7 @@ fn huge_counts_over_long_bodies_reserve_little() {
         let mut bytes = random::body(&tables[entry.name], version, &mut rng);
         let valid = bytes.len();
         bytes.resize(valid + 300_000, 0xff);
-        // Every position in turn holds the largest count that the bytes left allow, and one that they do not.
+        // At each position, try counts that just fit the remaining bytes and a count that exceeds them.
         for at in 0..valid.min(64) {
             for count in [[0x80, 0xa0, 0x12, 0x80], [0x00, 0x04, 0x90, 0x00], [0x7f, 0xff, 0xff, 0xff]] {
                 let kept: [u8; 4] = bytes[at..at + 4].try_into().unwrap();

@@ -1,4 +1,4 @@
-//! The hot path: views agree with full decoding and allocate nothing; writers write what full encoding writes.
+//! The hot path: views agree with full decoding and do not allocate, and writers agree with full encoding.
 
 use bodies::{Tables, random};
 use protocol::client::describe_configs::DescribeConfigsResponse;

@@ -1,8 +1,8 @@
-//! Tests that treat every message alike: Kafka's own encodings, captured traffic, random and hostile bytes, and a second
-//! implementation.
+//! Tests that treat every message alike: Kafka's own encodings, captured traffic, random and hostile bytes,
+//! and a second implementation.
 //!
-//! They know messages by the list in `protocol::for_each_message` and the tables in `protocol/schema`, from which the crate
-//! `bodies` makes random ones; what is compared are bytes that Kafka wrote.
+//! The messages come from `protocol::for_each_message`, and the crate `bodies` generates random bodies from
+//! `protocol/schema`. The golden bytes were written by Kafka.
 
 mod allocation;
 mod debug;
@@ -19,7 +19,7 @@ use std::fs;
 use std::io::Read;
 use std::path::Path;
 
-/// A file of `tests/data`, unpacked.
+/// Reads and decompresses a file of `tests/data`.
 fn data(name: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name);
     let mut text = String::new();

@@ -1,5 +1,5 @@
-//! A second opinion: the crate `kafka-protocol` reads what we write, and writes what we read, wherever it knows the
-//! message and the version. (Two control records it refuses in every version, LeaderChangeMessage and VotersRecord, are left out.)
+//! Compares our codec with the crate `kafka-protocol`, for every message and version that both support.
+//! LeaderChangeMessage and VotersRecord are left out, because that crate rejects them in every version.
 
 use bodies::{Tables, random};
 use kafka_protocol::protocol::{Decodable, Encodable, Message};
@@ -7,12 +7,12 @@ use protocol::Rng;
 
 use crate::{entries, hex};
 
-/// A message as that crate knows it.
+/// A message's codec in `kafka-protocol`.
 struct Peer {
     name: &'static str,
     first: i16,
     last: i16,
-    /// Decodes and encodes; also the bytes not read.
+    /// Decodes and re-encodes. Also returns the number of unread bytes.
     again: fn(&[u8], i16) -> (usize, Vec<u8>),
 }
 

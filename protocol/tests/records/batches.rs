@@ -1,4 +1,4 @@
-//! Batches that Apache Kafka and four clients wrote, against what Kafka's own tools say is in them.
+//! Parses batches that Apache Kafka and four clients wrote, and compares with the output of Kafka's tools.
 
 use crate::golden::{self, Golden};
 use protocol::compress::{Codec, Scratch, decompress};
@@ -155,7 +155,7 @@ fn records_of_every_codec_say_what_kafka_says() {
                 assert_eq!(value, &golden::base64(&expected[1]), "{name}");
             }
         }
-        // The stream that holds nothing sees the same.
+        // The streaming reader returns the same fields.
         let mut stream = RecordStream::new(&batch, golden.codec(), 1 << 20, i32::MAX, &mut scratch);
         for record in &records {
             let partial = stream.next_record().unwrap().unwrap();

@@ -1,11 +1,11 @@
-//! Every codec there and back, and against bytes that were not written by one.
+//! Round trips and corrupt input for every compression codec.
 
 use protocol::Rng;
 use protocol::compress::{Codec, Compression, Scratch, UnpackError, compress, decompress};
 
 const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 
-/// Some text, some noise, some runs: what codecs take different paths for.
+/// Mixes text, random bytes and runs, which take different paths in the codecs.
 fn sample(rng: &mut Rng, size: usize) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(size + 300);
     while bytes.len() < size {
@@ -125,7 +125,7 @@ fn flipped_bits_and_noise_never_panic_or_pass_the_budget() {
         for _ in 0..600 {
             let mut noise = vec![0; rng.below(200) as usize];
             rng.fill(&mut noise);
-            // Behind a good beginning, noise gets further.
+            // A valid prefix gets the random bytes past the header checks.
             let keep = rng.below(24).min(packed.len() as u64) as usize;
             let bytes = [&packed[..keep], &noise[..]].concat();
             let mut out = Vec::new();
@@ -171,13 +171,13 @@ fn snappy_is_read_framed_bare_and_concatenated() {
     compress(Compression::new(Codec::Snappy), b"one ", &mut framed);
     compress(Compression::new(Codec::Snappy), b"two", &mut framed);
     assert_eq!(unpack(Codec::Snappy, &framed, 100, &mut scratch).unwrap(), b"one two");
-    // A size cut short ends the stream; a block cut short does not.
+    // A truncated size ends the stream, but a truncated block is corrupt.
     let whole = framed.len();
     framed.extend_from_slice(&[0, 0, 0]);
     assert_eq!(unpack(Codec::Snappy, &framed, 100, &mut scratch).unwrap(), b"one two");
     assert_eq!(unpack(Codec::Snappy, &framed[..whole - 1], 100, &mut scratch), Err(UnpackError::Corrupt));
     assert_eq!(unpack(Codec::Snappy, b"", 100, &mut scratch), Err(UnpackError::Corrupt));
-    // A claim of 4 GiB in front of nothing is not believed.
+    // A block that declares 4 GiB without the data is rejected.
     let claim = [0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0];
     assert_eq!(unpack(Codec::Snappy, &claim, u64::MAX, &mut scratch), Err(UnpackError::Corrupt));
 }
@@ -188,17 +188,18 @@ fn lz4_frames_are_read_as_far_as_kafka_reads_them() {
     let mut frame = Vec::new();
     compress(Compression::new(Codec::Lz4), &[b'x'; 1000], &mut frame);
     let good = [b'x'; 1000].to_vec();
-    // Whatever follows the end mark is ignored.
+    // Bytes after the end mark are ignored.
     let tail = [&frame[..], b"rubbish"].concat();
     assert_eq!(unpack(Codec::Lz4, &tail, 1000, &mut scratch).as_ref(), Ok(&good));
-    // A wrong header checksum passes in format 0 alone.
+    // A wrong header checksum is accepted only in format 0.
     let mut checksum = frame.clone();
     checksum[6] ^= 1;
     assert_eq!(unpack(Codec::Lz4, &checksum, 1000, &mut scratch), Err(UnpackError::Corrupt));
     let mut out = Vec::new();
     assert_eq!(decompress(Codec::Lz4, 0, &checksum, 1000, &mut scratch, &mut out), Ok(()));
     assert_eq!(out, good);
-    // Linked blocks, a wrong version, reserved bits and a small block size are not read, their checksum aside.
+    // Linked blocks, a wrong version, reserved bits and a small block size are rejected even without the
+    // checksum.
     for (at, bits) in [(4, 0x20), (4, 0x80), (4, 0x01), (4, 0x02), (5, 0x80), (5, 0x01), (5, 0x40)] {
         let mut wrong = frame.clone();
         wrong[at] ^= bits;
@@ -206,7 +207,7 @@ fn lz4_frames_are_read_as_far_as_kafka_reads_them() {
         let read = decompress(Codec::Lz4, 0, &wrong, 1000, &mut scratch, &mut out);
         assert_eq!(read, Err(UnpackError::Corrupt), "{at} {bits}");
     }
-    // A frame by the reference layout, with every option that is stepped over or verified.
+    // A frame from another encoder, with every option that is skipped or verified.
     let info = lz4_flex::frame::FrameInfo::new()
         .block_checksums(true)
         .content_checksum(true)
@@ -256,6 +257,6 @@ fn zstd_frames_follow_one_another_and_nothing_at_all_is_an_empty_stream() {
         unpack(Codec::Zstd, &packed[..packed.len() - 1], 100, &mut scratch),
         Err(UnpackError::Corrupt)
     );
-    // A context that failed is good for the next stream.
+    // The context is reusable after an error.
     assert_eq!(unpack(Codec::Zstd, &packed, 100, &mut scratch).unwrap(), b"one two");
 }

@@ -6,7 +6,7 @@ use protocol::compress::Codec;
 use protocol::records::TimestampType;
 use serde_json::Value;
 
-/// One batch as bytes, and what Kafka says of it.
+/// A batch, and its fields as Kafka decoded them.
 pub struct Golden {
     pub bytes: Vec<u8>,
     pub fields: Value,

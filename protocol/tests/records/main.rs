@@ -1,4 +1,4 @@
-//! Record batches and their codecs, against what Kafka wrote and against what nobody should have.
+//! Tests record batches and compression codecs on Kafka's output and on malformed input.
 
 mod batches;
 mod compress;

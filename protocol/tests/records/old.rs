@@ -1,4 +1,4 @@
-//! Messages of formats 0 and 1 as Kafka wrote them, and as nobody did.
+//! Messages of formats 0 and 1, as Kafka wrote them and corrupted.
 
 use crate::golden::{self, Golden};
 use protocol::Rng;

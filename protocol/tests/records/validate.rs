@@ -1,4 +1,4 @@
-//! What a broker answers to a produced batch: Kafka's outcomes, the surprising ones first of all.
+//! Validation of produced batches gives Kafka's results, including its quirks.
 
 use crate::golden::Golden;
 use protocol::compress::{Codec, Compression, Scratch, decompress};
@@ -29,20 +29,20 @@ fn three(codec: Codec) -> BatchBuilder {
     batch
 }
 
-/// Puts the checksum right after a test has changed something below it.
+/// Recomputes the CRC after a test has changed the batch.
 fn seal(mut batch: Vec<u8>) -> Vec<u8> {
     let crc = crc32c::crc32c(&batch[21..]);
     batch[17..21].copy_from_slice(&crc.to_be_bytes());
     batch
 }
 
-/// Overwrites a field and puts the checksum right.
+/// Overwrites a field and recomputes the CRC.
 fn with(mut batch: Vec<u8>, at: usize, field: &[u8]) -> Vec<u8> {
     batch[at..at + field.len()].copy_from_slice(field);
     seal(batch)
 }
 
-/// A batch with this payload behind the header of `three`.
+/// Builds a batch from the header of `three` and `payload`.
 fn with_payload(codec: u8, payload: &[u8]) -> Vec<u8> {
     let mut batch = three(Codec::None).finish()[..BATCH_OVERHEAD].to_vec();
     batch.extend_from_slice(payload);
@@ -97,7 +97,7 @@ fn framing_is_judged_as_kafka_does() {
     for cut in 0..batch.len() {
         assert_eq!(check(&batch[..cut], &rules()), no_batch, "{cut}");
     }
-    // Bytes behind the batch that begin no other are dropped.
+    // Trailing bytes that begin no further batch are dropped.
     for tail in [&[0; 11][..], &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 50], &[0xff; 8]] {
         let bytes = [&batch[..], tail].concat();
         assert_eq!(check(&bytes, &rules()).unwrap().batch_size, batch.len());
@@ -165,7 +165,7 @@ fn what_kafka_lets_pass_passes() {
     // Reserved attribute bits, untouched as long as nothing else is rewritten.
     let reserved = with(batch.clone(), 21, &[0xff, 0x80]);
     assert_eq!(check(&reserved, &rules()).unwrap().rewrite, Rewrite::Nothing);
-    // The LogAppendTime bit: the batch's max timestamp counts for every record, and the bit is taken away.
+    // With the LogAppendTime bit, the max timestamp applies to every record, and the bit is cleared.
     let claimed = with(batch.clone(), 22, &[8]);
     let verdict = check(&claimed, &rules()).unwrap();
     assert_eq!((verdict.rewrite, verdict.max_timestamp.0), (Rewrite::MaxTimestamp, NOW.0 + 5));
@@ -178,7 +178,7 @@ fn what_kafka_lets_pass_passes() {
     deltas.append_at(7, NOW, None, None, []);
     deltas.append_at(7, NOW, None, None, []);
     assert_eq!(check(&deltas.finish(), &rules()).unwrap().record_count, 2);
-    // A wrong max timestamp is put right.
+    // A wrong max timestamp is corrected.
     let wrong = with(batch, 35, &1i64.to_be_bytes());
     let verdict = check(&wrong, &rules()).unwrap();
     assert_eq!((verdict.rewrite, verdict.max_timestamp.0), (Rewrite::MaxTimestamp, NOW.0 + 5));
@@ -215,12 +215,12 @@ fn a_stream_that_ends_early_is_invalid_and_one_that_breaks_is_unknown() {
         let rubbish = with_payload(*codec as u8, &[0xff; 40]);
         assert_eq!(check(&rubbish, &rules()), undecodable, "{codec:?}");
         let cut = with_payload(*codec as u8, &payload[..payload.len() - 1]);
-        // The lz4 end mark is looked for, too.
+        // The lz4 end mark is required too.
         assert_eq!(check(&cut, &rules()), undecodable, "{codec:?}");
         let empty = with_payload(*codec as u8, b"");
         let expected = if *codec == Codec::Zstd { truncated.clone() } else { undecodable.clone() };
         assert_eq!(check(&empty, &rules()), expected, "{codec:?}");
-        // One record less than promised, one more than promised.
+        // One record fewer than declared, and one more.
         let mut fewer = BatchBuilder::new(Offset::ZERO).compression(Compression::new(*codec));
         fewer.append(NOW, None, None, []);
         let fewer = with_payload(*codec as u8, &fewer.finish()[BATCH_OVERHEAD..]);
@@ -230,7 +230,7 @@ fn a_stream_that_ends_early_is_invalid_and_one_that_breaks_is_unknown() {
         let more = with_payload(*codec as u8, &more.finish()[BATCH_OVERHEAD..]);
         let surplus = Err(Reject::Invalid(Invalid::Record(RecordError::Surplus)));
         assert_eq!(check(&more, &rules()), surplus, "{codec:?}");
-        // Repacking judges the same.
+        // Recompression gives the same errors.
         let plain = ValidateRules { target: Some(Compression::NONE), ..rules() };
         for (bytes, expected) in [
             (rubbish, undecodable.clone()),
@@ -295,12 +295,12 @@ fn timestamps_outside_the_window_name_their_records() {
     let mut old = BatchBuilder::new(Offset::ZERO);
     old.append(Timestamp(NOW.0 - 11), None, None, []);
     assert!(matches!(check(&old.finish(), &narrow), Err(Reject::Records(_))));
-    // No timestamp at all is no timestamp out of range.
+    // A missing timestamp is not out of range.
     let mut none = BatchBuilder::new(Offset::ZERO);
     none.append(Timestamp::NONE, None, None, []);
     let verdict = check(&none.finish(), &narrow).unwrap();
     assert_eq!((verdict.max_timestamp, verdict.rewrite), (Timestamp::NONE, Rewrite::Nothing));
-    // Sums that overflow are judged as Java's are.
+    // Timestamp arithmetic wraps as in Java.
     let mut far = BatchBuilder::new(Offset::ZERO);
     far.append(Timestamp(i64::MIN), None, None, []);
     assert!(matches!(check(&far.finish(), &narrow), Err(Reject::Records(_))));
@@ -384,7 +384,7 @@ fn hostile_batches_never_panic() {
             let covered = bit / 8 >= 17 && !(8..16).contains(&(bit / 8));
             let verdict = validate(&bytes, &rules(), &mut scratch);
             assert!(!covered || verdict.is_err(), "the checksum covers bit {bit}");
-            // The same with the checksum put right: whatever it is, it is an answer.
+            // With a valid CRC any result is acceptable, but no panic.
             let bytes = seal(bytes);
             for rules in &all_rules {
                 let _ = validate(&bytes, rules, &mut scratch);

@@ -1,5 +1,5 @@
-//! Odd batches that Apache Kafka 4.4.0 was sent, with its answers and what it stored: the same must come of them here.
-//! `client`'s example `verdicts` makes the table.
+//! Replays unusual batches that were sent to Apache Kafka 4.4.0, and expects the same errors and stored
+//! bytes. The `verdicts` example of the `client` crate records them.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -57,7 +57,7 @@ fn hex(text: &str) -> Vec<u8> {
     text.as_bytes().chunks(2).map(|pair| digit(pair[0]) << 4 | digit(pair[1])).collect()
 }
 
-/// The error code that a broker makes of a rejection.
+/// Maps a rejection to the broker's error code.
 fn code(reject: &Reject) -> i16 {
     match reject {
         Reject::Corrupt(_) => 2,
@@ -75,9 +75,9 @@ fn code(reject: &Reject) -> i16 {
     }
 }
 
-/// What would be appended at the place where Kafka appended it.
+/// Returns the bytes that we would append, with the offset and leader epoch that Kafka assigned.
 fn to_store(case: &Case<'_>, verdict: Verdict, at: &BatchView<'_>, scratch: &mut Scratch) -> Vec<u8> {
-    // The broker's clock went on between the request and its stamp.
+    // Kafka's append time is later than the recorded time of the request.
     let rules = match case.rules.timestamp_type {
         TimestampType::CreateTime => case.rules,
         TimestampType::LogAppendTime => ValidateRules { now: at.max_timestamp(), ..case.rules },
@@ -96,7 +96,7 @@ fn to_store(case: &Case<'_>, verdict: Verdict, at: &BatchView<'_>, scratch: &mut
     bytes
 }
 
-/// A batch with what its codec may write differently taken out: length and checksum gone, records unpacked.
+/// Removes the differences between compressors: drops length and CRC, and decompresses the records.
 fn comparable(bytes: &[u8], scratch: &mut Scratch) -> Vec<u8> {
     let batch = BatchView::parse(bytes).unwrap();
     assert_eq!(batch.total_len(), bytes.len());
@@ -116,7 +116,7 @@ fn batches_meet_the_fate_they_meet_in_kafka() {
     let (mut seen, mut differing) = (BTreeMap::new(), Vec::new());
     for line in text.lines() {
         let case = Case::parse(line);
-        // TRANSACTIONAL_ID_AUTHORIZATION_FAILED comes before a batch is looked at.
+        // Kafka authorizes the transactional id before it validates the batch.
         if case.code == 53 {
             continue;
         }

@@ -1,5 +1,4 @@
-//! Records walked while they are unpacked: what is learned does not depend on where the codec's pieces begin and end, and
-//! is what a walk over the whole learns.
+//! `RecordStream` agrees with the full parser, wherever the chunk boundaries fall.
 
 use protocol::compress::{Codec, Compression, Scratch, compress};
 use protocol::records::{
