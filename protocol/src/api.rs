@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_key_is_found_by_its_number_and_no_other_number_is_one() {
+    fn only_known_numbers_convert_to_api_keys() {
         assert_eq!(ApiKey::all().len(), 91);
         let found = (i16::MIN..=i16::MAX).filter_map(|code| ApiKey::try_from(code).ok());
         assert!(found.eq(ApiKey::all().iter().map(|info| info.key)));

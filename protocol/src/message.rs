@@ -25,7 +25,7 @@ pub trait Message<'a>: Sized {
     fn set_throttle_time_ms(&mut self, _ms: i32) {}
 
     /// Visits every error code of a response, top-level and nested, including NONE.
-    fn each_error_code(&self, _see: &mut dyn FnMut(i16)) {}
+    fn each_error_code(&self, _visit: &mut dyn FnMut(i16)) {}
 }
 
 /// Links a request to its API key and response type.

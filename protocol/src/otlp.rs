@@ -46,13 +46,13 @@ pub struct Point<'a, 'l> {
 }
 
 /// Visits every data point in `data`. The points visited before an error remain valid.
-pub fn read<'a>(data: &'a [u8], see: &mut impl FnMut(Point<'a, '_>)) -> Result<(), Malformed> {
+pub fn read<'a>(data: &'a [u8], visit: &mut impl FnMut(Point<'a, '_>)) -> Result<(), Malformed> {
     for field in Fields(data) {
         let (1, Field::Bytes(metrics)) = field? else { continue };
         let mut resource = Vec::new();
         for field in Fields(metrics) {
-            let (1, Field::Bytes(who)) = field? else { continue };
-            for field in Fields(who) {
+            let (1, Field::Bytes(resource_bytes)) = field? else { continue };
+            for field in Fields(resource_bytes) {
                 maybe_attribute(field?, 1, &mut resource)?;
             }
         }
@@ -60,7 +60,7 @@ pub fn read<'a>(data: &'a [u8], see: &mut impl FnMut(Point<'a, '_>)) -> Result<(
             let (2, Field::Bytes(scope)) = field? else { continue };
             for field in Fields(scope) {
                 let (2, Field::Bytes(metric)) = field? else { continue };
-                read_metric(metric, &resource, see)?;
+                read_metric(metric, &resource, visit)?;
             }
         }
     }
@@ -70,7 +70,7 @@ pub fn read<'a>(data: &'a [u8], see: &mut impl FnMut(Point<'a, '_>)) -> Result<(
 fn read_metric<'a>(
     metric: &'a [u8],
     resource: &[Attribute<'a>],
-    see: &mut impl FnMut(Point<'a, '_>),
+    visit: &mut impl FnMut(Point<'a, '_>),
 ) -> Result<(), Malformed> {
     let (mut name, mut data) = ("", None);
     for field in Fields(metric) {
@@ -84,7 +84,7 @@ fn read_metric<'a>(
     }
     let Some((kind, data)) = data else { return Ok(()) };
     if kind == Kind::Spread {
-        see(Point { name, kind, value: 0.0, attributes: &[], resource });
+        visit(Point { name, kind, value: 0.0, attributes: &[], resource });
         return Ok(());
     }
     let mut attributes = Vec::new();
@@ -100,7 +100,7 @@ fn read_metric<'a>(
             }
         }
         if let Some(value) = value {
-            see(Point { name, kind, value, attributes: &attributes, resource });
+            visit(Point { name, kind, value, attributes: &attributes, resource });
         }
     }
     Ok(())
@@ -230,7 +230,7 @@ mod tests {
     use super::*;
     use crate::Rng;
 
-    fn seen(data: &[u8]) -> (String, Result<(), Malformed>) {
+    fn decode(data: &[u8]) -> (String, Result<(), Malformed>) {
         let mut all = String::new();
         let result = read(data, &mut |point: Point<'_, '_>| {
             let Point { name, kind, value, attributes, resource } = point;
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn values_come_with_what_they_are_of_and_who_has_measured_them() {
+    fn data_points_carry_their_attributes_and_resource() {
         // Data before the name, numbers as values and as attributes, and fields that nobody knows.
         let int = [&[6 << 3 | 1][..], &(-3_i64).to_le_bytes()].concat();
         let number = field(7, &[&field(1, &[b"n"]), &field(2, &[&[3 << 3, 7]])]);
@@ -256,24 +256,24 @@ a.sum Sum { is_delta: true, is_monotonic: true } 1 [("node_id", "1")] [("group_i
 a.odd Sum { is_delta: false, is_monotonic: false } -3 [("n", "7")] [("group_id", "g")]
 a.spread Spread 0 [] [("group_id", "g")]
 "#;
-        assert_eq!(seen(&measured(&[("group_id", "g")], &metrics)), (expected.to_owned(), Ok(())));
+        assert_eq!(decode(&measured(&[("group_id", "g")], &metrics)), (expected.to_owned(), Ok(())));
     }
 
     #[test]
-    fn whatever_is_cut_or_changed_is_read_or_refused() {
+    fn malformed_metrics_data_is_rejected_without_a_panic() {
         let node: &[_] = &[("node_id", "1")];
         let whole = measured(&[("group_id", "g")], &[gauge("a", &[(node, 2.5)]), sum("b", &[(node, 1.0)])]);
         for len in 1..whole.len() {
-            assert_eq!(seen(&whole[..len]).1, Err(Malformed), "cut at {len}");
+            assert_eq!(decode(&whole[..len]).1, Err(Malformed), "cut at {len}");
         }
         let mut rng = Rng::new(1);
         for _ in 0..20_000 {
             let mut changed = whole.clone();
             let at = rng.below(changed.len() as u64) as usize;
             changed[at] = rng.next_u64() as u8;
-            let _ = seen(&changed);
+            let _ = decode(&changed);
         }
         let many = attributes(1, &[("a", ""); ATTRIBUTES_MAX + 1]);
-        assert_eq!(seen(&field(1, &[&field(1, &[&many])])).1, Err(Malformed));
+        assert_eq!(decode(&field(1, &[&field(1, &[&many])])).1, Err(Malformed));
     }
 }

@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_come_back_and_sizes_are_foretold() {
+    fn varints_round_trip_with_the_predicted_size() {
         let mut rng = crate::Rng::new(3);
         for round in 0..20_000 {
             let value = rng.next_u64() as i64 >> (round % 64);
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn overlong_runs_are_refused_and_surplus_bits_dropped() {
+    fn overlong_varints_are_rejected_and_overflow_bits_dropped() {
         assert_eq!(read_varint(&[0x80, 0x80, 0x80, 0x80, 0x80, 0x00]), None);
         assert_eq!(read_varint(&[0xff, 0xff, 0xff, 0xff, 0x7f]), Some((i32::MIN, 5)));
         assert_eq!(read_varint(&[0x80, 0x00]), Some((0, 2)));

@@ -123,7 +123,7 @@ impl<'a, T: View<'a>> Iterator for Iter<'a, T> {
     fn next(&mut self) -> Option<T> {
         self.array.count = self.array.count.checked_sub(1)?;
         let element = T::read(&mut self.reader, self.array.version);
-        debug_assert!(element.is_ok(), "the array was walked when it was decoded");
+        debug_assert!(element.is_ok(), "the array was validated when it was decoded");
         element.ok()
     }
 

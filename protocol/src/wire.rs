@@ -609,7 +609,7 @@ mod tests {
     }
 
     #[test]
-    fn string_above_the_limit_is_refused_on_both_ways() {
+    fn oversized_string_fails_to_encode_and_to_decode() {
         let long = "x".repeat(32_768);
         assert_eq!(put_string(&mut Vec::new(), &long, true), Err(EncodeError::TooLong));
         let mut out = Vec::new();
@@ -619,7 +619,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_string_is_read_can_be_written() {
+    fn every_decoded_string_can_be_encoded() {
         for (size, is_good) in [(10_922, true), (10_923, false), (32_767, false)] {
             let mut bytes = (size as i16).to_be_bytes().to_vec();
             bytes.resize(2 + size, 0xff);
@@ -633,7 +633,7 @@ mod tests {
     }
 
     #[test]
-    fn array_count_above_the_bytes_left_is_refused() {
+    fn array_count_above_the_remaining_bytes_is_rejected() {
         let bytes = [0, 0, 0, 3, 1, 2];
         assert_eq!(Reader::new(&bytes).array(false, 1, Reader::i8), Err(DecodeError::InvalidLength));
         let bytes = [0, 0, 0, 2, 1, 2];
@@ -659,7 +659,7 @@ mod tests {
     }
 
     #[test]
-    fn tag_values_of_any_size_get_the_right_size_before_them() {
+    fn tagged_field_of_any_size_has_the_right_size_prefix() {
         for size in [0, 1, 127, 128, 16_383, 16_384, 70_000] {
             let mut out = vec![9];
             let tags = Tags::begin(&mut out);

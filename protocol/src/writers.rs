@@ -15,15 +15,18 @@ use crate::wire::{
 
 /// The number of topics, and of the current topic's partitions, that are still to be written.
 #[derive(Debug)]
-struct Open {
+struct Remaining {
     topics: usize,
     partitions: usize,
     flexible: bool,
 }
 
-impl Open {
+impl Remaining {
     fn begin_topic(&mut self, out: &mut Vec<u8>, partitions: usize) -> Result<(), EncodeError> {
-        debug_assert!(self.topics > 0 && self.partitions == 0, "topics and partitions come as announced");
+        debug_assert!(
+            self.topics > 0 && self.partitions == 0,
+            "topics and partitions match the declared count"
+        );
         self.topics -= 1;
         self.partitions = partitions;
         put_length(out, partitions, self.flexible)?;
@@ -35,7 +38,7 @@ impl Open {
 
     /// Ends a partition, and after the last partition its topic. The partition's tags are written already.
     fn end_partition(&mut self, out: &mut Vec<u8>) {
-        debug_assert!(self.partitions > 0, "topics and partitions come as announced");
+        debug_assert!(self.partitions > 0, "topics and partitions match the declared count");
         self.partitions -= 1;
         if self.partitions == 0 {
             self.end_struct(out);
@@ -55,7 +58,7 @@ impl Open {
 pub struct FetchResponseWriter {
     version: i16,
     throttle_at: usize,
-    open: Open,
+    remaining: Remaining,
 }
 
 /// One partition of a Fetch response, without its records. The defaults are those of
@@ -110,7 +113,11 @@ impl FetchResponseWriter {
             put_i32(out, session_id);
         }
         put_length(out, topics_count, flexible)?;
-        Ok(Self { version, throttle_at, open: Open { topics: topics_count, partitions: 0, flexible } })
+        Ok(Self {
+            version,
+            throttle_at,
+            remaining: Remaining { topics: topics_count, partitions: 0, flexible },
+        })
     }
 
     /// Changes the throttle time of a body begun in `out`.
@@ -130,9 +137,9 @@ impl FetchResponseWriter {
         if self.version >= 13 {
             put_uuid(out, topic_id);
         } else {
-            put_string(out, name, self.open.flexible)?;
+            put_string(out, name, self.remaining.flexible)?;
         }
-        self.open.begin_topic(out, partitions_count)
+        self.remaining.begin_topic(out, partitions_count)
     }
 
     /// Writes a partition without its `records_size` bytes of records (`None` is null). Returns the position
@@ -141,20 +148,22 @@ impl FetchResponseWriter {
     pub fn partition(
         &mut self,
         out: &mut Vec<u8>,
-        row: &FetchRow<'_>,
+        partition: &FetchRow<'_>,
         records_size: Option<usize>,
     ) -> Result<usize, EncodeError> {
-        let flexible = self.open.flexible;
-        put_i32(out, row.partition_index);
-        put_i16(out, row.error_code);
-        put_i64(out, row.high_watermark);
-        put_i64(out, row.last_stable_offset);
+        let flexible = self.remaining.flexible;
+        put_i32(out, partition.partition_index);
+        put_i16(out, partition.error_code);
+        put_i64(out, partition.high_watermark);
+        put_i64(out, partition.last_stable_offset);
         if self.version >= 5 {
-            put_i64(out, row.log_start_offset);
+            put_i64(out, partition.log_start_offset);
         }
-        put_array_opt(out, row.aborted_transactions, flexible, |out, one| one.encode(out, self.version))?;
+        put_array_opt(out, partition.aborted_transactions, flexible, |out, one| {
+            one.encode(out, self.version)
+        })?;
         if self.version >= 11 {
-            put_i32(out, row.preferred_read_replica);
+            put_i32(out, partition.preferred_read_replica);
         }
         match records_size {
             Some(size) => put_length(out, size, flexible)?,
@@ -163,25 +172,28 @@ impl FetchResponseWriter {
         let records_at = out.len();
         if flexible {
             let tags = Tags::begin(out);
-            if row.diverging_epoch != fetch::EpochEndOffset::default() {
-                tags.put(out, 0, |out| row.diverging_epoch.encode(out, self.version))?;
+            if partition.diverging_epoch != fetch::EpochEndOffset::default() {
+                tags.put(out, 0, |out| partition.diverging_epoch.encode(out, self.version))?;
             }
-            if row.current_leader != fetch::LeaderIdAndEpoch::default() {
-                tags.put(out, 1, |out| row.current_leader.encode(out, self.version))?;
+            if partition.current_leader != fetch::LeaderIdAndEpoch::default() {
+                tags.put(out, 1, |out| partition.current_leader.encode(out, self.version))?;
             }
-            if row.snapshot_id != fetch::SnapshotId::default() {
-                tags.put(out, 2, |out| row.snapshot_id.encode(out, self.version))?;
+            if partition.snapshot_id != fetch::SnapshotId::default() {
+                tags.put(out, 2, |out| partition.snapshot_id.encode(out, self.version))?;
             }
         }
-        self.open.end_partition(out);
+        self.remaining.end_partition(out);
         Ok(records_at)
     }
 
     /// Ends the body. Endpoints of leaders are carried from version 16 on.
     #[inline]
     pub fn end(self, out: &mut Vec<u8>, endpoints: &[fetch::NodeEndpoint<'_>]) -> Result<(), EncodeError> {
-        debug_assert!(self.open.topics == 0 && self.open.partitions == 0, "all that was announced came");
-        if self.open.flexible {
+        debug_assert!(
+            self.remaining.topics == 0 && self.remaining.partitions == 0,
+            "all declared entries were written"
+        );
+        if self.remaining.flexible {
             let tags = Tags::begin(out);
             if self.version >= 16 && !endpoints.is_empty() {
                 tags.put(out, 0, |out| {
@@ -197,7 +209,7 @@ impl FetchResponseWriter {
 #[derive(Debug)]
 pub struct ProduceResponseWriter {
     version: i16,
-    open: Open,
+    remaining: Remaining,
 }
 
 /// One partition of a Produce response. The defaults are those of [`produce::PartitionProduceResponse`].
@@ -234,7 +246,7 @@ impl ProduceResponseWriter {
     pub fn begin(out: &mut Vec<u8>, version: i16, topics_count: usize) -> Result<Self, EncodeError> {
         let flexible = version >= 9;
         put_length(out, topics_count, flexible)?;
-        Ok(Self { version, open: Open { topics: topics_count, partitions: 0, flexible } })
+        Ok(Self { version, remaining: Remaining { topics: topics_count, partitions: 0, flexible } })
     }
 
     /// Begins a topic, which is identified by name up to v12 and by id from v13 on.
@@ -249,33 +261,33 @@ impl ProduceResponseWriter {
         if self.version >= 13 {
             put_uuid(out, topic_id);
         } else {
-            put_string(out, name, self.open.flexible)?;
+            put_string(out, name, self.remaining.flexible)?;
         }
-        self.open.begin_topic(out, partitions_count)
+        self.remaining.begin_topic(out, partitions_count)
     }
 
     /// Writes a partition.
     #[inline]
-    pub fn partition(&mut self, out: &mut Vec<u8>, row: &ProduceRow<'_>) -> Result<(), EncodeError> {
-        let flexible = self.open.flexible;
-        put_i32(out, row.index);
-        put_i16(out, row.error_code);
-        put_i64(out, row.base_offset);
-        put_i64(out, row.log_append_time_ms);
+    pub fn partition(&mut self, out: &mut Vec<u8>, partition: &ProduceRow<'_>) -> Result<(), EncodeError> {
+        let flexible = self.remaining.flexible;
+        put_i32(out, partition.index);
+        put_i16(out, partition.error_code);
+        put_i64(out, partition.base_offset);
+        put_i64(out, partition.log_append_time_ms);
         if self.version >= 5 {
-            put_i64(out, row.log_start_offset);
+            put_i64(out, partition.log_start_offset);
         }
         if self.version >= 8 {
-            put_array(out, row.record_errors, flexible, |out, one| one.encode(out, self.version))?;
-            put_string_opt(out, row.error_message, flexible)?;
+            put_array(out, partition.record_errors, flexible, |out, one| one.encode(out, self.version))?;
+            put_string_opt(out, partition.error_message, flexible)?;
         }
         if flexible {
             let tags = Tags::begin(out);
-            if self.version >= 10 && row.current_leader != produce::LeaderIdAndEpoch::default() {
-                tags.put(out, 0, |out| row.current_leader.encode(out, self.version))?;
+            if self.version >= 10 && partition.current_leader != produce::LeaderIdAndEpoch::default() {
+                tags.put(out, 0, |out| partition.current_leader.encode(out, self.version))?;
             }
         }
-        self.open.end_partition(out);
+        self.remaining.end_partition(out);
         Ok(())
     }
 
@@ -287,9 +299,12 @@ impl ProduceResponseWriter {
         throttle_time_ms: i32,
         endpoints: &[produce::NodeEndpoint<'_>],
     ) -> Result<(), EncodeError> {
-        debug_assert!(self.open.topics == 0 && self.open.partitions == 0, "all that was announced came");
+        debug_assert!(
+            self.remaining.topics == 0 && self.remaining.partitions == 0,
+            "all declared entries were written"
+        );
         put_i32(out, throttle_time_ms);
-        if self.open.flexible {
+        if self.remaining.flexible {
             let tags = Tags::begin(out);
             if self.version >= 10 && !endpoints.is_empty() {
                 tags.put(out, 0, |out| {
@@ -333,7 +348,7 @@ impl DescribeConfigsResponseWriter {
         configs_count: usize,
         configs: impl FnOnce(&mut Vec<u8>),
     ) -> Result<(), EncodeError> {
-        debug_assert!(self.results > 0, "results come as announced");
+        debug_assert!(self.results > 0, "results match the declared count");
         self.results -= 1;
         put_i16(out, error_code);
         put_string_opt(out, error_message, self.flexible)?;
@@ -348,7 +363,7 @@ impl DescribeConfigsResponseWriter {
     /// Ends the body.
     #[inline]
     pub fn end(self, out: &mut Vec<u8>) {
-        debug_assert!(self.results == 0, "all that was announced came");
+        debug_assert!(self.results == 0, "all declared entries were written");
         self.end_struct(out);
     }
 

@@ -14,21 +14,21 @@ use protocol::{Offset, Timestamp};
 /// Counts the allocated bytes, their peak, and the number of allocations.
 struct Counting;
 
-static HELD: AtomicUsize = AtomicUsize::new(0);
+static LIVE_BYTES: AtomicUsize = AtomicUsize::new(0);
 static PEAK: AtomicUsize = AtomicUsize::new(0);
-static ASKED: AtomicUsize = AtomicUsize::new(0);
+static ALLOCATIONS_COUNT: AtomicUsize = AtomicUsize::new(0);
 
 // SAFETY: every call is passed on to the system's allocator unchanged; only counters are kept beside it.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        PEAK.fetch_max(HELD.fetch_add(layout.size(), Relaxed) + layout.size(), Relaxed);
-        ASKED.fetch_add(1, Relaxed);
+        PEAK.fetch_max(LIVE_BYTES.fetch_add(layout.size(), Relaxed) + layout.size(), Relaxed);
+        ALLOCATIONS_COUNT.fetch_add(1, Relaxed);
         // SAFETY: the caller keeps the contract of `alloc`.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, at: *mut u8, layout: Layout) {
-        HELD.fetch_sub(layout.size(), Relaxed);
+        LIVE_BYTES.fetch_sub(layout.size(), Relaxed);
         // SAFETY: the caller keeps the contract of `dealloc`.
         unsafe { System.dealloc(at, layout) }
     }
@@ -83,7 +83,7 @@ fn bomb(codec: Codec) -> Vec<u8> {
 }
 
 fn peak_above(work: impl FnOnce()) -> usize {
-    let before = HELD.load(Relaxed);
+    let before = LIVE_BYTES.load(Relaxed);
     PEAK.store(before, Relaxed);
     work();
     PEAK.load(Relaxed) - before
@@ -91,7 +91,7 @@ fn peak_above(work: impl FnOnce()) -> usize {
 
 // This file has only one test, because the counters are global to the process.
 #[test]
-fn bombs_stay_within_budget_and_good_batches_ask_for_no_memory() {
+fn batch_validation_stays_within_its_memory_budget() {
     let rules = ValidateRules {
         batch_size_max: 20 << 20,
         now: Timestamp(5),
@@ -158,10 +158,10 @@ fn bombs_stay_within_budget_and_good_batches_ask_for_no_memory() {
         }
         let batch = batch.finish();
         validate(&batch, &rules, &mut scratch).unwrap();
-        let asked = ASKED.load(Relaxed);
+        let before = ALLOCATIONS_COUNT.load(Relaxed);
         for _ in 0..10 {
             validate(&batch, &rules, &mut scratch).unwrap();
         }
-        assert_eq!(ASKED.load(Relaxed) - asked, 0, "{codec:?}");
+        assert_eq!(ALLOCATIONS_COUNT.load(Relaxed) - before, 0, "{codec:?}");
     }
 }

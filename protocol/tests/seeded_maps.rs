@@ -18,7 +18,7 @@ fn ids() -> impl Iterator<Item = Uuid> {
 }
 
 #[test]
-fn keys_of_one_hash_are_spread_once_the_maps_are_seeded() {
+fn colliding_keys_are_spread_once_the_maps_are_seeded() {
     let hashes = |state: Seeded| ids().map(|id| state.hash_one(id)).collect::<BTreeSet<_>>().len();
     assert_eq!(hashes(Seeded::default()), 1);
     seed_maps(1);

@@ -9,14 +9,14 @@ use std::fmt;
 use protocol::Rng;
 use protocol_codegen::schema::{Field, Message, Type, element};
 
-use crate::writer::{self, At, Fill, Rows};
+use crate::writer::{self, ArraySize, FieldPath, Fill};
 
 /// The protocol's maximum string length.
 pub const STRING_SIZE_MAX: usize = i16::MAX as usize;
 /// The number of distinct elements in a long array. They are repeated until the array is full.
-const DIFFERENT_ROWS_COUNT: usize = 5_000;
+const DISTINCT_ELEMENTS_COUNT: usize = 5_000;
 /// The length of most long arrays. With their nested arrays, this is close to a request's element limit.
-const ROWS_COUNT: usize = 80_000;
+const ELEMENTS_COUNT: usize = 80_000;
 
 /// Values that the broker under test recognises, keyed by field name or by entity type, such as `topicName`.
 /// If a key has several values, one is chosen at random.
@@ -137,7 +137,7 @@ impl Limits<'_> {
         self.shape.long.is_some_and(|long| std::ptr::eq(long, field))
     }
 
-    fn text_at(&self, at: At<'_>) -> Text {
+    fn text_at(&self, at: FieldPath<'_>) -> Text {
         let is_inside = at.path.iter().any(|field| self.is_long(field));
         if is_inside { self.shape.inside } else { self.shape.outside }
     }
@@ -146,8 +146,8 @@ impl Limits<'_> {
     fn pick<'v, T>(&mut self, values: &'v [(&str, T)], field: &Field) -> Option<&'v T> {
         [Some(&field.name), field.entity.as_ref()].into_iter().flatten().find_map(|name| {
             let of_name = values.iter().filter(|(known, _)| known == name);
-            let place = self.rng.below(of_name.clone().count() as u64) as usize;
-            of_name.map(|(_, value)| value).nth(place)
+            let index = self.rng.below(of_name.clone().count() as u64) as usize;
+            of_name.map(|(_, value)| value).nth(index)
         })
     }
 
@@ -160,7 +160,7 @@ impl Limits<'_> {
 }
 
 impl Fill for Limits<'_> {
-    fn is_null(&mut self, at: At<'_>) -> bool {
+    fn is_null(&mut self, at: FieldPath<'_>) -> bool {
         match self.shape {
             Shape { outside: Text::Any, .. } => self.rng.one_in(4),
             // The fields that contain the long array must not be null.
@@ -173,7 +173,7 @@ impl Fill for Limits<'_> {
         self.shape.long.is_some() || self.rng.one_in(2)
     }
 
-    fn text(&mut self, at: At<'_>) -> Vec<u8> {
+    fn text(&mut self, at: FieldPath<'_>) -> Vec<u8> {
         match self.text_at(at) {
             // A node may connect to the host, so it is either loopback or too long to resolve.
             text if at.field().name == "Host" && !matches!(text, Text::Letters) => b"127.0.0.1".to_vec(),
@@ -201,7 +201,7 @@ impl Fill for Limits<'_> {
         }
     }
 
-    fn bytes(&mut self, at: At<'_>) -> Vec<u8> {
+    fn bytes(&mut self, at: FieldPath<'_>) -> Vec<u8> {
         let known = self.known.bytes;
         let len = self.rng.below(40) as usize;
         let bytes = match self.pick(known, at.field()) {
@@ -211,19 +211,19 @@ impl Fill for Limits<'_> {
         if self.is_long(at.field()) { bytes.repeat(self.size_max / bytes.len().max(1)) } else { bytes }
     }
 
-    fn rows(&mut self, at: At<'_>) -> Rows {
+    fn array_size(&mut self, at: FieldPath<'_>) -> ArraySize {
         let size_max = self.size_max;
         if self.is_long(at.field()) {
             let count = match self.shape.inside {
-                Text::Numbered => DIFFERENT_ROWS_COUNT,
-                Text::Letters => (size_max / STRING_SIZE_MAX).clamp(1, DIFFERENT_ROWS_COUNT),
+                Text::Numbered => DISTINCT_ELEMENTS_COUNT,
+                Text::Letters => (size_max / STRING_SIZE_MAX).clamp(1, DISTINCT_ELEMENTS_COUNT),
                 _ => 1,
             };
-            let repeats = if self.rng.one_in(4) { usize::MAX } else { ROWS_COUNT / count };
-            return Rows { count, repeats, size_max };
+            let repeats = if self.rng.one_in(4) { usize::MAX } else { ELEMENTS_COUNT / count };
+            return ArraySize { count, repeats, size_max };
         }
         if self.shape.outside != Text::Any {
-            return Rows { count: 1, repeats: 1, size_max };
+            return ArraySize { count: 1, repeats: 1, size_max };
         }
         let count = self.rng.below(3) as usize;
         let repeats = match self.rng.below(6) {
@@ -231,10 +231,10 @@ impl Fill for Limits<'_> {
             1 => 2,
             _ => 1,
         };
-        Rows { count, repeats, size_max }
+        ArraySize { count, repeats, size_max }
     }
 
-    fn number(&mut self, at: At<'_>, size: usize) -> i64 {
+    fn number(&mut self, at: FieldPath<'_>, size: usize) -> i64 {
         if let Some(number) = self.pick(self.known.numbers, at.field()) {
             return *number;
         }
@@ -251,7 +251,7 @@ impl Fill for Limits<'_> {
         }
     }
 
-    fn id(&mut self, _: At<'_>) -> [u8; 16] {
+    fn id(&mut self, _: FieldPath<'_>) -> [u8; 16] {
         self.known.ids[self.rng.below(self.known.ids.len() as u64) as usize]
     }
 }

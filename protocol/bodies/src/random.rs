@@ -3,7 +3,7 @@
 use protocol::Rng;
 use protocol_codegen::schema::{Field, Message, Type};
 
-use crate::writer::{self, At, Fill, Rows};
+use crate::writer::{self, ArraySize, FieldPath, Fill};
 
 /// Builds a body of `message` in `version`. Each tagged field is present half of the time.
 pub fn body(message: &Message, version: i16, rng: &mut Rng) -> Vec<u8> {
@@ -13,14 +13,14 @@ pub fn body(message: &Message, version: i16, rng: &mut Rng) -> Vec<u8> {
 struct Random<'a>(&'a mut Rng);
 
 impl Random<'_> {
-    fn len(&mut self, at: At<'_>) -> usize {
+    fn len(&mut self, at: FieldPath<'_>) -> usize {
         let len = if self.0.one_in(20) { 300 } else { self.0.below(12) as usize };
         len + usize::from(at.is_set)
     }
 }
 
 impl Fill for Random<'_> {
-    fn is_null(&mut self, at: At<'_>) -> bool {
+    fn is_null(&mut self, at: FieldPath<'_>) -> bool {
         let field = at.field();
         let is_default = field.default.as_deref() == Some("null") || field.records;
         if at.is_set { !is_default } else { self.0.one_in(3) }
@@ -30,22 +30,22 @@ impl Fill for Random<'_> {
         self.0.one_in(2)
     }
 
-    fn text(&mut self, at: At<'_>) -> Vec<u8> {
+    fn text(&mut self, at: FieldPath<'_>) -> Vec<u8> {
         (0..self.len(at)).map(|_| b' ' + self.0.below(95) as u8).collect()
     }
 
-    fn bytes(&mut self, at: At<'_>) -> Vec<u8> {
+    fn bytes(&mut self, at: FieldPath<'_>) -> Vec<u8> {
         let mut bytes = vec![0; self.len(at)];
         self.0.fill(&mut bytes);
         bytes
     }
 
-    fn rows(&mut self, at: At<'_>) -> Rows {
+    fn array_size(&mut self, at: FieldPath<'_>) -> ArraySize {
         let most = if at.path.len() > 3 { 2 } else { 4 };
-        Rows { count: self.0.below(most) as usize + usize::from(at.is_set), repeats: 1, size_max: 0 }
+        ArraySize { count: self.0.below(most) as usize + usize::from(at.is_set), repeats: 1, size_max: 0 }
     }
 
-    fn number(&mut self, at: At<'_>, size: usize) -> i64 {
+    fn number(&mut self, at: FieldPath<'_>, size: usize) -> i64 {
         let (field, value) = (at.field(), self.0.next_u64() as i64);
         if field.ty == Type::Primitive("float64".into()) {
             // Avoid NaN and both zeros.
@@ -66,7 +66,7 @@ impl Fill for Random<'_> {
         if is_default { value ^ 1 } else { value }
     }
 
-    fn id(&mut self, _: At<'_>) -> [u8; 16] {
+    fn id(&mut self, _: FieldPath<'_>) -> [u8; 16] {
         let mut id = [7; 16];
         id[..8].copy_from_slice(&self.0.next_u64().to_be_bytes());
         id

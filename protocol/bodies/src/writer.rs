@@ -6,7 +6,7 @@ use protocol_codegen::schema::{Field, Message, Struct, Type};
 
 /// The position of a value in a message.
 #[derive(Clone, Copy)]
-pub struct At<'a> {
+pub struct FieldPath<'a> {
     /// The fields from the top of the message down to the value's own field.
     pub path: &'a [&'a Field],
     /// Whether the value, or a struct's first value, must differ from the default. A tagged field with its
@@ -14,7 +14,7 @@ pub struct At<'a> {
     pub is_set: bool,
 }
 
-impl<'a> At<'a> {
+impl<'a> FieldPath<'a> {
     #[must_use]
     pub fn field(&self) -> &'a Field {
         self.path.last().expect("every value belongs to a field")
@@ -24,7 +24,7 @@ impl<'a> At<'a> {
 /// The size of an array: `count` elements are generated, and the sequence is written `repeats` times, or
 /// fewer times if it would exceed `size_max` bytes.
 #[derive(Clone, Copy)]
-pub struct Rows {
+pub struct ArraySize {
     pub count: usize,
     pub repeats: usize,
     pub size_max: usize,
@@ -33,18 +33,18 @@ pub struct Rows {
 /// Chooses the values of a body.
 pub trait Fill {
     /// Whether a nullable field is null.
-    fn is_null(&mut self, at: At<'_>) -> bool;
+    fn is_null(&mut self, at: FieldPath<'_>) -> bool;
     /// Whether a tagged field is present.
     fn is_tagged(&mut self, field: &Field) -> bool;
     /// The bytes of a string.
-    fn text(&mut self, at: At<'_>) -> Vec<u8>;
+    fn text(&mut self, at: FieldPath<'_>) -> Vec<u8>;
     /// Bytes or records.
-    fn bytes(&mut self, at: At<'_>) -> Vec<u8>;
+    fn bytes(&mut self, at: FieldPath<'_>) -> Vec<u8>;
     /// How many elements an array has.
-    fn rows(&mut self, at: At<'_>) -> Rows;
+    fn array_size(&mut self, at: FieldPath<'_>) -> ArraySize;
     /// An integer, a bool or the bits of a float, of which the lowest `size` bytes count.
-    fn number(&mut self, at: At<'_>, size: usize) -> i64;
-    fn id(&mut self, at: At<'_>) -> [u8; 16];
+    fn number(&mut self, at: FieldPath<'_>, size: usize) -> i64;
+    fn id(&mut self, at: FieldPath<'_>) -> [u8; 16];
 }
 
 /// Encodes a whole message body.
@@ -85,17 +85,17 @@ impl<'m> Writer<'m, '_> {
 
     fn structure(&mut self, one: &'m Struct, mut is_set: bool) {
         let version = self.version;
-        let is_there = |field: &&Field| field.versions.contains(version);
+        let is_present = |field: &&Field| field.versions.contains(version);
         let tag_of =
             |field: &Field| field.tag.filter(|(_, versions)| versions.contains(version)).map(|(tag, _)| tag);
-        for field in one.fields.iter().filter(is_there).filter(|field| tag_of(field).is_none()) {
+        for field in one.fields.iter().filter(is_present).filter(|field| tag_of(field).is_none()) {
             self.field(field, is_set, false);
             is_set = false;
         }
         if !self.flexible {
             return;
         }
-        let tagged = one.fields.iter().filter(is_there);
+        let tagged = one.fields.iter().filter(is_present);
         let mut tagged: Vec<(u32, &Field)> = tagged
             .filter_map(|field| tag_of(field).map(|tag| (tag, field)))
             .filter(|(_, field)| self.fill.is_tagged(field))
@@ -117,7 +117,7 @@ impl<'m> Writer<'m, '_> {
         let flexible = self.flexible;
         self.flexible &= !field.inflexible;
         let may_be_null = field.nullable.contains(self.version);
-        let is_null = may_be_null && self.fill.is_null(At { path: &self.path, is_set });
+        let is_null = may_be_null && self.fill.is_null(FieldPath { path: &self.path, is_set });
         if matches!(field.ty, Type::Struct(_)) && may_be_null {
             match (is_null, is_tagged) {
                 (true, true) => self.out.push(0),
@@ -136,7 +136,7 @@ impl<'m> Writer<'m, '_> {
     }
 
     fn value(&mut self, ty: &'m Type, is_set: bool) {
-        let at = At { path: &self.path, is_set };
+        let at = FieldPath { path: &self.path, is_set };
         match ty {
             Type::Primitive(name) => {
                 let size = match name.as_str() {
@@ -162,12 +162,12 @@ impl<'m> Writer<'m, '_> {
                 self.out.extend(bytes);
             }
             Type::Array(inner) => {
-                let rows = self.fill.rows(at);
+                let array_size = self.fill.array_size(at);
                 let outer = std::mem::take(&mut self.out);
-                (0..rows.count).for_each(|_| self.value(inner, false));
+                (0..array_size.count).for_each(|_| self.value(inner, false));
                 let elements = std::mem::replace(&mut self.out, outer);
-                let repeats = rows.repeats.min(rows.size_max / elements.len().max(1)).max(1);
-                self.length(Some(rows.count * repeats), 4);
+                let repeats = array_size.repeats.min(array_size.size_max / elements.len().max(1)).max(1);
+                self.length(Some(array_size.count * repeats), 4);
                 (0..repeats).for_each(|_| self.out.extend_from_slice(&elements));
             }
             Type::Struct(name) => {

@@ -41,7 +41,7 @@ fn main() -> Result<(), Error> {
             let now = now();
             let outcome = produce(&mut connection, topic, version, &batch);
             let (code, rejects, offset) = match outcome {
-                Ok(answer) => answer,
+                Ok(response) => response,
                 Err(error) => {
                     eprintln!("{topic} {version}: {error}: {}", hex(&batch));
                     connection = connect()?;
@@ -72,11 +72,11 @@ fn produce(
     let topic_data =
         vec![TopicProduceData { name: topic.into(), partition_data, ..TopicProduceData::default() }];
     let request = ProduceRequest { acks: -1, timeout_ms: 3000, topic_data, ..ProduceRequest::default() };
-    let answer = connection.call(&request, version)?;
-    let row = answer.responses.iter().flat_map(|topic| &topic.partition_responses).next();
-    let row = row.ok_or(Error::Missing("partition"))?;
-    let rejects = row.record_errors.iter().map(|error| error.batch_index).collect();
-    Ok((row.error_code, rejects, row.base_offset))
+    let response = connection.call(&request, version)?;
+    let entry = response.responses.iter().flat_map(|topic| &topic.partition_responses).next();
+    let entry = entry.ok_or(Error::Missing("partition"))?;
+    let rejects = entry.record_errors.iter().map(|error| error.batch_index).collect();
+    Ok((entry.error_code, rejects, entry.base_offset))
 }
 
 fn fetch(connection: &mut Connection, topic: &str, offset: i64) -> Result<Vec<u8>, Error> {
@@ -87,9 +87,9 @@ fn fetch(connection: &mut Connection, topic: &str, offset: i64) -> Result<Vec<u8
     }];
     let topics = vec![FetchTopic { topic: topic.into(), partitions, ..FetchTopic::default() }];
     let request = FetchRequest { max_wait_ms: 500, min_bytes: 1, topics, ..FetchRequest::default() };
-    let answer = connection.call(&request, 12)?;
-    let row = answer.responses.iter().flat_map(|topic| &topic.partitions).next();
-    let records = row.and_then(|row| row.records.as_deref()).ok_or(Error::Missing("records"))?;
+    let response = connection.call(&request, 12)?;
+    let entry = response.responses.iter().flat_map(|topic| &topic.partitions).next();
+    let records = entry.and_then(|entry| entry.records.as_deref()).ok_or(Error::Missing("records"))?;
     Ok(records.to_vec())
 }
 
@@ -109,7 +109,7 @@ fn cases(topic: &str, rng: &mut Rng) -> Vec<(i16, Vec<u8>)> {
         for version in [3, 6, 7, 12] {
             cases.push((version, good(codec, 1, 0).finish()));
         }
-        cases.extend(odd(codec).into_iter().map(|batch| (9, batch)));
+        cases.extend(unusual(codec).into_iter().map(|batch| (9, batch)));
         if topic == "plain" {
             cases.extend(noise(codec, rng).into_iter().map(|batch| (9, batch)));
         }
@@ -155,7 +155,7 @@ fn with_payload(batch: &[u8], payload: &[u8]) -> Vec<u8> {
     seal(batch)
 }
 
-fn odd(codec: Codec) -> Vec<Vec<u8>> {
+fn unusual(codec: Codec) -> Vec<Vec<u8>> {
     let batch = good(codec, 3, 5).finish();
     let payload = &batch[BATCH_OVERHEAD..];
     let attributes = batch[22];

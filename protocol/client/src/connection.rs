@@ -255,7 +255,7 @@ impl Connection {
     /// Whether the next response is already in the receive buffer. The socket does not poll as readable for
     /// it.
     #[must_use]
-    pub fn has_answer(&self) -> bool {
+    pub fn has_response(&self) -> bool {
         let ahead = &self.input[self.consumed..];
         let size = ahead.first_chunk().map(|&size| i32::from_be_bytes(size));
         // A negative size counts too, so that `recv` reports the error.
@@ -291,12 +291,12 @@ impl Connection {
                 ..ApiVersionsRequest::default()
             };
             // All current brokers support v3. An older broker rejects it with a v0 response.
-            let answer: ApiVersionsResponse<'_> = self.call(&request, 3)?;
+            let response: ApiVersionsResponse<'_> = self.call(&request, 3)?;
             const UNSUPPORTED_VERSION: i16 = 35;
-            let unsupported = answer.error_code == UNSUPPORTED_VERSION;
-            let answer = if unsupported { self.call(&request, 0)? } else { answer };
-            Error::of_code(answer.error_code, None)?;
-            let ranges = answer.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version));
+            let unsupported = response.error_code == UNSUPPORTED_VERSION;
+            let response = if unsupported { self.call(&request, 0)? } else { response };
+            Error::of_code(response.error_code, None)?;
+            let ranges = response.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version));
             let ranges = ranges.collect();
             self.versions = Some(Versions { ranges });
         }
@@ -322,8 +322,8 @@ impl Connection {
         let deadline = Instant::now() + self.timeout;
         self.drop_consumed();
         self.fill_to(4, deadline)?;
-        let announced = i32::from_be_bytes(*self.input.first_chunk().expect("four bytes were read"));
-        let end = self.frame_end(announced)?;
+        let declared = i32::from_be_bytes(*self.input.first_chunk().expect("four bytes were read"));
+        let end = self.frame_end(declared)?;
         self.fill_to(end, deadline)?;
         self.consumed = end;
         Ok(4..end)
@@ -335,9 +335,9 @@ impl Connection {
     }
 
     /// Where a frame of this size ends in the buffer.
-    fn frame_end(&self, announced: i32) -> Result<usize, Error> {
-        let size = usize::try_from(announced).ok().filter(|&size| size <= self.frame_size_max);
-        Ok(4 + size.ok_or(Error::FrameSize(announced))?)
+    fn frame_end(&self, declared: i32) -> Result<usize, Error> {
+        let size = usize::try_from(declared).ok().filter(|&size| size <= self.frame_size_max);
+        Ok(4 + size.ok_or(Error::FrameSize(declared))?)
     }
 
     fn fill_to(&mut self, end: usize, deadline: Instant) -> Result<(), Error> {

@@ -114,14 +114,14 @@ impl Connection {
             let (base_offset, log_start_offset) = (Offset::NONE, Offset::NONE);
             return Ok(Produced { base_offset, log_append_time: Timestamp::NONE, log_start_offset });
         }
-        let answer = self.call(&request, version)?;
-        let rows = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
-        let row = rows.into_iter().next().ok_or(Error::Missing("partition"))?;
-        Error::of_code(row.error_code, row.error_message.as_deref())?;
+        let response = self.call(&request, version)?;
+        let entries = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+        let entry = entries.into_iter().next().ok_or(Error::Missing("partition"))?;
+        Error::of_code(entry.error_code, entry.error_message.as_deref())?;
         Ok(Produced {
-            base_offset: Offset(row.base_offset),
-            log_append_time: Timestamp(row.log_append_time_ms),
-            log_start_offset: Offset(row.log_start_offset),
+            base_offset: Offset(entry.base_offset),
+            log_append_time: Timestamp(entry.log_append_time_ms),
+            log_start_offset: Offset(entry.log_start_offset),
         })
     }
 
@@ -148,19 +148,19 @@ impl Connection {
             topics: vec![FetchTopic { topic: topic.into(), partitions, ..FetchTopic::default() }],
             ..FetchRequest::default()
         };
-        let answer = self.call(&request, version)?;
-        Error::of_code(answer.error_code, None)?;
-        let row = answer.responses.iter().flat_map(|topic| &topic.partitions).next();
-        let row = row.ok_or(Error::Missing("partition"))?;
-        Error::of_code(row.error_code, None)?;
-        let aborted = row.aborted_transactions.iter().flatten();
-        let aborted = aborted.map(|row| (Offset(row.first_offset), ProducerId(row.producer_id)));
-        let bytes = row.records.as_deref().unwrap_or_default();
+        let response = self.call(&request, version)?;
+        Error::of_code(response.error_code, None)?;
+        let entry = response.responses.iter().flat_map(|topic| &topic.partitions).next();
+        let entry = entry.ok_or(Error::Missing("partition"))?;
+        Error::of_code(entry.error_code, None)?;
+        let aborted = entry.aborted_transactions.iter().flatten();
+        let aborted = aborted.map(|entry| (Offset(entry.first_offset), ProducerId(entry.producer_id)));
+        let bytes = entry.records.as_deref().unwrap_or_default();
         let (records, next_offset) = unpack_committed(bytes, offset, aborted.collect())?;
         Ok(Fetched {
-            high_watermark: Offset(row.high_watermark),
-            last_stable_offset: Offset(row.last_stable_offset),
-            log_start_offset: Offset(row.log_start_offset),
+            high_watermark: Offset(entry.high_watermark),
+            last_stable_offset: Offset(entry.last_stable_offset),
+            log_start_offset: Offset(entry.log_start_offset),
             next_offset,
             records,
         })

@@ -34,10 +34,10 @@ impl Connection {
             configs: configs.collect(),
         };
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-        let answer = self.call(&request, version)?;
-        let row = answer.topics.first().ok_or(Error::Missing("topic"))?;
-        Error::of_code(row.error_code, row.error_message.as_deref())?;
-        Ok(row.topic_id)
+        let response = self.call(&request, version)?;
+        let entry = response.topics.first().ok_or(Error::Missing("topic"))?;
+        Error::of_code(entry.error_code, entry.error_message.as_deref())?;
+        Ok(entry.topic_id)
     }
 
     pub fn delete_topic(&mut self, name: &str) -> Result<(), Error> {
@@ -47,9 +47,9 @@ impl Connection {
             timeout_ms: 30_000,
             ..DeleteTopicsRequest::default()
         };
-        let answer = self.call(&request, version)?;
-        let row = answer.responses.first().ok_or(Error::Missing("topic"))?;
-        Error::of_code(row.error_code, row.error_message.as_deref())
+        let response = self.call(&request, version)?;
+        let entry = response.responses.first().ok_or(Error::Missing("topic"))?;
+        Error::of_code(entry.error_code, entry.error_message.as_deref())
     }
 
     /// Requests Metadata for `topics`, or for all topics with `None`. Topics are not auto-created.
@@ -83,10 +83,10 @@ impl Connection {
         }];
         let topics = vec![ListOffsetsTopic { name: topic.into(), partitions }];
         let request = ListOffsetsRequest { replica_id: -1, topics, ..ListOffsetsRequest::default() };
-        let answer = self.call(&request, version)?;
-        let row = answer.topics.iter().flat_map(|topic| &topic.partitions).next();
-        let row = row.ok_or(Error::Missing("partition"))?;
-        Error::of_code(row.error_code, None)?;
-        Ok((Offset(row.offset), Timestamp(row.timestamp)))
+        let response = self.call(&request, version)?;
+        let entry = response.topics.iter().flat_map(|topic| &topic.partitions).next();
+        let entry = entry.ok_or(Error::Missing("partition"))?;
+        Error::of_code(entry.error_code, None)?;
+        Ok((Offset(entry.offset), Timestamp(entry.timestamp)))
     }
 }

@@ -17,7 +17,7 @@ use protocol::header::{RequestHeader, put_response_header};
 use protocol::records::{BatchBuilder, EndTxnMarker, Header, stamp};
 use protocol::{ApiKey, LeaderEpoch, Message, Offset, ProducerEpoch, ProducerId, Reader, Timestamp};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs `script` on the first connection.
 fn broker(script: impl FnOnce(TcpStream) + Send + 'static) -> (SocketAddr, thread::JoinHandle<()>) {
@@ -27,7 +27,7 @@ fn broker(script: impl FnOnce(TcpStream) + Send + 'static) -> (SocketAddr, threa
 }
 
 fn connect(address: SocketAddr) -> Connection {
-    Connection::connect(address, "scripted", PATIENCE).unwrap()
+    Connection::connect(address, "scripted", TIMEOUT).unwrap()
 }
 
 fn read_frame(stream: &mut TcpStream) -> Vec<u8> {
@@ -38,7 +38,7 @@ fn read_frame(stream: &mut TcpStream) -> Vec<u8> {
     frame
 }
 
-fn answer<'a>(key: ApiKey, version: i16, correlation_id: i32, body: &impl Message<'a>) -> Vec<u8> {
+fn response<'a>(key: ApiKey, version: i16, correlation_id: i32, body: &impl Message<'a>) -> Vec<u8> {
     let mut frame = vec![0; 4];
     put_response_header(&mut frame, key, version, correlation_id);
     body.encode(&mut frame, version).unwrap();
@@ -58,11 +58,11 @@ fn serve_versions(stream: &mut TcpStream, ranges: &[(ApiKey, i16, i16)]) {
         max_version,
     });
     let body = ApiVersionsResponse { api_keys: api_keys.collect(), ..ApiVersionsResponse::default() };
-    stream.write_all(&answer(ApiKey::ApiVersions, 3, header.correlation_id, &body)).unwrap();
+    stream.write_all(&response(ApiKey::ApiVersions, 3, header.correlation_id, &body)).unwrap();
 }
 
 #[test]
-fn a_call_carries_client_id_and_correlation_and_decodes_the_answer() {
+fn call_sends_client_id_and_correlation_id_and_decodes_the_response() {
     let (address, broker) = broker(|mut stream| {
         for expected in 0..3 {
             let frame = read_frame(&mut stream);
@@ -74,7 +74,7 @@ fn a_call_carries_client_id_and_correlation_and_decodes_the_answer() {
             assert!(request.allow_auto_topic_creation);
             let body = MetadataResponse { controller_id: 40 + expected, ..MetadataResponse::default() };
             // The response arrives in fragments, as it may on a real network.
-            for piece in answer(ApiKey::Metadata, 12, expected, &body).chunks(3) {
+            for piece in response(ApiKey::Metadata, 12, expected, &body).chunks(3) {
                 stream.write_all(piece).unwrap();
             }
         }
@@ -88,15 +88,15 @@ fn a_call_carries_client_id_and_correlation_and_decodes_the_answer() {
 }
 
 #[test]
-fn pipelined_answers_come_in_order_and_belong_to_their_requests() {
+fn pipelined_responses_are_matched_in_request_order() {
     let (address, broker) = broker(|mut stream| {
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for correlation_id in 0..10 {
             read_frame(&mut stream);
             let body = MetadataResponse { controller_id: correlation_id, ..MetadataResponse::default() };
-            answers.extend(answer(ApiKey::Metadata, 9, correlation_id, &body));
+            responses.extend(response(ApiKey::Metadata, 9, correlation_id, &body));
         }
-        stream.write_all(&answers).unwrap();
+        stream.write_all(&responses).unwrap();
     });
     let mut connection = connect(address);
     for correlation_id in 0..10 {
@@ -105,21 +105,21 @@ fn pipelined_answers_come_in_order_and_belong_to_their_requests() {
     assert_eq!(connection.pending(), 10);
     let wrong = connection.recv::<FetchRequest<'_>>().unwrap_err();
     assert!(matches!(wrong, Error::Api { pending: (ApiKey::Metadata, 9) }));
-    assert!(!connection.has_answer());
+    assert!(!connection.has_response());
     for correlation_id in 0..10 {
         assert_eq!(connection.recv::<MetadataRequest<'_>>().unwrap().controller_id, correlation_id);
         // All responses arrived in one read.
-        assert_eq!(connection.has_answer(), correlation_id < 9);
+        assert_eq!(connection.has_response(), correlation_id < 9);
     }
     assert!(matches!(connection.recv::<MetadataRequest<'_>>().unwrap_err(), Error::NothingPending));
     broker.join().unwrap();
 }
 
 #[test]
-fn an_answer_to_another_request_is_an_error() {
+fn wrong_correlation_id_is_an_error() {
     let (address, broker) = broker(|mut stream| {
         read_frame(&mut stream);
-        stream.write_all(&answer(ApiKey::Metadata, 9, 7, &MetadataResponse::default())).unwrap();
+        stream.write_all(&response(ApiKey::Metadata, 9, 7, &MetadataResponse::default())).unwrap();
     });
     let error = connect(address).call(&MetadataRequest::default(), 9).unwrap_err();
     assert!(matches!(error, Error::Correlation { expected: 0, found: 7 }));
@@ -139,17 +139,17 @@ fn a_tls_alert_on_a_plaintext_connection_names_the_setting() {
 }
 
 #[test]
-fn announced_lengths_are_bounded_and_allocate_nothing() {
-    for (announced, bound) in [(-1, 1000), (i32::MIN, 1000), (1001, 1000), (i32::MAX, 128 << 20)] {
+fn invalid_response_size_is_rejected() {
+    for (declared, bound) in [(-1, 1000), (i32::MIN, 1000), (1001, 1000), (i32::MAX, 128 << 20)] {
         let (address, broker) = broker(move |mut stream| {
             read_frame(&mut stream);
-            stream.write_all(&i32::to_be_bytes(announced)).unwrap();
+            stream.write_all(&i32::to_be_bytes(declared)).unwrap();
             let _ = stream.read(&mut [0]);
         });
         let mut connection = connect(address);
         connection.set_frame_size_max(bound);
         let error = connection.call(&MetadataRequest::default(), 9).unwrap_err();
-        assert!(matches!(error, Error::FrameSize(size) if size == announced), "{error}");
+        assert!(matches!(error, Error::FrameSize(size) if size == declared), "{error}");
         drop(connection);
         broker.join().unwrap();
     }
@@ -163,7 +163,7 @@ fn announced_lengths_are_bounded_and_allocate_nothing() {
 }
 
 #[test]
-fn silence_ends_in_a_timeout_and_a_closed_socket_says_so() {
+fn timeout_and_disconnect_are_distinct_errors() {
     let (address, silent) = broker(|mut stream| {
         read_frame(&mut stream);
         let _ = stream.read(&mut [0]);
@@ -171,7 +171,7 @@ fn silence_ends_in_a_timeout_and_a_closed_socket_says_so() {
     let mut connection = Connection::connect(address, "scripted", Duration::from_millis(50)).unwrap();
     let start = Instant::now();
     assert!(matches!(connection.call(&MetadataRequest::default(), 9), Err(Error::Timeout)));
-    assert!(start.elapsed() < PATIENCE);
+    assert!(start.elapsed() < TIMEOUT);
     drop(connection);
     silent.join().unwrap();
 
@@ -181,7 +181,7 @@ fn silence_ends_in_a_timeout_and_a_closed_socket_says_so() {
 }
 
 #[test]
-fn raw_bytes_go_out_as_they_are_and_frames_come_back_raw() {
+fn raw_bytes_and_frames_pass_unchanged() {
     let (address, broker) = broker(|mut stream| {
         let mut bytes = [0; 9];
         stream.read_exact(&mut bytes).unwrap();
@@ -198,7 +198,7 @@ fn raw_bytes_go_out_as_they_are_and_frames_come_back_raw() {
 }
 
 #[test]
-fn versions_are_asked_once_and_the_highest_common_one_is_taken() {
+fn one_api_versions_request_gives_the_highest_common_versions() {
     let (address, broker) = broker(|mut stream| {
         serve_versions(
             &mut stream,
@@ -219,17 +219,17 @@ fn versions_are_asked_once_and_the_highest_common_one_is_taken() {
 }
 
 #[test]
-fn a_broker_that_does_not_know_our_api_versions_is_asked_again_in_its_own() {
+fn unsupported_api_versions_request_is_retried_in_v0() {
     let (address, broker) = broker(|mut stream| {
-        let refused = ApiVersionsResponse { error_code: 35, ..ApiVersionsResponse::default() };
+        let rejected = ApiVersionsResponse { error_code: 35, ..ApiVersionsResponse::default() };
         read_frame(&mut stream);
-        stream.write_all(&answer(ApiKey::ApiVersions, 0, 0, &refused)).unwrap();
+        stream.write_all(&response(ApiKey::ApiVersions, 0, 0, &rejected)).unwrap();
         let frame = read_frame(&mut stream);
         let header = RequestHeader::decode(&mut Reader::new(&frame)).unwrap();
         assert_eq!((header.version, header.correlation_id), (0, 1));
         let api_keys = vec![ApiVersion { api_key: 3, min_version: 1, max_version: 4 }];
         let body = ApiVersionsResponse { api_keys, ..ApiVersionsResponse::default() };
-        stream.write_all(&answer(ApiKey::ApiVersions, 0, 1, &body)).unwrap();
+        stream.write_all(&response(ApiKey::ApiVersions, 0, 1, &body)).unwrap();
     });
     let mut connection = connect(address);
     assert_eq!(connection.version(ApiKey::Metadata, i16::MAX).unwrap(), 4);
@@ -237,14 +237,14 @@ fn a_broker_that_does_not_know_our_api_versions_is_asked_again_in_its_own() {
 }
 
 #[test]
-fn produce_names_its_partition_and_reports_offset_or_error() {
+fn produce_returns_the_base_offset_or_the_error() {
     let (address, broker) = broker(|mut stream| {
         serve_versions(&mut stream, &[(ApiKey::Produce, 0, 13)]);
         for (error_code, base_offset) in [(0, 17), (87, -1)] {
             let frame = read_frame(&mut stream);
             let mut reader = Reader::new(&frame);
             let header = RequestHeader::decode(&mut reader).unwrap();
-            assert_eq!(header.version, 12, "the last one that names topics");
+            assert_eq!(header.version, 12, "the last version with topic names");
             let request = ProduceRequest::decode(&mut reader, 12).unwrap();
             assert_eq!((request.acks, request.timeout_ms), (1, 30_000));
             assert_eq!(request.topic_data[0].name, "t");
@@ -263,7 +263,7 @@ fn produce_names_its_partition_and_reports_offset_or_error() {
                 ..TopicProduceResponse::default()
             };
             let body = ProduceResponse { responses: vec![topic], ..ProduceResponse::default() };
-            stream.write_all(&answer(ApiKey::Produce, 12, header.correlation_id, &body)).unwrap();
+            stream.write_all(&response(ApiKey::Produce, 12, header.correlation_id, &body)).unwrap();
         }
         let frame = read_frame(&mut stream);
         assert_eq!(RequestHeader::decode(&mut Reader::new(&frame)).unwrap().correlation_id, 3);
@@ -274,8 +274,8 @@ fn produce_names_its_partition_and_reports_offset_or_error() {
     let error = connection.produce("t", 3, b"batch", &options).unwrap_err();
     assert_eq!(error.code(), Some(87));
     assert_eq!(error.to_string(), "INVALID_RECORD (87): why");
-    let unanswered = ProduceOptions { acks: 0, ..options };
-    assert_eq!(connection.produce("t", 3, b"batch", &unanswered).unwrap().base_offset, Offset::NONE);
+    let without_acks = ProduceOptions { acks: 0, ..options };
+    assert_eq!(connection.produce("t", 3, b"batch", &without_acks).unwrap().base_offset, Offset::NONE);
     assert_eq!(connection.pending(), 0);
     broker.join().unwrap();
 }
@@ -317,13 +317,13 @@ fn fetch_gives_records_from_the_offset_on() {
             ..FetchableTopicResponse::default()
         };
         let body = FetchResponse { responses: vec![topic], ..FetchResponse::default() };
-        stream.write_all(&answer(ApiKey::Fetch, 12, header.correlation_id, &body)).unwrap();
+        stream.write_all(&response(ApiKey::Fetch, 12, header.correlation_id, &body)).unwrap();
     });
     let options = FetchOptions { read_committed: true, ..FetchOptions::default() };
     let fetched = connect(address).fetch("t", 0, Offset(11), &options).unwrap();
     assert_eq!((fetched.high_watermark, fetched.next_offset), (Offset(16), Offset(16)));
     let offsets: Vec<_> = fetched.records.iter().map(|record| record.offset.0).collect();
-    assert_eq!(offsets, [11, 12, 14, 15], "without the marker and what lies before");
+    assert_eq!(offsets, [11, 12, 14, 15], "without the marker and the earlier records");
     assert_eq!(fetched.records[0].key.as_deref(), Some(&b"b"[..]));
     assert_eq!(fetched.records[2].headers, [(b"h".to_vec(), Some(b"v".to_vec()))]);
     assert_eq!(fetched.records[3].timestamp, Timestamp(9));
@@ -331,7 +331,7 @@ fn fetch_gives_records_from_the_offset_on() {
 }
 
 #[test]
-fn a_batch_cut_off_is_left_out_and_a_broken_one_is_an_error() {
+fn fetch_skips_a_partial_batch_but_fails_on_a_corrupt_batch() {
     let log = log();
     for cut in 0..log.len() {
         let (records, next) = unpack_records(&log[..cut], Offset(10)).unwrap();
@@ -351,7 +351,7 @@ fn a_batch_cut_off_is_left_out_and_a_broken_one_is_an_error() {
 /// Producers 7 and 8 write in turn: 7 at 0, 8 at 1, 7 is aborted at 2, writes again at 3, and is committed at
 /// 4.
 #[test]
-fn what_an_aborted_transaction_wrote_is_left_out() {
+fn read_committed_skips_aborted_records() {
     let epoch = ProducerEpoch(0);
     let record = |offset, id, sequence| {
         let mut batch =
@@ -377,7 +377,7 @@ fn what_an_aborted_transaction_wrote_is_left_out() {
 }
 
 #[test]
-fn api_versions_request_is_one_like_any_other() {
+fn api_versions_can_be_sent_with_call() {
     let (address, broker) = broker(|mut stream| serve_versions(&mut stream, &[]));
     let request = ApiVersionsRequest { client_software_name: "x".into(), ..ApiVersionsRequest::default() };
     assert_eq!(connect(address).call(&request, 3).unwrap().error_code, 0);

@@ -30,7 +30,8 @@ fn main() {
     }
     for (name, text) in &files {
         let path = folder.join(name);
-        fs::create_dir_all(path.parent().expect("a file lies in a folder")).expect("the folder can be made");
+        fs::create_dir_all(path.parent().expect("a file has a parent folder"))
+            .expect("the folder can be made");
         fs::write(path, text).expect("the file can be written");
     }
     let status = Command::new("rustfmt")
@@ -39,7 +40,7 @@ fn main() {
         .args(files.keys().map(|name| folder.join(name)))
         .status()
         .expect("rustfmt runs");
-    assert!(status.success(), "rustfmt refuses what was generated");
+    assert!(status.success(), "rustfmt rejects the generated code");
     let mut manifest = String::new();
     for (name, text) in &files {
         let formatted = fs::read(folder.join(name)).expect("the file was just written");
@@ -50,7 +51,7 @@ fn main() {
 }
 
 fn protocol_folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this crate lies in protocol/").to_path_buf()
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this crate is in protocol/").to_path_buf()
 }
 
 /// FNV-1a: enough to notice a change.
@@ -118,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn generated_code_is_what_the_tables_say() {
+    fn generated_code_matches_the_schema_tables() {
         let protocol = protocol_folder();
         let folder = protocol.join("src/generated");
         let manifest = fs::read_to_string(folder.join("manifest.txt")).expect("the manifest is checked in");
@@ -132,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_split_as_readers_expect() {
+    fn schema_names_convert_to_rust_case() {
         for (name, expected) in [
             ("FetchOffset", "fetch_offset"),
             ("Enable2Pc", "enable2_pc"),

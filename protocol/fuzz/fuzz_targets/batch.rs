@@ -55,7 +55,8 @@ fuzz_target!(|bytes: &[u8]| {
             set_max_timestamp(&mut stamped, rules.timestamp_type, verdict.max_timestamp);
             let again = validate(&stamped, &rules, &mut scratch);
             // A batch that had the LogAppendTime bit has lost it, so its records' own timestamps count now.
-            if BatchView::parse(&batch).expect("it is valid").timestamp_type() == rules.timestamp_type {
+            if BatchView::parse(&batch).expect("the batch is valid").timestamp_type() == rules.timestamp_type
+            {
                 assert_eq!(again, Ok(Verdict { rewrite: Rewrite::Nothing, ..verdict }));
             }
         }
@@ -67,7 +68,7 @@ fuzz_target!(|bytes: &[u8]| {
     let rules = ValidateRules { target: Some(Compression::new(target)), ..rules };
     let checked = validate(&batch, &rules, &mut scratch);
     if let Ok((repacked, verdict)) = rewrite(&batch, &rules, &mut scratch) {
-        assert!(checked.is_ok(), "what can be repacked is valid");
+        assert!(checked.is_ok(), "a recompressible batch is valid");
         assert_eq!(validate(&repacked, &rules, &mut scratch), Ok(verdict));
         assert_eq!(verdict.rewrite, Rewrite::Nothing);
     }
@@ -81,7 +82,7 @@ fn read(plain: &[u8], count: i32) -> Option<Vec<Record<'_>>> {
     assert!(good.len() <= plain.len());
     let size: usize = good.iter().map(|record| record.size).sum();
     assert!(plain.len() - records.rest().len() >= size);
-    assert!(records.next().is_none(), "an error ends it");
+    assert!(records.next().is_none(), "an error ends the iteration");
     for record in &good {
         assert!(record.headers().count() <= record.body_size);
     }
@@ -92,7 +93,7 @@ fn read(plain: &[u8], count: i32) -> Option<Vec<Record<'_>>> {
 fn streams(view: &BatchView<'_>, codec: Codec, records: &[Record<'_>], scratch: &mut Scratch) {
     let mut stream = RecordStream::new(view, codec, BUDGET, i32::MAX, scratch);
     for record in records {
-        let seen = stream.next_record().expect("it is good").expect("it is there");
+        let seen = stream.next_record().expect("the record is valid").expect("the record exists");
         assert_eq!(seen.timestamp_delta, record.timestamp_delta);
         assert_eq!(seen.offset_delta, record.offset_delta);
         assert_eq!(seen.has_key, record.key.is_some());

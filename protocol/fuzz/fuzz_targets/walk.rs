@@ -4,12 +4,12 @@
 
 use libfuzzer_sys::fuzz_target;
 use protocol::compress::{Codec, Scratch};
-use protocol::records::{BATCH_OVERHEAD, BatchView, PartialRecord, RecordStream, Records, WalkError};
+use protocol::records::{BATCH_OVERHEAD, BatchView, PartialRecord, RecordStream, Records, StreamError};
 
 /// The longest snappy literal whose length fits into its tag byte.
 const PIECE_MAX: usize = 60;
 
-type Walked = (Vec<PartialRecord>, Result<(), WalkError>);
+type Streamed = (Vec<PartialRecord>, Result<(), StreamError>);
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((&[piece, high, low], plain)) = bytes.split_first_chunk() else { return };
@@ -34,9 +34,9 @@ fuzz_target!(|bytes: &[u8]| {
     }
 });
 
-fn walk(batch: &[u8], scratch: &mut Scratch) -> Walked {
-    let view = BatchView::parse(batch).expect("it was made here");
-    let codec = view.codec().expect("it was made here");
+fn walk(batch: &[u8], scratch: &mut Scratch) -> Streamed {
+    let view = BatchView::parse(batch).expect("the header is valid");
+    let codec = view.codec().expect("the header is valid");
     let mut stream = RecordStream::new(&view, codec, u64::MAX, i32::MAX, scratch);
     let mut seen = Vec::new();
     loop {

@@ -26,11 +26,11 @@ impl Default for Inflate {
 #[derive(Default)]
 pub struct GzipState {
     crc: Crc,
-    place: Place,
+    phase: Phase,
 }
 
 #[derive(Default, PartialEq)]
-enum Place {
+enum Phase {
     /// Before the first member, which must be there.
     #[default]
     Start,
@@ -49,10 +49,10 @@ impl GzipState {
         input: &mut &[u8],
         chunk: &mut Chunk,
     ) -> Result<(), UnpackError> {
-        let out = chunk.room(CHUNK_SIZE);
+        let out = chunk.writable(CHUNK_SIZE);
         let mut filled = 0;
         while filled < CHUNK_SIZE {
-            if self.place == Place::Trailer {
+            if self.phase == Phase::Trailer {
                 if filled > 0 {
                     break;
                 }
@@ -61,19 +61,19 @@ impl GzipState {
                 if crc != self.crc.sum().to_le_bytes() || size != self.crc.amount().to_le_bytes() {
                     return Err(UnpackError::Corrupt);
                 }
-                self.place = Place::Between;
+                self.phase = Phase::Between;
             }
-            if self.place != Place::InMember {
+            if self.phase != Phase::InMember {
                 let begins =
-                    (self.place == Place::Start || input.len() >= MEMBER_SIZE_MIN) && skip_header(input);
-                match (begins, &self.place) {
-                    (false, Place::Start) => return Err(UnpackError::Corrupt),
+                    (self.phase == Phase::Start || input.len() >= MEMBER_SIZE_MIN) && skip_header(input);
+                match (begins, &self.phase) {
+                    (false, Phase::Start) => return Err(UnpackError::Corrupt),
                     (false, _) => break,
                     (true, _) => {}
                 }
                 inflate.0.reset(false);
                 self.crc.reset();
-                self.place = Place::InMember;
+                self.phase = Phase::InMember;
             }
             let (in_before, out_before) = (inflate.0.total_in(), inflate.0.total_out());
             let status = inflate
@@ -86,7 +86,7 @@ impl GzipState {
             *input = &input[read..];
             filled += written;
             if status == Status::StreamEnd {
-                self.place = Place::Trailer;
+                self.phase = Phase::Trailer;
             } else if read == 0 && written == 0 {
                 // No progress despite free output space: the member is truncated. Return the output so far
                 // first.

@@ -25,10 +25,10 @@ const BLOCK_SIZE_CODE: u8 = 4;
 
 pub struct Lz4State {
     skip_header_checksum: bool,
-    place: Place,
+    phase: Phase,
 }
 
-enum Place {
+enum Phase {
     Start,
     Blocks { flags: u8, block_size_max: usize },
     Ended,
@@ -36,25 +36,25 @@ enum Place {
 
 impl Lz4State {
     pub fn new(skip_header_checksum: bool) -> Self {
-        Self { skip_header_checksum, place: Place::Start }
+        Self { skip_header_checksum, phase: Phase::Start }
     }
 
     pub fn fill(&mut self, input: &mut &[u8], chunk: &mut Chunk) -> Result<(), UnpackError> {
         loop {
-            match self.place {
-                Place::Start => {
+            match self.phase {
+                Phase::Start => {
                     let (flags, block_size_max) =
                         header(input, self.skip_header_checksum).ok_or(UnpackError::Corrupt)?;
-                    self.place = Place::Blocks { flags, block_size_max };
+                    self.phase = Phase::Blocks { flags, block_size_max };
                 }
-                Place::Blocks { flags, block_size_max } => {
+                Phase::Blocks { flags, block_size_max } => {
                     if !block(input, flags, block_size_max, chunk).ok_or(UnpackError::Corrupt)? {
-                        self.place = Place::Ended;
+                        self.phase = Phase::Ended;
                     } else if !chunk.is_empty() {
                         return Ok(());
                     }
                 }
-                Place::Ended => return Ok(()),
+                Phase::Ended => return Ok(()),
             }
         }
     }
@@ -103,8 +103,8 @@ fn block(input: &mut &[u8], flags: u8, block_size_max: usize, chunk: &mut Chunk)
     if stored {
         chunk.set(bytes);
     } else {
-        let room = chunk.room(block_size_max.min(size * RATIO_MAX));
-        let written = lz4_flex::block::decompress_into(bytes, room).ok()?;
+        let writable = chunk.writable(block_size_max.min(size * RATIO_MAX));
+        let written = lz4_flex::block::decompress_into(bytes, writable).ok()?;
         chunk.set_len(written);
     }
     Some(true)
@@ -126,7 +126,7 @@ pub fn compress(level: i32, input: &[u8], out: &mut Vec<u8>) {
             None => {
                 out.resize(size_at + 4 + lz4_flex::block::get_maximum_output_size(piece.len()), 0);
                 let size = lz4_flex::block::compress_into(piece, &mut out[size_at + 4..])
-                    .expect("the output has the room that the codec asks for");
+                    .expect("the output has the codec's worst-case size");
                 out.truncate(size_at + 4 + size);
             }
         }
@@ -184,6 +184,7 @@ mod tests {
     fn xxh32_gives_the_published_values() {
         assert_eq!(xxh32(b""), 0x02cc_5d05);
         assert_eq!(xxh32(b"a"), 0x550d_7456);
-        assert_eq!(xxh32(b"Nobody inspects the spammish repetition"), 0xe229_3b2f);
+        assert_eq!(xxh32(b"abcdefghijklmnopqrstuvwxyz"), 0x63a1_4d5f);
+        assert_eq!(xxh32(&b"1234567890".repeat(8)), 0x9c05_f475);
     }
 }

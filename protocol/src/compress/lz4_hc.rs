@@ -12,7 +12,7 @@ const TAIL_SIZE: usize = 5;
 const MATCH_START_MARGIN: usize = 12;
 const DISTANCE_MAX: usize = 65_535;
 const HASH_BITS: u32 = 15;
-const NOWHERE: u32 = u32::MAX;
+const NO_POSITION: u32 = u32::MAX;
 
 /// The tables of one encoder, used from block to block.
 pub struct Chains {
@@ -26,14 +26,14 @@ pub struct Chains {
 impl Chains {
     pub fn new(level: i32) -> Self {
         let attempts_max = 1 << (level.clamp(1, 13) - 1);
-        Self { heads: vec![NOWHERE; 1 << HASH_BITS], previous: Vec::new(), attempts_max }
+        Self { heads: vec![NO_POSITION; 1 << HASH_BITS], previous: Vec::new(), attempts_max }
     }
 
     /// Appends `input`, one block of at most 64 KiB, compressed, to `out`.
     pub fn compress(&mut self, input: &[u8], out: &mut Vec<u8>) {
-        self.heads.fill(NOWHERE);
+        self.heads.fill(NO_POSITION);
         self.previous.clear();
-        self.previous.resize(input.len(), NOWHERE);
+        self.previous.resize(input.len(), NO_POSITION);
         let (mut at, mut written, mut known) = (0, 0, 0);
         let start_end = input.len().saturating_sub(MATCH_START_MARGIN);
         while at < start_end {
@@ -67,7 +67,7 @@ impl Chains {
         let mut best: Option<Match> = None;
         let mut candidate = self.heads[hash(input, at)];
         for _ in 0..self.attempts_max {
-            if candidate == NOWHERE || at - candidate as usize > DISTANCE_MAX {
+            if candidate == NO_POSITION || at - candidate as usize > DISTANCE_MAX {
                 break;
             }
             let from = candidate as usize;

@@ -79,7 +79,7 @@ fn block(compressed: &[u8], budget: u64, chunk: &mut Chunk) -> Result<(), Unpack
     if size as u64 > budget {
         return Err(UnpackError::Budget);
     }
-    match snap::raw::Decoder::new().decompress(compressed, chunk.room(size)) {
+    match snap::raw::Decoder::new().decompress(compressed, chunk.writable(size)) {
         Ok(written) if written == size => chunk.set_len(size),
         _ => return Err(UnpackError::Corrupt),
     }
@@ -96,7 +96,7 @@ pub fn compress(input: &[u8], out: &mut Vec<u8>) {
         out.resize(size_at + 4 + snap::raw::max_compress_len(piece.len()), 0);
         let size = encoder
             .compress(piece, &mut out[size_at + 4..])
-            .expect("the output has the room that the codec asks for");
+            .expect("the output has the codec's worst-case size");
         out[size_at..size_at + 4].copy_from_slice(&(size as u32).to_be_bytes());
         out.truncate(size_at + 4 + size);
     }

@@ -38,7 +38,7 @@ impl Chunk {
     }
 
     /// Returns `size` writable bytes with stale content. The caller then calls `set_len`.
-    pub(super) fn room(&mut self, size: usize) -> &mut [u8] {
+    pub(super) fn writable(&mut self, size: usize) -> &mut [u8] {
         if self.bytes.len() < size {
             self.bytes.resize(size, 0);
         }
@@ -52,7 +52,7 @@ impl Chunk {
 
     /// Replaces the content with `bytes`.
     pub(super) fn set(&mut self, bytes: &[u8]) {
-        self.room(bytes.len()).copy_from_slice(bytes);
+        self.writable(bytes.len()).copy_from_slice(bytes);
         self.len = bytes.len();
     }
 

@@ -42,7 +42,7 @@ impl ZstdState {
             context.0.reset(ResetDirective::SessionOnly).map_err(|_| UnpackError::Corrupt)?;
             self.begun = true;
         }
-        let out = chunk.room(CHUNK_SIZE);
+        let out = chunk.writable(CHUNK_SIZE);
         let mut filled = 0;
         while filled < CHUNK_SIZE && (self.in_frame || !input.is_empty()) {
             let mut source = InBuffer::around(input);
@@ -73,7 +73,6 @@ pub fn compress(level: i32, input: &[u8], out: &mut Vec<u8>) {
     context.set_parameter(CParameter::CompressionLevel(level)).expect("every level is accepted, and clamped");
     let at = out.len();
     out.resize(at + compress_bound(input.len()), 0);
-    let size =
-        context.compress2(&mut out[at..], input).expect("the output has the room that the codec asks for");
+    let size = context.compress2(&mut out[at..], input).expect("the output has the codec's worst-case size");
     out.truncate(at + size);
 }

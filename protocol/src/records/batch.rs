@@ -67,10 +67,7 @@ pub enum BatchError {
     /// A format that the called function does not read.
     Magic(i8),
     /// The CRC in the header differs from the computed CRC.
-    Crc {
-        stored: u32,
-        computed: u32,
-    },
+    Crc { stored: u32, computed: u32 },
 }
 
 impl std::fmt::Display for BatchError {

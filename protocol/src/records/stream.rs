@@ -10,20 +10,20 @@ use crate::varint::{VARINT_SIZE_MAX, VARLONG_SIZE_MAX, read_varint, read_varlong
 
 /// Why a `RecordStream` failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum WalkError {
+pub enum StreamError {
     /// The compressed data is corrupt or exceeds the budget.
     Unpack(UnpackError),
     /// A decompressed record is malformed.
     Record(RecordError),
 }
 
-impl From<UnpackError> for WalkError {
+impl From<UnpackError> for StreamError {
     fn from(error: UnpackError) -> Self {
         Self::Unpack(error)
     }
 }
 
-impl From<RecordError> for WalkError {
+impl From<RecordError> for StreamError {
     fn from(error: RecordError) -> Self {
         Self::Record(error)
     }
@@ -66,7 +66,7 @@ impl<'s, 'p> RecordStream<'s, 'p> {
 
     /// Returns `None` after the declared number of records. Trailing bytes are an error.
     #[inline]
-    pub fn next_record(&mut self) -> Result<Option<PartialRecord>, WalkError> {
+    pub fn next_record(&mut self) -> Result<Option<PartialRecord>, StreamError> {
         // Nearly every record is within one chunk. The strict parser accepts nothing that the lenient path
         // rejects.
         if self.left > 1
@@ -82,7 +82,7 @@ impl<'s, 'p> RecordStream<'s, 'p> {
     }
 
     #[inline(never)]
-    fn next_across_chunks(&mut self) -> Result<Option<PartialRecord>, WalkError> {
+    fn next_across_chunks(&mut self) -> Result<Option<PartialRecord>, StreamError> {
         if self.left == 0 {
             return Ok(None);
         }
@@ -134,7 +134,7 @@ impl<'s, 'p> RecordStream<'s, 'p> {
     }
 
     #[inline]
-    fn varint(&mut self) -> Result<i32, WalkError> {
+    fn varint(&mut self) -> Result<i32, StreamError> {
         if self.ahead().len() >= VARINT_SIZE_MAX {
             let (value, size) = read_varint(self.ahead()).ok_or(RecordError::Structure)?;
             self.position += size;
@@ -145,7 +145,7 @@ impl<'s, 'p> RecordStream<'s, 'p> {
     }
 
     #[inline]
-    fn varlong(&mut self) -> Result<i64, WalkError> {
+    fn varlong(&mut self) -> Result<i64, StreamError> {
         if self.ahead().len() >= VARLONG_SIZE_MAX {
             let (value, size) = read_varlong(self.ahead()).ok_or(RecordError::Structure)?;
             self.position += size;
@@ -157,7 +157,7 @@ impl<'s, 'p> RecordStream<'s, 'p> {
 
     /// Collects the bytes of a varint that may span chunks.
     #[cold]
-    fn gather<const N: usize>(&mut self) -> Result<([u8; N], usize), WalkError> {
+    fn gather<const N: usize>(&mut self) -> Result<([u8; N], usize), StreamError> {
         let mut bytes = [0; N];
         for at in 0..N {
             bytes[at] = self.byte()?.ok_or(RecordError::Truncated)?;
@@ -170,7 +170,7 @@ impl<'s, 'p> RecordStream<'s, 'p> {
 
     /// Skips `count` bytes. A negative count means null and skips nothing.
     #[inline]
-    fn skip(&mut self, count: i32) -> Result<(), WalkError> {
+    fn skip(&mut self, count: i32) -> Result<(), StreamError> {
         let mut count = usize::try_from(count).unwrap_or(0);
         loop {
             let step = count.min(self.ahead().len());

@@ -16,7 +16,7 @@ use crate::compress::{Codec, Compression, Scratch, UnpackError, decompress};
 use crate::records::batch::{BATCH_OVERHEAD, BatchError, BatchView, HEAD_SIZE, LOG_OVERHEAD, TimestampType};
 use crate::records::builder::BatchBuilder;
 use crate::records::record::{RecordError, Records};
-use crate::records::stream::{RecordStream, WalkError};
+use crate::records::stream::{RecordStream, StreamError};
 use crate::types::{Offset, Timestamp};
 
 /// Where the producer id ends in a header.
@@ -190,25 +190,25 @@ pub enum RecordReject {
 /// Checks one partition's records field of a Produce request.
 pub fn validate(records: &[u8], rules: &ValidateRules, scratch: &mut Scratch) -> Result<Verdict, Reject> {
     let (batch, codec) = check_header(records, rules)?;
-    let mut walk = Walk::new(&batch, rules);
+    let mut validator = RecordValidator::new(&batch, rules);
     if codec == Codec::None {
         for record in Records::new(batch.payload(), batch.record_count()) {
             let record = record.map_err(invalid_plain_record)?;
-            walk.see(record.timestamp_delta, record.offset_delta, record.key.is_some());
+            validator.check_record(record.timestamp_delta, record.offset_delta, record.key.is_some());
         }
     } else if target_of(codec, rules) == codec {
         let mut stream =
             RecordStream::new(&batch, codec, rules.unpacked_size_max, rules.record_size_max, scratch);
         while let Some(record) = stream.next_record()? {
-            walk.see(record.timestamp_delta, record.offset_delta, record.has_key);
+            validator.check_record(record.timestamp_delta, record.offset_delta, record.has_key);
         }
-        if walk.rejects.count == 0 && walk.deltas_differ {
+        if validator.rejects.count == 0 && validator.deltas_differ {
             return Err(Reject::Unknown(Unknown::OffsetDeltas));
         }
     } else {
-        walk_whole(&batch, codec, rules, scratch, &mut walk, |_, _| ())?;
+        validate_buffered(&batch, codec, rules, scratch, &mut validator, |_, _| ())?;
     }
-    walk.verdict(codec)
+    validator.verdict(codec)
 }
 
 /// Whether the topic's codec differs from the batch's, so that a valid batch must be recompressed. Reads only
@@ -240,11 +240,11 @@ pub fn rewrite(
     if rules.timestamp_type == TimestampType::LogAppendTime {
         builder = builder.log_append_time(rules.now);
     }
-    let mut walk = Walk::new(&batch, rules);
-    walk_whole(&batch, codec, rules, scratch, &mut walk, |record, timestamp| {
+    let mut validator = RecordValidator::new(&batch, rules);
+    validate_buffered(&batch, codec, rules, scratch, &mut validator, |record, timestamp| {
         builder.append(timestamp, record.key, record.value, record.headers());
     })?;
-    let mut verdict = walk.verdict(codec)?;
+    let mut verdict = validator.verdict(codec)?;
     let bytes = builder.finish();
     if bytes.len() > rules.batch_size_max {
         return Err(Reject::TooLarge(bytes.len()));
@@ -333,24 +333,24 @@ fn invalid_record(error: RecordError) -> Reject {
     Reject::Invalid(Invalid::Record(error))
 }
 
-impl From<WalkError> for Reject {
-    fn from(error: WalkError) -> Self {
+impl From<StreamError> for Reject {
+    fn from(error: StreamError) -> Self {
         match error {
-            WalkError::Unpack(UnpackError::Corrupt) => Self::Unknown(Unknown::Undecodable),
-            WalkError::Unpack(UnpackError::Budget) => Self::UnpackedTooLarge,
-            WalkError::Record(error) => invalid_record(error),
+            StreamError::Unpack(UnpackError::Corrupt) => Self::Unknown(Unknown::Undecodable),
+            StreamError::Unpack(UnpackError::Budget) => Self::UnpackedTooLarge,
+            StreamError::Record(error) => invalid_record(error),
         }
     }
 }
 
 /// Decompresses the whole batch and parses it strictly. `take` gets each record and its timestamp until a
 /// record is rejected.
-fn walk_whole<'a>(
+fn validate_buffered<'a>(
     batch: &BatchView<'a>,
     codec: Codec,
     rules: &ValidateRules,
     scratch: &mut Scratch,
-    walk: &mut Walk<'_>,
+    validator: &mut RecordValidator<'_>,
     mut take: impl FnMut(&crate::records::Record<'_>, Timestamp),
 ) -> Result<(), Reject> {
     let mut whole = std::mem::take(&mut scratch.whole);
@@ -371,8 +371,8 @@ fn walk_whole<'a>(
                 result = Err(invalid_record(RecordError::Structure));
             }
             Ok(record) => {
-                walk.see(record.timestamp_delta, record.offset_delta, record.key.is_some());
-                if walk.rejects.count == 0 {
+                validator.check_record(record.timestamp_delta, record.offset_delta, record.key.is_some());
+                if validator.rejects.count == 0 {
                     take(&record, batch.record_timestamp(record.timestamp_delta));
                 }
                 continue;
@@ -387,11 +387,11 @@ fn walk_whole<'a>(
     scratch.whole = whole;
     scratch.trim();
     result?;
-    unpacked.map_err(|error| WalkError::Unpack(error).into())
+    unpacked.map_err(|error| StreamError::Unpack(error).into())
 }
 
 /// Checks a batch's records one by one, and collects the results.
-struct Walk<'r> {
+struct RecordValidator<'r> {
     rules: &'r ValidateRules,
     batch_size: usize,
     record_count: i32,
@@ -399,7 +399,7 @@ struct Walk<'r> {
     base_timestamp: i64,
     header_max_timestamp: Timestamp,
     /// The number of records checked so far.
-    seen: i32,
+    checked_count: i32,
     max_timestamp: i64,
     max_timestamp_delta: i32,
     deltas_differ: bool,
@@ -407,7 +407,7 @@ struct Walk<'r> {
     rejects: RecordRejects,
 }
 
-impl<'r> Walk<'r> {
+impl<'r> RecordValidator<'r> {
     fn new(batch: &BatchView<'_>, rules: &'r ValidateRules) -> Self {
         Self {
             rules,
@@ -416,7 +416,7 @@ impl<'r> Walk<'r> {
             batch_type: batch.timestamp_type(),
             base_timestamp: batch.base_timestamp().0,
             header_max_timestamp: batch.max_timestamp(),
-            seen: 0,
+            checked_count: 0,
             max_timestamp: -1,
             max_timestamp_delta: 0,
             deltas_differ: false,
@@ -426,16 +426,16 @@ impl<'r> Walk<'r> {
     }
 
     #[inline]
-    fn see(&mut self, timestamp_delta: i64, offset_delta: i32, has_key: bool) {
+    fn check_record(&mut self, timestamp_delta: i64, offset_delta: i32, has_key: bool) {
         let timestamp = match self.batch_type {
             TimestampType::CreateTime => self.base_timestamp.wrapping_add(timestamp_delta),
             TimestampType::LogAppendTime => self.header_max_timestamp.0,
         };
-        self.deltas_differ |= offset_delta != self.seen;
+        self.deltas_differ |= offset_delta != self.checked_count;
         self.any_negative |= timestamp < -1;
         if timestamp > self.max_timestamp {
             self.max_timestamp = timestamp;
-            self.max_timestamp_delta = self.seen;
+            self.max_timestamp_delta = self.checked_count;
         }
         if self.rules.compacted && !has_key {
             self.reject(RecordReject::NoKey);
@@ -451,15 +451,15 @@ impl<'r> Walk<'r> {
         } else if self.batch_type == TimestampType::LogAppendTime {
             self.reject(RecordReject::LogAppendTime);
         }
-        self.seen += 1;
+        self.checked_count += 1;
     }
 
     #[cold]
-    fn reject(&mut self, why: RecordReject) {
+    fn reject(&mut self, reason: RecordReject) {
         self.rejects.count += 1;
-        self.rejects.any_timestamp |= why != RecordReject::NoKey;
+        self.rejects.any_timestamp |= reason != RecordReject::NoKey;
         if self.rejects.first.len() < RECORD_REJECTS_COUNT_MAX {
-            self.rejects.first.push((self.seen, why));
+            self.rejects.first.push((self.checked_count, reason));
         }
     }
 
@@ -470,8 +470,8 @@ impl<'r> Walk<'r> {
         if self.any_negative && target_of(codec, self.rules) != codec {
             return Err(Reject::Unknown(Unknown::NegativeTimestamp));
         }
-        let own = self.rules.timestamp_type == TimestampType::LogAppendTime;
-        let max_timestamp = if own { self.rules.now } else { Timestamp(self.max_timestamp) };
+        let is_log_append_time = self.rules.timestamp_type == TimestampType::LogAppendTime;
+        let max_timestamp = if is_log_append_time { self.rules.now } else { Timestamp(self.max_timestamp) };
         let header_right =
             self.batch_type == self.rules.timestamp_type && self.header_max_timestamp == max_timestamp;
         let rewrite = if target_of(codec, self.rules) != codec {
@@ -485,7 +485,7 @@ impl<'r> Walk<'r> {
             batch_size: self.batch_size,
             record_count: self.record_count,
             max_timestamp,
-            max_timestamp_delta: if own { 0 } else { self.max_timestamp_delta },
+            max_timestamp_delta: if is_log_append_time { 0 } else { self.max_timestamp_delta },
             rewrite,
         })
     }

@@ -3,7 +3,7 @@
 use protocol::{DecodeError, EncodeError, Message, Reader};
 
 /// The number of unread bytes, and the re-encoded message.
-pub type Again = (usize, Result<Vec<u8>, EncodeError>);
+pub type RoundTrip = (usize, Result<Vec<u8>, EncodeError>);
 
 /// The versions and the codec of one message.
 pub struct Entry {
@@ -15,11 +15,11 @@ pub struct Entry {
     /// Decodes and drops.
     pub decode: fn(&[u8], i16) -> Result<(), DecodeError>,
     /// Decodes and re-encodes.
-    pub again: fn(&[u8], i16) -> Result<Again, DecodeError>,
+    pub round_trip: fn(&[u8], i16) -> Result<RoundTrip, DecodeError>,
     /// Decodes, and formats the value with `Debug`.
     pub debug: fn(&[u8], i16) -> Result<String, DecodeError>,
     /// Encodes the default value.
-    pub fresh: fn(i16) -> Result<Vec<u8>, EncodeError>,
+    pub encoded_default: fn(i16) -> Result<Vec<u8>, EncodeError>,
 }
 
 macro_rules! entries {
@@ -33,7 +33,7 @@ macro_rules! entries {
                 last: <Type as Message>::MAX_VERSION,
                 flexible: <Type as Message>::flexible,
                 decode: |bytes, v| Type::decode(&mut Reader::new(bytes), v).map(drop),
-                again: |bytes, v| {
+                round_trip: |bytes, v| {
                     let r = &mut Reader::new(bytes);
                     let value = Type::decode(r, v)?;
                     let mut out = Vec::new();
@@ -41,7 +41,7 @@ macro_rules! entries {
                     Ok((r.remaining(), encoded.map(|()| out)))
                 },
                 debug: |bytes, v| Ok(format!("{:?}", Type::decode(&mut Reader::new(bytes), v)?)),
-                fresh: |v| {
+                encoded_default: |v| {
                     let mut out = Vec::new();
                     Type::default().encode(&mut out, v).map(|()| out)
                 },

@@ -47,7 +47,7 @@ fn captured_requests_and_responses_decode_and_encode_byte_for_byte() {
         let client_id = header.client_id.map(|id| id.to_str().unwrap());
         put_request_header(&mut again, one.key, one.version, header.correlation_id, client_id).unwrap();
         let entry = entries::find(&format!("{}Request", one.key.name()));
-        let (rest, body) = (entry.again)(r.rest(), one.version).expect(&what);
+        let (rest, body) = (entry.round_trip)(r.rest(), one.version).expect(&what);
         if rest > 0 {
             with_rest.insert(what.clone());
         }
@@ -62,7 +62,7 @@ fn captured_requests_and_responses_decode_and_encode_byte_for_byte() {
         let mut again = Vec::new();
         put_response_header(&mut again, one.key, one.version, correlation_id);
         let entry = entries::find(&format!("{}Response", one.key.name()));
-        let (rest, body) = (entry.again)(r.rest(), one.version).expect(&what);
+        let (rest, body) = (entry.round_trip)(r.rest(), one.version).expect(&what);
         assert_eq!(rest, 0, "{what}");
         again.extend(body.expect(&what));
         assert_eq!(hex(&again), hex(response), "{what}");

@@ -97,7 +97,7 @@ fn api_table_and_messages_name_the_same_versions() {
 }
 
 #[test]
-fn a_value_that_the_version_cannot_carry_is_an_error_unless_it_may_be_dropped() {
+fn field_missing_in_the_version_fails_to_encode_unless_ignorable() {
     let mut request = FetchRequest { replica_id: 3, rack_id: "r".into(), ..Default::default() };
     assert_eq!(request.encode(&mut Vec::new(), 14), Ok(()));
     // `rack_id` is ignorable.

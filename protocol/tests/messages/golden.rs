@@ -43,12 +43,12 @@ fn kafkas_encodings_decode_and_encode_byte_for_byte() {
         let entry = entries::find(&one.name);
         let what = format!("{} v{} {}", one.name, one.version, one.kind);
         let (rest, encoded) =
-            (entry.again)(&one.bytes, one.version).unwrap_or_else(|error| panic!("{what}: {error}"));
+            (entry.round_trip)(&one.bytes, one.version).unwrap_or_else(|error| panic!("{what}: {error}"));
         assert_eq!(rest, 0, "{what}");
         assert_eq!(hex(&encoded.expect(&what)), hex(&one.bytes), "{what}");
         if one.kind == "default" {
-            let fresh = (entry.fresh)(one.version).expect(&what);
-            assert_eq!(hex(&fresh), hex(&one.bytes), "{what}");
+            let encoded_default = (entry.encoded_default)(one.version).expect(&what);
+            assert_eq!(hex(&encoded_default), hex(&one.bytes), "{what}");
         }
     }
     let versions: BTreeSet<(&str, i16)> = all.iter().map(|one| (one.name.as_str(), one.version)).collect();
@@ -61,7 +61,7 @@ fn kafkas_encodings_decode_and_encode_byte_for_byte() {
 }
 
 #[test]
-fn decoded_values_are_what_kafka_says_they_are() {
+fn decoded_values_match_kafkas_json() {
     let tables = Tables::read();
     for one in golden() {
         let text = (entries::find(&one.name).debug)(&one.bytes, one.version).unwrap();

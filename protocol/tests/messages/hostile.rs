@@ -25,7 +25,7 @@ fn decode(entry: &Entry, bytes: &[u8], version: i16) -> bool {
 }
 
 #[test]
-fn truncated_at_every_byte_every_message_is_refused() {
+fn every_truncated_message_is_rejected() {
     for one in golden::golden() {
         let entry = entries::find(&one.name);
         for len in 0..one.bytes.len() {
@@ -36,7 +36,7 @@ fn truncated_at_every_byte_every_message_is_refused() {
 }
 
 #[test]
-fn flipped_bits_never_panic_and_what_decodes_can_be_encoded_again() {
+fn message_with_a_flipped_bit_is_rejected_or_round_trips() {
     let mut rng = Rng::new(3);
     for one in golden::golden() {
         let entry = entries::find(&one.name);
@@ -47,10 +47,10 @@ fn flipped_bits_never_panic_and_what_decodes_can_be_encoded_again() {
         while bit < bytes.len() * 8 {
             bytes[bit / 8] ^= 1 << (bit % 8);
             if decode(entry, &bytes, one.version) && rng.one_in(8) {
-                let (_, encoded) = (entry.again)(&bytes, one.version).unwrap();
+                let (_, encoded) = (entry.round_trip)(&bytes, one.version).unwrap();
                 // Encoding could fail only if replacing invalid UTF-8 made a string too long.
                 let encoded = encoded.unwrap();
-                let (rest, twice) = (entry.again)(&encoded, one.version).unwrap();
+                let (rest, twice) = (entry.round_trip)(&encoded, one.version).unwrap();
                 assert_eq!((rest, twice), (0, Ok(encoded)), "{} v{}", one.name, one.version);
             }
             bytes[bit / 8] ^= 1 << (bit % 8);

@@ -34,7 +34,7 @@ fn views_agree_with_full_decoding() {
 }
 
 #[test]
-fn views_refuse_what_full_decoding_refuses_and_nothing_else() {
+fn views_reject_the_same_input_as_full_decoding() {
     let tables = Tables::read();
     let mut rng = Rng::new(17);
     for _ in 0..20_000 {
@@ -191,7 +191,7 @@ fn describe_configs_writer_writes_what_full_encoding_writes() {
 }
 
 #[test]
-fn a_fresh_row_is_a_fresh_partition() {
+fn fetch_writer_uses_the_schemas_partition_defaults() {
     let mut out = Vec::new();
     let mut writer = FetchResponseWriter::begin(&mut out, 18, 0, 0, 0, 1).unwrap();
     writer.topic(&mut out, "", protocol::Uuid::ZERO, 1).unwrap();

@@ -13,7 +13,7 @@ struct Peer {
     first: i16,
     last: i16,
     /// Decodes and re-encodes. Also returns the number of unread bytes.
-    again: fn(&[u8], i16) -> (usize, Vec<u8>),
+    round_trip: fn(&[u8], i16) -> (usize, Vec<u8>),
 }
 
 macro_rules! peers {
@@ -24,7 +24,7 @@ macro_rules! peers {
                 name: stringify!($name),
                 first: <Type as Message>::VERSIONS.min,
                 last: <Type as Message>::VERSIONS.max,
-                again: |bytes, version| {
+                round_trip: |bytes, version| {
                     let mut bytes = bytes::Bytes::copy_from_slice(bytes);
                     let value = Type::decode(&mut bytes, version)
 .unwrap_or_else(|error| panic!("{} v{version}: {error}", stringify!($name)));
@@ -38,7 +38,7 @@ macro_rules! peers {
 }
 
 #[test]
-fn another_codec_reads_the_same_bytes_and_writes_them_again() {
+fn encoding_matches_the_kafka_protocol_crate() {
     let tables = Tables::read();
     let mut rng = Rng::new(11);
     let mut versions = 0;
@@ -48,8 +48,8 @@ fn another_codec_reads_the_same_bytes_and_writes_them_again() {
             versions += 1;
             for _ in 0..5 {
                 let bytes = random::body(&tables[entry.name], version, &mut rng);
-                let (_, ours) = (entry.again)(&bytes, version).unwrap();
-                let (rest, theirs) = (peer.again)(&bytes, version);
+                let (_, ours) = (entry.round_trip)(&bytes, version).unwrap();
+                let (rest, theirs) = (peer.round_trip)(&bytes, version);
                 let what = format!("{} v{version}", peer.name);
                 assert_eq!(rest, 0, "{what}");
                 assert_eq!(hex(&ours.expect(&what)), hex(&theirs), "{what}");

@@ -17,14 +17,14 @@ fn random_bodies_of_every_version_decode_and_encode_byte_for_byte() {
                 let bytes = body(&tables[entry.name], version, &mut rng);
                 let what = format!("{}/{} v{version}: {}", entry.family, entry.name, hex(&bytes));
                 let (rest, encoded) =
-                    (entry.again)(&bytes, version).unwrap_or_else(|error| panic!("{what}: {error}"));
+                    (entry.round_trip)(&bytes, version).unwrap_or_else(|error| panic!("{what}: {error}"));
                 assert_eq!(rest, 0, "{what}");
                 assert_eq!(hex(&encoded.expect(&what)), hex(&bytes), "{what}");
             }
         }
         for version in [entry.first - 1, entry.last + 1, i16::MIN, i16::MAX] {
             assert!((entry.decode)(&[0; 64], version).is_err());
-            assert!((entry.fresh)(version).is_err());
+            assert!((entry.encoded_default)(version).is_err());
         }
     }
 }

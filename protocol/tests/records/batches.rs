@@ -9,7 +9,7 @@ use protocol::records::{
 use protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 
 #[test]
-fn headers_say_what_kafka_says() {
+fn batch_headers_match_kafkas_decoding() {
     for golden in Golden::all().iter().filter(|golden| golden.magic() == 2) {
         let name = golden.name();
         let batch = BatchView::parse(&golden.bytes).unwrap();
@@ -72,7 +72,7 @@ fn uncompressed_batches_are_rebuilt_byte_for_byte() {
 }
 
 #[test]
-fn stamping_leaves_the_checksum_right() {
+fn header_updates_keep_the_crc_valid() {
     for golden in Golden::all().iter().filter(|golden| golden.magic() == 2) {
         let mut bytes = golden.bytes.clone();
         stamp(&mut bytes, Offset(1 << 40), LeaderEpoch(77));
@@ -97,7 +97,7 @@ fn stamping_leaves_the_checksum_right() {
 }
 
 #[test]
-fn a_range_ends_with_a_typed_error_where_it_is_torn() {
+fn batch_iteration_ends_with_an_error_at_a_torn_batch() {
     let mut builder = BatchBuilder::new(Offset(5)).producer(ProducerId(9), ProducerEpoch(1), i32::MAX);
     builder.append(Timestamp(100), Some(b"k"), None, []);
     builder.append(Timestamp(90), None, Some(b""), []);
@@ -124,7 +124,7 @@ fn a_range_ends_with_a_typed_error_where_it_is_torn() {
 }
 
 #[test]
-fn records_of_every_codec_say_what_kafka_says() {
+fn records_of_every_codec_match_kafkas_decoding() {
     let mut scratch = Scratch::new();
     for golden in Golden::all().iter().filter(|golden| golden.magic() == 2) {
         let name = golden.name();
@@ -168,7 +168,7 @@ fn records_of_every_codec_say_what_kafka_says() {
 }
 
 #[test]
-fn control_records_are_told_apart() {
+fn control_record_types_are_decoded() {
     for golden in Golden::all().iter().filter(|golden| golden.name().starts_with("control-")) {
         let batch = BatchView::parse(&golden.bytes).unwrap();
         let record = batch.records().unwrap().next().unwrap().unwrap();

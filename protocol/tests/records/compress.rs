@@ -32,7 +32,7 @@ fn unpack(codec: Codec, packed: &[u8], budget: u64, scratch: &mut Scratch) -> Re
 }
 
 #[test]
-fn every_codec_and_level_goes_there_and_back() {
+fn every_codec_and_level_round_trips() {
     let (mut rng, mut scratch) = (Rng::new(11), Scratch::new());
     let samples: Vec<_> = [0, 1, 5, 12, 13, 100, 1000, 32_768, 65_536, 65_537, 300_000]
         .into_iter()
@@ -49,7 +49,7 @@ fn every_codec_and_level_goes_there_and_back() {
             for input in &samples {
                 let mut packed = vec![0xab];
                 compress(Compression::with_level(codec, level), input, &mut packed);
-                assert_eq!(packed[0], 0xab, "what was there stays");
+                assert_eq!(packed[0], 0xab, "existing output is kept");
                 let unpacked = unpack(codec, &packed[1..], input.len() as u64, &mut scratch);
                 let exact = unpacked.as_ref() == Ok(input);
                 assert!(
@@ -67,7 +67,7 @@ fn every_codec_and_level_goes_there_and_back() {
 }
 
 #[test]
-fn higher_lz4_levels_pack_tighter() {
+fn higher_lz4_levels_compress_better() {
     let input = sample(&mut Rng::new(12), 200_000);
     let size = |level| {
         let mut packed = Vec::new();
@@ -78,7 +78,7 @@ fn higher_lz4_levels_pack_tighter() {
 }
 
 #[test]
-fn levels_are_brought_into_range() {
+fn compression_levels_are_clamped() {
     assert_eq!(Compression::with_level(Codec::Gzip, 0).level(), 1);
     assert_eq!(Compression::with_level(Codec::Gzip, -1).level(), -1);
     assert_eq!(Compression::with_level(Codec::Lz4, 99).level(), 17);
@@ -87,7 +87,7 @@ fn levels_are_brought_into_range() {
 }
 
 #[test]
-fn a_stream_cut_anywhere_is_corrupt_or_gives_a_beginning() {
+fn truncated_stream_is_corrupt_or_yields_a_prefix() {
     let (mut rng, mut scratch) = (Rng::new(13), Scratch::new());
     for size in [50, 3000, 70_000] {
         let input = sample(&mut rng, size);
@@ -106,7 +106,7 @@ fn a_stream_cut_anywhere_is_corrupt_or_gives_a_beginning() {
 }
 
 #[test]
-fn flipped_bits_and_noise_never_panic_or_pass_the_budget() {
+fn corrupt_streams_never_panic_or_exceed_the_budget() {
     let (mut rng, mut scratch) = (Rng::new(14), Scratch::new());
     let input = sample(&mut rng, 5000);
     for codec in CODECS {
@@ -136,7 +136,7 @@ fn flipped_bits_and_noise_never_panic_or_pass_the_budget() {
 }
 
 #[test]
-fn gzip_members_follow_one_another_and_garbage_behind_them_is_ignored() {
+fn gzip_accepts_concatenated_members_and_trailing_bytes() {
     let mut scratch = Scratch::new();
     let mut packed = Vec::new();
     compress(Compression::new(Codec::Gzip), b"one ", &mut packed);
@@ -183,7 +183,7 @@ fn snappy_is_read_framed_bare_and_concatenated() {
 }
 
 #[test]
-fn lz4_frames_are_read_as_far_as_kafka_reads_them() {
+fn lz4_accepts_the_same_frames_as_kafka() {
     let mut scratch = Scratch::new();
     let mut frame = Vec::new();
     compress(Compression::new(Codec::Lz4), &[b'x'; 1000], &mut frame);
@@ -230,7 +230,7 @@ fn lz4_frames_are_read_as_far_as_kafka_reads_them() {
 }
 
 #[test]
-fn other_lz4_readers_read_what_is_written() {
+fn lz4_flex_decodes_our_lz4_frames() {
     let mut rng = Rng::new(15);
     for level in [1, 4, 9, 17] {
         for size in [0, 3, 13, 700, 65_536, 200_000] {
@@ -246,7 +246,7 @@ fn other_lz4_readers_read_what_is_written() {
 }
 
 #[test]
-fn zstd_frames_follow_one_another_and_nothing_at_all_is_an_empty_stream() {
+fn zstd_accepts_concatenated_frames_and_empty_input() {
     let mut scratch = Scratch::new();
     assert_eq!(unpack(Codec::Zstd, b"", 100, &mut scratch).unwrap(), b"");
     let mut packed = Vec::new();

@@ -10,7 +10,7 @@ fn old() -> Vec<Golden> {
 }
 
 #[test]
-fn records_of_formats_0_and_1_say_what_kafka_says() {
+fn records_of_formats_0_and_1_match_kafkas_decoding() {
     let (mut scratch, mut buffer) = (Scratch::new(), Vec::new());
     for golden in old() {
         let name = golden.name();
@@ -36,7 +36,7 @@ fn records_of_formats_0_and_1_say_what_kafka_says() {
 }
 
 #[test]
-fn formats_may_follow_one_another() {
+fn log_may_mix_message_formats() {
     let all = Golden::all();
     let bytes = all.iter().flat_map(|golden| golden.bytes.clone()).collect::<Vec<_>>();
     let batches: Vec<_> = MixedBatches::new(&bytes).map(|batch| batch.unwrap()).collect();

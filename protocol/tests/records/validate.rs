@@ -91,7 +91,7 @@ fn every_golden_batch_of_a_client_passes() {
 }
 
 #[test]
-fn framing_is_judged_as_kafka_does() {
+fn batch_framing_is_validated_as_in_kafka() {
     let batch = three(Codec::None).finish();
     let no_batch = Err(Reject::Invalid(Invalid::NoBatch));
     for cut in 0..batch.len() {
@@ -130,7 +130,7 @@ fn framing_is_judged_as_kafka_does() {
 }
 
 #[test]
-fn header_is_judged_in_kafkas_order() {
+fn batch_header_is_validated_in_kafkas_order() {
     let batch = three(Codec::None).finish();
     let case = |at: usize, field: &[u8]| check(&with(batch.clone(), at, field), &rules());
     let invalid = |invalid| Err(Reject::Invalid(invalid));
@@ -160,7 +160,7 @@ fn header_is_judged_in_kafkas_order() {
 }
 
 #[test]
-fn what_kafka_lets_pass_passes() {
+fn irregular_batches_that_kafka_accepts_are_accepted() {
     let batch = three(Codec::None).finish();
     // Reserved attribute bits, untouched as long as nothing else is rewritten.
     let reserved = with(batch.clone(), 21, &[0xff, 0x80]);
@@ -188,7 +188,7 @@ fn what_kafka_lets_pass_passes() {
 }
 
 #[test]
-fn wrong_offset_deltas_in_a_compressed_batch_are_refused_or_put_right() {
+fn wrong_offset_deltas_in_a_compressed_batch_are_rejected_unless_recompressed() {
     for codec in &CODECS[1..] {
         let mut batch =
             BatchBuilder::new(Offset::ZERO).last_offset_delta(1).compression(Compression::new(*codec));
@@ -206,7 +206,7 @@ fn wrong_offset_deltas_in_a_compressed_batch_are_refused_or_put_right() {
 }
 
 #[test]
-fn a_stream_that_ends_early_is_invalid_and_one_that_breaks_is_unknown() {
+fn missing_records_and_corrupt_compression_give_different_errors() {
     let undecodable = Err(Reject::Unknown(Unknown::Undecodable));
     let truncated = Err(Reject::Invalid(Invalid::Record(RecordError::Truncated)));
     for codec in &CODECS[1..] {
@@ -249,7 +249,7 @@ fn a_stream_that_ends_early_is_invalid_and_one_that_breaks_is_unknown() {
 }
 
 #[test]
-fn an_lz4_frame_of_linked_blocks_is_unknown() {
+fn lz4_frame_with_linked_blocks_gives_unknown_server_error() {
     let mut frame = Vec::new();
     protocol::compress::compress(Compression::new(Codec::Lz4), b"records", &mut frame);
     frame[4] ^= 0x20;
@@ -257,7 +257,7 @@ fn an_lz4_frame_of_linked_blocks_is_unknown() {
 }
 
 #[test]
-fn a_record_that_claims_too_much_is_invalid() {
+fn record_above_max_decompressed_message_bytes_is_invalid() {
     let tight = ValidateRules { record_size_max: 11, ..rules() };
     for codec in &CODECS[1..] {
         let batch = three(*codec).finish();
@@ -267,11 +267,11 @@ fn a_record_that_claims_too_much_is_invalid() {
             "{codec:?}"
         );
     }
-    assert!(check(&three(Codec::None).finish(), &tight).is_ok(), "compressed batches alone");
+    assert!(check(&three(Codec::None).finish(), &tight).is_ok(), "only compressed batches are limited");
 }
 
 #[test]
-fn compacted_topics_name_every_record_without_a_key() {
+fn null_key_in_a_compacted_topic_gives_a_record_error() {
     let compacted = ValidateRules { compacted: true, ..rules() };
     for codec in CODECS {
         let Err(Reject::Records(rejects)) = check(&three(codec).finish(), &compacted) else {
@@ -283,7 +283,7 @@ fn compacted_topics_name_every_record_without_a_key() {
 }
 
 #[test]
-fn timestamps_outside_the_window_name_their_records() {
+fn timestamp_out_of_range_gives_a_record_error() {
     let narrow = ValidateRules { timestamp_after_ms_max: 4, timestamp_before_ms_max: 10, ..rules() };
     for codec in CODECS {
         let Err(Reject::Records(rejects)) = check(&three(codec).finish(), &narrow) else {
@@ -307,7 +307,7 @@ fn timestamps_outside_the_window_name_their_records() {
 }
 
 #[test]
-fn log_append_time_is_put_by_the_broker_alone() {
+fn only_the_broker_may_set_log_append_time() {
     let own = ValidateRules { timestamp_type: TimestampType::LogAppendTime, ..rules() };
     for codec in CODECS {
         let mut batch = three(codec).finish();
@@ -321,7 +321,7 @@ fn log_append_time_is_put_by_the_broker_alone() {
 }
 
 #[test]
-fn repacking_keeps_records_and_producer_in_every_pair_of_codecs() {
+fn recompression_keeps_records_and_producer_for_every_pair_of_codecs() {
     let mut scratch = Scratch::new();
     for source in CODECS {
         for target in CODECS {
@@ -355,7 +355,7 @@ fn repacking_keeps_records_and_producer_in_every_pair_of_codecs() {
 }
 
 #[test]
-fn repacking_may_make_a_batch_too_large() {
+fn recompression_may_make_a_batch_too_large() {
     let batch = three(Codec::Zstd).finish();
     let rules = ValidateRules { target: Some(Compression::NONE), batch_size_max: batch.len(), ..rules() };
     let plain = three(Codec::None).finish().len();
@@ -392,11 +392,11 @@ fn hostile_batches_never_panic() {
             if bit % 5 == 0 {
                 let rules = &all_rules[bit % 3];
                 if let Ok((repacked, verdict)) = rewrite(&bytes, rules, &mut scratch) {
-                    assert!(validate(&bytes, rules, &mut scratch).is_ok(), "what can be repacked is valid");
+                    assert!(validate(&bytes, rules, &mut scratch).is_ok(), "a recompressible batch is valid");
                     let own = rules.timestamp_type == TimestampType::LogAppendTime;
                     assert!(
                         own || validate(&repacked, rules, &mut scratch) == Ok(verdict),
-                        "and stays as it is"
+                        "a recompressed batch needs no rewrite"
                     );
                 }
             }

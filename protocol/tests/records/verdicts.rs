@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::io::Read;
 
-use protocol::Timestamp;
 use protocol::compress::{Codec, Compression, Scratch, decompress};
 use protocol::records::{
     BatchView, Reject, Rewrite, TimestampType, ValidateRules, Verdict, rewrite, set_max_timestamp, stamp,
     validate,
 };
+use protocol::{ErrorCode, Timestamp};
 
 struct Case<'a> {
     topic: &'a str,
@@ -59,20 +59,15 @@ fn hex(text: &str) -> Vec<u8> {
 
 /// Maps a rejection to the broker's error code.
 fn code(reject: &Reject) -> i16 {
-    match reject {
-        Reject::Corrupt(_) => 2,
-        Reject::TooLarge(_) | Reject::UnpackedTooLarge => 10,
-        Reject::ZstdTooEarly => 76,
-        Reject::Invalid(_) => 87,
-        Reject::Records(rejects) => {
-            if rejects.any_timestamp {
-                32
-            } else {
-                87
-            }
-        }
-        Reject::Unknown(_) => -1,
-    }
+    let error = match reject {
+        Reject::Corrupt(_) => ErrorCode::CorruptMessage,
+        Reject::TooLarge(_) | Reject::UnpackedTooLarge => ErrorCode::MessageTooLarge,
+        Reject::ZstdTooEarly => ErrorCode::UnsupportedCompressionType,
+        Reject::Records(rejects) if rejects.any_timestamp => ErrorCode::InvalidTimestamp,
+        Reject::Invalid(_) | Reject::Records(_) => ErrorCode::InvalidRecord,
+        Reject::Unknown(_) => ErrorCode::UnknownServerError,
+    };
+    error.code()
 }
 
 /// Returns the bytes that we would append, with the offset and leader epoch that Kafka assigned.
@@ -108,7 +103,7 @@ fn comparable(bytes: &[u8], scratch: &mut Scratch) -> Vec<u8> {
 }
 
 #[test]
-fn batches_meet_the_fate_they_meet_in_kafka() {
+fn validation_matches_kafkas_recorded_results() {
     let mut text = String::new();
     let packed = include_bytes!("../data/records/verdicts.tsv.gz");
     flate2::read::GzDecoder::new(&packed[..]).read_to_string(&mut text).unwrap();
@@ -117,7 +112,7 @@ fn batches_meet_the_fate_they_meet_in_kafka() {
     for line in text.lines() {
         let case = Case::parse(line);
         // Kafka authorizes the transactional id before it validates the batch.
-        if case.code == 53 {
+        if case.code == ErrorCode::TransactionalIdAuthorizationFailed.code() {
             continue;
         }
         *seen.entry(case.code).or_insert(0) += 1;

@@ -2,13 +2,13 @@
 
 use protocol::compress::{Codec, Compression, Scratch, compress};
 use protocol::records::{
-    BATCH_OVERHEAD, BatchBuilder, BatchView, Header, PartialRecord, RecordStream, Records, WalkError,
+    BATCH_OVERHEAD, BatchBuilder, BatchView, Header, PartialRecord, RecordStream, Records, StreamError,
 };
 use protocol::{Offset, Rng, Timestamp};
 
-type Walked = (Vec<PartialRecord>, Result<(), WalkError>);
+type Streamed = (Vec<PartialRecord>, Result<(), StreamError>);
 
-fn walk(codec: Codec, count: i32, payload: &[u8], scratch: &mut Scratch) -> Walked {
+fn walk(codec: Codec, count: i32, payload: &[u8], scratch: &mut Scratch) -> Streamed {
     let mut batch = vec![0; BATCH_OVERHEAD];
     batch.extend_from_slice(payload);
     let length = (batch.len() - 12) as i32;
@@ -60,7 +60,7 @@ fn check(plain: &[u8], count: i32, size: usize, scratch: &mut Scratch) -> bool {
 }
 
 #[test]
-fn a_walk_learns_the_same_wherever_pieces_end_and_whatever_lengths_say() {
+fn record_stream_is_independent_of_chunk_boundaries() {
     let mut batch = BatchBuilder::new(Offset::ZERO);
     for number in 0..5 {
         let value = vec![number as u8; number * 40];
