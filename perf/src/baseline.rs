@@ -4,7 +4,7 @@
 //! warmed with all CPUs open to it, in passes over the workloads, and pinned after the first pass in which
 //! its compiler threads were nearly idle.
 
-use std::fmt;
+use std::fmt::{self, Write};
 use std::fs;
 use std::io;
 use std::time::Duration;
@@ -15,6 +15,7 @@ use crate::clock;
 use crate::endpoint::Endpoint;
 use crate::servers::{Plan, Running, Server};
 use crate::sys::{self, Cpus};
+use crate::table::{Table, cells};
 use crate::work::{self, Shape, Work};
 
 #[derive(Clone, Copy, Debug)]
@@ -165,7 +166,7 @@ impl Baseline {
     }
 
     /// Writes the baseline section of a report, with a row for each start of Kafka.
-    pub fn put_section(&self, out: &mut impl fmt::Write, warm_ups: &[WarmUp]) -> fmt::Result {
+    pub fn put_section(&self, out: &mut String, warm_ups: &[WarmUp]) -> fmt::Result {
         writeln!(out, "\n## The baseline\n")?;
         if self.tuning.is_empty() {
             writeln!(out, "Both brokers have Kafka's default threads and socket buffers.")?;
@@ -180,9 +181,19 @@ impl Baseline {
         writeln!(
             out,
             "Kafka is warmed on every measured workload, with all CPUs open to it, until its compiler threads use under \
-             {COMPILER_PERCENT_MAX} % of a core in a whole pass. Then it gets the same CPUs as Corelog.\n\n\
-             | start | warm-up, s | passes | compiler in the last pass | compiler while measured | fully warmed? |\n|---|---|---|---|---|---|"
+             {COMPILER_PERCENT_MAX} % of a core in a whole pass. Then it gets the same CPUs as Corelog.\n"
         )?;
+        let mut table = Table::begin(
+            out,
+            cells![
+                "start",
+                "warm-up, s",
+                "passes",
+                "compiler in the last pass",
+                "compiler while measured",
+                "fully warmed?"
+            ],
+        );
         for (start, warm_up) in (1..).zip(warm_ups) {
             let WarmUp { seconds, passes, compiler_percent, measured_compiler_percent } = warm_up;
             let verdict = match warm_up.is_complete() {
@@ -192,10 +203,14 @@ impl Baseline {
                     self.warm_seconds_max
                 ),
             };
-            writeln!(
-                out,
-                "| {start} | {seconds:.0} | {passes} | {compiler_percent:.1} % | {measured_compiler_percent:.1} % | {verdict} |"
-            )?;
+            table.push(cells![
+                start,
+                format!("{seconds:.0}"),
+                passes,
+                format!("{compiler_percent:.1} %"),
+                format!("{measured_compiler_percent:.1} %"),
+                verdict
+            ]);
         }
         Ok(())
     }

@@ -27,6 +27,7 @@ use crate::report::{self, Frame};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, measured};
 use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Plan, Running, Server};
 use crate::sys::{self, Cpus};
+use crate::table::{Table, cells};
 use crate::template::{self, Batch, PRODUCE_VERSION, Topic};
 use crate::work::{self, Shape, Work, connect, create_topic, wait_for_end};
 
@@ -388,30 +389,36 @@ impl report::Report for Report {
             self.run.mib,
             BATCH_SIZE >> 10,
         )?;
-        writeln!(
+        let mut table = Table::begin(
             out,
-            "| records | server | MB before | MB after | seconds | CPU seconds | MB/s per core | of Kafka's |"
-        )?;
-        writeln!(out, "|---|---|---|---|---|---|---|---|")?;
+            cells![
+                "records",
+                "server",
+                "MB before",
+                "MB after",
+                "seconds",
+                "CPU seconds",
+                "MB/s per core",
+                "of Kafka's"
+            ],
+        );
         let kafka = self.seen.iter().find(|seen| seen.server == Server::Kafka);
         for (number, input) in INPUTS.iter().enumerate() {
             for seen in &self.seen {
                 let one = &seen.compacted[number];
-                writeln!(
-                    out,
-                    "| {} | {} | {:.1} | {:.1} | {:.1} | {:.2} | {:.0} | {} |",
+                table.push(cells![
                     input.title,
                     seen.server.name(),
-                    one.before as f64 / 1e6,
-                    one.after as f64 / 1e6,
-                    one.took,
-                    one.cpu,
-                    one.rate(),
+                    format!("{:.1}", one.before as f64 / 1e6),
+                    format!("{:.1}", one.after as f64 / 1e6),
+                    format!("{:.1}", one.took),
+                    format!("{:.2}", one.cpu),
+                    format!("{:.0}", one.rate()),
                     kafka.map_or(String::new(), |kafka| format!(
                         "{:.1}",
                         one.rate() / kafka.compacted[number].rate()
-                    )),
-                )?;
+                    ))
+                ]);
             }
         }
         writeln!(
@@ -419,11 +426,23 @@ impl report::Report for Report {
             "\n{RATE} produces of one small record a second, alone and while a log is compacted on the same CPU. Those that were \
              under way while the host had taken a CPU away for 3 ms and more are left out:\n"
         )?;
-        writeln!(
+        let mut table = Table::begin(
             out,
-            "| server | p50 quiet, us | p50 beside | p99 quiet | p99 beside | times | wanted | met? | max beside | left out | compacted meanwhile | steal |"
-        )?;
-        writeln!(out, "|---|---|---|---|---|---|---|---|---|---|---|---|")?;
+            cells![
+                "server",
+                "p50 quiet, us",
+                "p50 beside",
+                "p99 quiet",
+                "p99 beside",
+                "times",
+                "wanted",
+                "met?",
+                "max beside",
+                "left out",
+                "compacted meanwhile",
+                "steal"
+            ],
+        );
         for seen in &self.seen {
             let (quiet, beside) = (&seen.quiet.0, &seen.beside.0);
             let held =
@@ -433,20 +452,20 @@ impl report::Report for Report {
                 _ if held.is_empty() && seen.covered == 1.0 && seen.times() <= P99_TIMES_MAX => "yes",
                 _ => "no",
             };
-            writeln!(
-                out,
-                "| {} | {} | {} | {} | {} | {:.1} | at most {P99_TIMES_MAX} | {met} | {}{held} | {:.1} % | {:.0} % | {:.1} % |",
+            table.push(cells![
                 seen.server.name(),
                 quiet.undisturbed.quantile(0.5),
                 beside.undisturbed.quantile(0.5),
                 quiet.undisturbed.quantile(0.99),
                 beside.undisturbed.quantile(0.99),
-                seen.times(),
-                beside.undisturbed.latencies.max(),
-                100.0 * beside.disturbed_share(),
-                100.0 * seen.covered,
-                100.0 * seen.beside.1.steal_share(),
-            )?;
+                format!("{:.1}", seen.times()),
+                format!("at most {P99_TIMES_MAX}"),
+                met,
+                format!("{}{held}", beside.undisturbed.latencies.max()),
+                format!("{:.1} %", 100.0 * beside.disturbed_share()),
+                format!("{:.0} %", 100.0 * seen.covered),
+                format!("{:.1} %", 100.0 * seen.beside.1.steal_share())
+            ]);
         }
         self.run.baseline.put_section(out, self.warm_up().as_slice())
     }

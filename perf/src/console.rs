@@ -20,6 +20,7 @@ use crate::report::{self, Frame, met};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port};
 use crate::servers::Server;
 use crate::sys::{self, Cpus};
+use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
 use crate::work::{connect, create_topic};
 
@@ -161,11 +162,22 @@ impl report::Report for Report {
             "{TOPICS_COUNT} topics of {PARTITIONS_COUNT} partitions, and for each a group with offsets and no members. One shard \
              shares CPU 0 with the console. A client on CPU 1 sends {PRODUCE_RATE} produces of 100 B a second: {TURN_SECONDS} s \
              without a console, then {TURN_SECONDS} s while a page's routes are polled, in {} rounds. The browser's own time is not \
-             included. Produces are left out while the host has taken the virtual machine's CPUs.\n\n\
-             | Page | Longest response, ms | Added time of the shard, ms a second | p99 without, us | p99 with, us | Ratio | p99.9 without, us | p99.9 with, us |\n\
-             |---|---|---|---|---|---|---|---|",
-            self.rounds,
+             included. Produces are left out while the host has taken the virtual machine's CPUs.\n",
+            self.rounds
         )?;
+        let mut table = Table::begin(
+            out,
+            cells![
+                "Page",
+                "Longest response, ms",
+                "Added time of the shard, ms a second",
+                "p99 without, us",
+                "p99 with, us",
+                "Ratio",
+                "p99.9 without, us",
+                "p99.9 with, us"
+            ],
+        );
         let mut all = Measured::default();
         for page in &self.pages {
             all.wait_max = all.wait_max.max(page.wait_max);
@@ -178,17 +190,16 @@ impl report::Report for Report {
         for (title, page) in titles.zip(self.pages.iter().chain([&all])) {
             let added_ms = (page.shard[1] as f64 - page.shard[0] as f64) / 1e6;
             let [without, with] = &page.produces;
-            writeln!(
-                out,
-                "| {title} | {} | {:.1} | {} | {} | {:.2} | {} | {} |",
+            table.push(cells![
+                title,
                 page.wait_max / 1_000_000,
-                added_ms / (self.rounds as u64 * TURN_SECONDS) as f64,
+                format!("{:.1}", added_ms / (self.rounds as u64 * TURN_SECONDS) as f64),
                 without.quantile(0.99),
                 with.quantile(0.99),
-                page.p99_ratio(),
+                format!("{:.2}", page.p99_ratio()),
                 without.quantile(0.999),
-                with.quantile(0.999),
-            )?;
+                with.quantile(0.999)
+            ]);
         }
         writeln!(
             out,

@@ -33,6 +33,7 @@ use crate::machine::Ran;
 use crate::report::{self, Frame};
 use crate::rig::Setup;
 use crate::servers::{Plan, Running, Server};
+use crate::table::{Table, cells};
 use crate::template::Topic;
 use crate::transactions::{of_code, persist};
 use crate::work::{connect, create_topic, wait_for_end};
@@ -440,22 +441,21 @@ impl report::Report for Report {
              threads, and the bytes that it appends to its logs. The goal is that neither grows more than {RATIO_MAX} times.\n",
             self.rounds
         )?;
-        writeln!(out, "| load | sizes | CPU, ms | CPU ratio | bytes | bytes ratio | goal met |")?;
-        writeln!(out, "|---|---|---|---|---|---|---|")?;
+        let mut table = Table::begin(
+            out,
+            cells!["load", "sizes", "CPU, ms", "CPU ratio", "bytes", "bytes ratio", "goal met"],
+        );
         for (load, [small, large]) in LOADS.iter().zip(&self.costs) {
             let (cpu, bytes) = (large.cpu_ms / small.cpu_ms, large.bytes / small.bytes);
-            writeln!(
-                out,
-                "| {} | {}, {} | {:.1}, {:.1} | {cpu:.1} | {:.0}, {:.0} | {bytes:.1} | {} |",
+            table.push(cells![
                 load.title,
-                load.size,
-                load.size * FACTOR,
-                small.cpu_ms,
-                large.cpu_ms,
-                small.bytes,
-                large.bytes,
-                report::met(cpu <= RATIO_MAX && bytes <= RATIO_MAX),
-            )?;
+                format!("{}, {}", load.size, load.size * FACTOR),
+                format!("{:.1}, {:.1}", small.cpu_ms, large.cpu_ms),
+                format!("{cpu:.1}"),
+                format!("{:.0}, {:.0}", small.bytes, large.bytes),
+                format!("{bytes:.1}"),
+                report::met(cpu <= RATIO_MAX && bytes <= RATIO_MAX)
+            ]);
         }
         writeln!(out, "\nOne round:\n")?;
         LOADS

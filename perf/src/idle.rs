@@ -18,6 +18,7 @@ use crate::machine::Ran;
 use crate::report::{self, Frame};
 use crate::rig::Setup;
 use crate::servers::{Running, Server};
+use crate::table::{Table, cells};
 use crate::work::{connect, create_topic};
 
 #[derive(Clone, Debug)]
@@ -168,28 +169,32 @@ impl report::Report for Report {
         writeln!(
             out,
             "{SILENT_COUNT} silent connections and {GROUPS_COUNT} groups of one member with a heartbeat every {} s, evenly spread, \
-             against a node without clients. Processor time of all threads over {:.0} s; one node at a time, with all CPUs.\n\n\
-             | shards | groups | threads run a second | % of one CPU | above the idle node, at most {PERCENT_MAX} | met? |\n|---|---|---|---|---|---|",
+             against a node without clients. Processor time of all threads over {:.0} s; one node at a time, with all CPUs.\n",
             HEARTBEAT_INTERVAL / SECOND,
-            self.seconds,
+            self.seconds
         )?;
+        let mut table = Table::begin(
+            out,
+            cells![
+                "shards",
+                "groups",
+                "threads run a second",
+                "% of one CPU",
+                format!("above the idle node, at most {PERCENT_MAX}"),
+                "met?"
+            ],
+        );
         let mut idle = 0.0;
         for ((protocol, shards), ran) in CASES.into_iter().zip(&self.ran) {
             let percent = ran.percent_of(self.seconds);
-            write!(
-                out,
-                "| {shards} | {} | {:.0} | {percent:.3} |",
-                name_of(protocol),
-                ran.count as f64 / self.seconds
-            )?;
+            let wake_ups = format!("{:.0}", ran.count as f64 / self.seconds);
+            let mut row = cells![shards, name_of(protocol), wake_ups, format!("{percent:.3}")];
             let above = percent - idle;
             match protocol {
-                Some(_) => writeln!(out, " {above:.3} | {} |", report::met(above <= PERCENT_MAX))?,
-                None => {
-                    idle = percent;
-                    writeln!(out, " | |")?;
-                }
+                Some(_) => row.extend(cells![format!("{above:.3}"), report::met(above <= PERCENT_MAX)]),
+                None => idle = percent,
             }
+            table.push(row);
         }
         let bare = self.bare.percent_of(self.seconds);
         writeln!(

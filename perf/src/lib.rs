@@ -34,6 +34,7 @@ pub mod servers;
 pub mod share;
 pub mod side_by_side;
 pub mod sys;
+mod table;
 pub mod template;
 pub mod tiered;
 pub mod transactions;

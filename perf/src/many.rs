@@ -27,6 +27,7 @@ use crate::report::{self, Frame};
 use crate::rig::Setup;
 use crate::servers::{Running, Server};
 use crate::sys;
+use crate::table::Table;
 use crate::template::{Batch, Topic};
 use crate::work::{connect, create_topic};
 
@@ -299,11 +300,10 @@ impl report::Report for Report {
             let count = self.run.topics_of(Server::Kafka);
             writeln!(out, "Kafka has {count} of the topics: with all of them it takes over ten minutes.\n")?;
         }
-        write!(out, "| |")?;
-        self.seen.iter().try_for_each(|seen| write!(out, " {} |", seen.server.name()))?;
-        write!(out, "\n|---|")?;
-        self.seen.iter().try_for_each(|_| write!(out, "---|"))?;
-        writeln!(out)?;
+        let row = |title: &str, cell: &dyn Fn(&Seen) -> String| -> Vec<String> {
+            std::iter::once(title.to_owned()).chain(self.seen.iter().map(cell)).collect()
+        };
+        let mut table = Table::begin(out, row("", &|seen| seen.server.name().to_owned()));
         type Time = fn(&Seen) -> f64;
         let times: [(&str, Time); 5] = [
             ("bare", |seen| seen.bare),
@@ -313,33 +313,24 @@ impl report::Report for Report {
             ("a start to the first record", |seen| seen.start),
         ];
         for (title, time) in times {
-            write!(out, "| {title} |")?;
-            for seen in &self.seen {
-                write!(out, " {:.2} s ({:.2}) |", time(seen), time(seen) / seen.bare)?;
-            }
-            writeln!(out)?;
+            table.push(row(title, &|seen| format!("{:.2} s ({:.2})", time(seen), time(seen) / seen.bare)));
         }
-        write!(out, "| topic by topic |")?;
-        for seen in &self.seen {
+        table.push(row("topic by topic", &|seen| {
             let times: Vec<String> = seen.accepted.iter().map(|time| format!("{time:.1}")).collect();
-            write!(out, " {} s |", times.join(" "))?;
-        }
-        write!(out, "\n| idle, of one CPU |")?;
-        self.seen.iter().try_for_each(|seen| write!(out, " {:.2} % |", 100.0 * seen.idle))?;
-        write!(out, "\n| p99.9 of {RATE} produces a second, with 16 partitions |")?;
-        self.seen.iter().try_for_each(|seen| write!(out, " {} us |", p999(&seen.few)))?;
-        write!(out, "\n| the same over {partitions}, with all |")?;
-        for seen in &self.seen {
+            format!("{} s", times.join(" "))
+        }));
+        table.push(row("idle, of one CPU", &|seen| format!("{:.2} %", 100.0 * seen.idle)));
+        let title = format!("p99.9 of {RATE} produces a second, with 16 partitions");
+        table.push(row(&title, &|seen| format!("{} us", p999(&seen.few))));
+        table.push(row(&format!("the same over {partitions}, with all"), &|seen| {
             let (few, many) = (p999(&seen.few), p999(&seen.many));
-            write!(out, " {many} us ({:.2}) |", many as f64 / few.max(1) as f64)?;
-        }
-        write!(out, "\n| round by round, with 16 and with all |")?;
-        for seen in &self.seen {
+            format!("{many} us ({:.2})", many as f64 / few.max(1) as f64)
+        }));
+        table.push(row("round by round, with 16 and with all", &|seen| {
             let pairs = seen.few.iter().zip(&seen.many);
             let pairs = pairs.map(|(few, many)| format!("{}/{}", few.quantile(0.999), many.quantile(0.999)));
-            write!(out, " {} us |", pairs.collect::<Vec<_>>().join(" "))?;
-        }
-        writeln!(out)?;
+            format!("{} us", pairs.collect::<Vec<_>>().join(" "))
+        }));
         self.run.baseline.put_section(out, self.seen.iter().find_map(|seen| seen.warm_up).as_slice())
     }
 }

@@ -19,10 +19,7 @@ use crate::template::{Batch, Patch, ProduceFrame, Topic};
 #[derive(Clone, Copy, Debug)]
 pub enum Until {
     /// After `warm` nanoseconds of warm-up and `counted` nanoseconds of measurement.
-    Time {
-        warm: u64,
-        counted: u64,
-    },
+    Time { warm: u64, counted: u64 },
     /// After this many requests on each connection, without a warm-up.
     Count(u64),
 }

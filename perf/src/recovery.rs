@@ -16,6 +16,7 @@ use crate::report::{self, Frame, median, range, sorted};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::servers::{KAFKA_VERSION, Plan, Server};
 use crate::sys::{self, Cpus};
+use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
 use crate::work::{connect, create_topic, producer_id, wait_for_end};
 
@@ -185,10 +186,22 @@ impl report::Report for Report {
              kill -9; on one CPU. All of it is written back before: what is not costs its sync as well. Cold is evicted with \
              `POSIX_FADV_DONTNEED`. The raw scan, right before each start, reads 1 MiB at a time and computes the checksums. Of Corelog \
              the whole start counts, until every partition names its end; of Kafka {KAFKA_VERSION} only what its log says that loading \
-             the logs took. Median and range.\n\n\
-             | | server | rounds | recovery, ms per GiB | raw scan, ms per GiB | whole start, ms | of the scan | at most | met? |\n\
-             |---|---|---|---|---|---|---|---|---|"
+             the logs took. Median and range.\n"
         )?;
+        let mut table = Table::begin(
+            out,
+            cells![
+                "",
+                "server",
+                "rounds",
+                "recovery, ms per GiB",
+                "raw scan, ms per GiB",
+                "whole start, ms",
+                "of the scan",
+                "at most",
+                "met?"
+            ],
+        );
         let gib = f64::from(partitions) * SEGMENT_MIB as f64 / 1024.0;
         for (title, is_cold, ratio_max) in [("warm", false, 2.0), ("cold", true, 1.3)] {
             for server in [Server::Corelog, Server::Kafka] {
@@ -200,12 +213,20 @@ impl report::Report for Report {
                     all(&|it| 1e3 * it.scan / gib),
                     all(&|it| 1e3 * it.start),
                 ];
-                let times = times.map(|values| range(&values)).join(" | ");
-                write!(out, "| {title} | {} | {} | {times} | {ratio:.2} |", server.name(), samples.count())?;
-                match server {
-                    Server::Corelog => writeln!(out, " {ratio_max} | {} |", report::met(ratio <= ratio_max))?,
-                    Server::Bare | Server::Kafka => writeln!(out, " | |")?,
+                let [recovery, scan, start] = times.map(|values| range(&values));
+                let mut row = cells![
+                    title,
+                    server.name(),
+                    samples.count(),
+                    recovery,
+                    scan,
+                    start,
+                    format!("{ratio:.2}")
+                ];
+                if server == Server::Corelog {
+                    row.extend(cells![ratio_max, report::met(ratio <= ratio_max)]);
                 }
+                table.push(row);
             }
         }
         Ok(())

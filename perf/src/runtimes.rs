@@ -10,6 +10,7 @@ use crate::rig::{Comparison, GENERATOR_CPU, SERVER_CPU, measured};
 use crate::servers::Server;
 use crate::side_by_side::Sample;
 use crate::sys::Cpus;
+use crate::table::{Table, cells};
 use crate::work::{Shape, Work};
 
 #[derive(Clone, Debug)]
@@ -49,20 +50,20 @@ pub fn compare(run: &Comparison) -> io::Result<Report> {
 }
 
 impl Report {
-    fn put_row(
-        &self,
-        out: &mut String,
-        work: Work,
-        unit: &str,
-        value: fn(&Sample) -> f64,
-    ) -> std::fmt::Result {
+    fn put_row(&self, table: &mut Table<'_>, work: Work, unit: &str, value: fn(&Sample) -> f64) {
         let [ring, epoll, glommio] = RUNTIMES.map(|runtime| {
             let samples = self.samples.iter().filter(|(of, sample)| *of == runtime && sample.work == work);
             sorted(samples.map(|(_, sample)| value(sample)).collect())
         });
         let ratio = median(&glommio).unwrap_or(f64::NAN) / median(&ring).unwrap_or(f64::NAN);
-        let ranges = [ring, epoll, glommio].map(|values| range(&values)).join(" | ");
-        writeln!(out, "| {} | {unit} | {ranges} | {ratio:.2} |", work.title())
+        table.push(cells![
+            work.title(),
+            unit,
+            range(&ring),
+            range(&epoll),
+            range(&glommio),
+            format!("{ratio:.2}")
+        ]);
     }
 }
 
@@ -81,24 +82,26 @@ impl report::Report for Report {
         writeln!(
             out,
             "One binary with each value of `corelog.runtime`. Server on CPU 0, generator on CPU 1. {} rounds of {} s, median and \
-             range. Steal {} %, foreign {} %.\n\n\
-             | work | | ring | epoll | glommio | glommio to ring |\n|---|---|---|---|---|---|",
+             range. Steal {} %, foreign {} %.\n",
             self.run.rounds,
             self.run.seconds,
             percent(|sample| sample.cpu.steal_share()),
-            percent(|sample| sample.cpu.foreign_share()),
+            percent(|sample| sample.cpu.foreign_share())
         )?;
+        let mut table = Table::begin(out, cells!["work", "", "ring", "epoll", "glommio", "glommio to ring"]);
         for &work in &self.run.works {
             match work {
                 Work::Large | Work::Fetch => {
-                    self.put_row(out, work, "MB/s", |it| it.outcome.megabytes_per_second())
+                    self.put_row(&mut table, work, "MB/s", |it| it.outcome.megabytes_per_second())
                 }
-                Work::Small => self.put_row(out, work, "requests/s", |it| it.outcome.requests_per_second()),
+                Work::Small => {
+                    self.put_row(&mut table, work, "requests/s", |it| it.outcome.requests_per_second())
+                }
                 Work::Single | Work::EndToEnd => {
-                    self.put_row(out, work, "p50, us", |it| it.outcome.quantile(0.5) as f64)
+                    self.put_row(&mut table, work, "p50, us", |it| it.outcome.quantile(0.5) as f64)
                 }
-            }?;
-            self.put_row(out, work, "CPU us a request", Sample::cpu_per_million)?;
+            }
+            self.put_row(&mut table, work, "CPU us a request", Sample::cpu_per_million);
         }
         Ok(())
     }

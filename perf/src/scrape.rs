@@ -15,6 +15,7 @@ use crate::report::{self, Frame, range, sorted};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port};
 use crate::servers::Server;
 use crate::sys::{self, Cpus};
+use crate::table::{Table, cells};
 use crate::work::connect;
 
 #[derive(Clone, Debug)]
@@ -119,11 +120,12 @@ impl report::Report for Report {
         writeln!(
             out,
             "{TOPICS_COUNT} topics of {PARTITIONS} partitions on one shard, which shares CPU 0 with the admin plane; {:.1} MB of text. \
-             The client, on CPU 1, asks for Metadata {} us after each answer. {} rounds, median and range.\n\n| | us |\n|---|---|",
+             The client, on CPU 1, asks for Metadata {} us after each answer. {} rounds, median and range.\n",
             self.text_size as f64 / 1e6,
             STEP.as_micros(),
-            self.rounds.len(),
+            self.rounds.len()
         )?;
+        let mut table = Table::begin(out, cells!["", "us"]);
         type Time = fn(&Round) -> u64;
         let rows: [(&str, Time); 6] = [
             ("a scrape takes", |round| round.took),
@@ -135,7 +137,7 @@ impl report::Report for Report {
         ];
         for (title, time) in rows {
             let times = sorted(self.rounds.iter().map(|round| time(round) as f64 / 1e3).collect());
-            writeln!(out, "| {title} | {} |", range(&times))?;
+            table.push(cells![title, range(&times)]);
         }
         let over = |time: Time| self.rounds.iter().filter(|round| time(round) > WAIT_US_MAX * 1000).count();
         writeln!(

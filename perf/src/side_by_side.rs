@@ -9,6 +9,7 @@ use crate::machine::CpuTime;
 use crate::outcome::Outcome;
 use crate::report::{self, Frame, median, range, sorted};
 use crate::servers::{ALL, KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Server};
+use crate::table::{Table, cells};
 use crate::work::Work;
 
 /// One workload on one server in one round.
@@ -173,13 +174,13 @@ impl Report {
     fn put_latencies(&self, out: &mut String) -> std::fmt::Result {
         writeln!(out, "## Latencies\n")?;
         writeln!(out, "In microseconds, of every round.\n")?;
-        writeln!(out, "| work | server | round | p50 | p99 | p99.9 | p99.99 | max | requests/s |")?;
-        writeln!(out, "|---|---|---|---|---|---|---|---|---|")?;
+        let mut table = Table::begin(
+            out,
+            cells!["work", "server", "round", "p50", "p99", "p99.9", "p99.99", "max", "requests/s"],
+        );
         for sample in &self.samples {
             let outcome = &sample.outcome;
-            writeln!(
-                out,
-                "| {} | {} | {} | {} | {} | {} | {} | {} | {:.0}{} |",
+            table.push(cells![
                 sample.work.name(),
                 sample.server.name(),
                 sample.round + 1,
@@ -188,9 +189,12 @@ impl Report {
                 outcome.quantile(0.999),
                 outcome.quantile(0.9999),
                 outcome.latencies.max(),
-                outcome.requests_per_second(),
-                if outcome.held_rate() { "" } else { ", not held" },
-            )?;
+                format!(
+                    "{:.0}{}",
+                    outcome.requests_per_second(),
+                    if outcome.held_rate() { "" } else { ", not held" }
+                )
+            ]);
         }
         Ok(())
     }
@@ -212,24 +216,30 @@ impl report::Report for Report {
              CPU 0, generator on CPU 1, loopback. {} rounds in alternating order, {} s each, median and range.\n",
             self.rounds, self.seconds
         )?;
-        writeln!(
+        let mut table = Table::begin(
             out,
-            "| work | bare | Corelog | Kafka | times better than Kafka | floor | met? | of bare |"
-        )?;
-        writeln!(out, "|---|---|---|---|---|---|---|---|")?;
+            cells!["work", "bare", "Corelog", "Kafka", "times better than Kafka", "floor", "met?", "of bare"],
+        );
         for measure in self.measures() {
-            measure.put_row(out)?;
+            measure.put_row(&mut table);
         }
         for failure in &self.failures {
             writeln!(out, "\nNot measured: {}", failure.lines().next().unwrap_or_default())?;
         }
         self.baseline.put_section(out, &self.warm_ups)?;
         writeln!(out, "\n## What it cost\n")?;
-        writeln!(
+        let mut table = Table::begin(
             out,
-            "| work | server | CPU s per GB | CPU s per million requests | generator busy | steal | foreign |"
-        )?;
-        writeln!(out, "|---|---|---|---|---|---|---|")?;
+            cells![
+                "work",
+                "server",
+                "CPU s per GB",
+                "CPU s per million requests",
+                "generator busy",
+                "steal",
+                "foreign"
+            ],
+        );
         for work in crate::work::ALL {
             let costs: [[Vec<f64>; 3]; 5] = [
                 self.of_samples(work, Sample::cpu_per_gigabyte),
@@ -242,12 +252,15 @@ impl report::Report for Report {
                 if let [Some(gigabyte), Some(million), Some(generator), Some(steal), Some(foreign)] =
                     costs.each_ref().map(|cost| median(&cost[number]))
                 {
-                    writeln!(
-                        out,
-                        "| {} | {} | {gigabyte:.2} | {million:.1} | {generator:.0} % | {steal:.1} % | {foreign:.0} % |",
+                    table.push(cells![
                         work.name(),
                         server.name(),
-                    )?;
+                        format!("{gigabyte:.2}"),
+                        format!("{million:.1}"),
+                        format!("{generator:.0} %"),
+                        format!("{steal:.1} %"),
+                        format!("{foreign:.0} %")
+                    ]);
                 }
             }
         }
@@ -282,7 +295,7 @@ impl report::Report for Report {
 }
 
 impl Measure {
-    fn put_row(&self, out: &mut String) -> std::fmt::Result {
+    fn put_row(&self, table: &mut Table<'_>) {
         let [bare, corelog, kafka] = &self.values;
         let better = |of: &[f64], than: &[f64]| {
             let (of, than) = (median(of)?, median(than)?);
@@ -299,18 +312,16 @@ impl Measure {
             (Some(_), Some(_)) => "no",
             _ => "",
         };
-        writeln!(
-            out,
-            "| {} ({}) | {} | {} | {} | {} | {} | {met} | {} |",
-            self.title,
-            self.unit,
+        table.push(cells![
+            format!("{} ({})", self.title, self.unit),
             range(bare),
             range(corelog),
             range(kafka),
             ratio.map_or(String::new(), |ratio| format!("{ratio:.1}")),
             self.floor.map_or(String::new(), |floor| format!("{floor}")),
-            better(corelog, bare).map_or(String::new(), |part| format!("{:.0} %", 100.0 * part)),
-        )
+            met,
+            better(corelog, bare).map_or(String::new(), |part| format!("{:.0} %", 100.0 * part))
+        ]);
     }
 }
 

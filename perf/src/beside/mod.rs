@@ -25,6 +25,7 @@ use crate::report::{self, Frame};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, measured};
 use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Running, Server};
 use crate::sys::{self, Cpus};
+use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
 use crate::work::{connect, create_topic, wait_for_end, wait_until_removed};
 
@@ -335,7 +336,7 @@ impl Report {
         })
     }
 
-    fn put_row(&self, out: &mut String, case: Case) -> std::fmt::Result {
+    fn put_row(&self, table: &mut Table<'_>, case: Case) {
         let free = self.find(Server::Corelog, case, false);
         let paced = self.find(Server::Corelog, case, true).or(free);
         let kafka = self.find(Server::Kafka, case, false);
@@ -352,9 +353,7 @@ impl Report {
             |number: Option<f64>, digits: usize| number.map_or(String::new(), |n| format!("{n:.digits$}"));
         let rate =
             |medians: Option<Medians>| show(medians.filter(|_| case.reads).map(|it| it.read_rate / 1e6), 0);
-        writeln!(
-            out,
-            "| {} | {} | {} | {} | {} | {} | {} | {} | {} |",
+        table.push(cells![
             case.title,
             show(paced.map(|medians| medians.p99), 0),
             show(kafka.map(|medians| medians.p99), 0),
@@ -367,8 +366,8 @@ impl Report {
                 (false, _) => "",
                 (true, true) => "yes",
                 (true, false) => "no",
-            },
-        )
+            }
+        ]);
     }
 }
 
@@ -400,31 +399,51 @@ impl report::Report for Report {
              had taken a CPU away for 3 ms and more are left out of this table; in the one below they are counted.\n",
             self.run.rounds, self.run.seconds
         )?;
-        writeln!(
+        let mut table = Table::begin(
             out,
-            "| beside | p99 Corelog, us | p99 Kafka, us | of Kafka's, at most 0.25 | of its quiet one, at most 4 | readers \
-             Corelog, MB/s | readers Kafka, MB/s | memory above idle, MB, at most 128 | met? |"
-        )?;
-        writeln!(out, "|---|---|---|---|---|---|---|---|---|")?;
+            cells![
+                "beside",
+                "p99 Corelog, us",
+                "p99 Kafka, us",
+                "of Kafka's, at most 0.25",
+                "of its quiet one, at most 4",
+                "readers Corelog, MB/s",
+                "readers Kafka, MB/s",
+                "memory above idle, MB, at most 128",
+                "met?"
+            ],
+        );
         for case in CASES.into_iter().filter(|case| self.run.cases.contains(case)) {
-            self.put_row(out, case)?;
+            self.put_row(&mut table, case);
         }
         writeln!(
             out,
             "\n## All figures\n\nProduces that are due during an absence come all at once after it. *Not behind them* is the p99 \
              without those that were sent before these were answered; the table above counts them.\n"
         )?;
-        writeln!(
+        let mut table = Table::begin(
             out,
-            "| round | server | beside | paced | p50 | p99 | p99.9 | max | left out | p99 of the others | not behind them | read MB/s | filled MB/s | \
-             memory above idle, MB | steal |"
-        )?;
-        writeln!(out, "|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|")?;
+            cells![
+                "round",
+                "server",
+                "beside",
+                "paced",
+                "p50",
+                "p99",
+                "p99.9",
+                "max",
+                "left out",
+                "p99 of the others",
+                "not behind them",
+                "read MB/s",
+                "filled MB/s",
+                "memory above idle, MB",
+                "steal"
+            ],
+        );
         for sample in &self.samples {
             let small = &sample.seen.small;
-            writeln!(
-                out,
-                "| {} | {} | {} | {} | {} | {} | {} | {}{} | {:.1} % | {} | {} | {:.0} | {:.0} | {:.0} | {:.1} % |",
+            table.push(cells![
                 sample.round,
                 sample.server.name(),
                 sample.case.title,
@@ -432,16 +451,19 @@ impl report::Report for Report {
                 small.quantile(0.5),
                 small.quantile(0.99),
                 small.quantile(0.999),
-                small.latencies.max(),
-                if small.held_rate() { "" } else { ", rate not held" },
-                100.0 * sample.seen.disturbed_share(),
+                format!(
+                    "{}{}",
+                    small.latencies.max(),
+                    if small.held_rate() { "" } else { ", rate not held" }
+                ),
+                format!("{:.1} %", 100.0 * sample.seen.disturbed_share()),
                 sample.seen.undisturbed.quantile(0.99),
                 sample.seen.unqueued.quantile(0.99),
-                sample.seen.read_rate / 1e6,
-                sample.seen.fill_rate / 1e6,
-                sample.memory_kib as f64 / 1024.0,
-                100.0 * sample.cpu.steal_share(),
-            )?;
+                format!("{:.0}", sample.seen.read_rate / 1e6),
+                format!("{:.0}", sample.seen.fill_rate / 1e6),
+                format!("{:.0}", sample.memory_kib as f64 / 1024.0),
+                format!("{:.1} %", 100.0 * sample.cpu.steal_share())
+            ]);
         }
         self.run.baseline.put_section(out, self.warm_up.as_slice())
     }

@@ -16,6 +16,7 @@ use crate::machine;
 use crate::report::{self, Frame};
 use crate::rig::Setup;
 use crate::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
+use crate::table::{Table, cells};
 use crate::work::connect;
 
 #[derive(Clone, Debug)]
@@ -119,16 +120,16 @@ impl report::Report for Report {
             "{} topics of {PARTITIONS} partitions with three replicas. Three controllers with default timeouts share all CPUs; three \
              played brokers register and send heartbeats, and fetch no metadata. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP} each) learns \
              of a crash by the end of the session, 9 s; nobody waits for that where the broker asks. Each step once, on \
-             JVMs that have just started and are not warmed.\n\n\
-             | | Corelog | Kafka | goal | met? |\n|---|---|---|---|---|",
-            self.topics,
+             JVMs that have just started and are not warmed.\n",
+            self.topics
         )?;
+        let mut table = Table::begin(out, cells!["", "Corelog", "Kafka", "goal", "met?"]);
         for (row, (title, goal)) in ROWS.into_iter().enumerate() {
             let of = |server| self.seen.iter().find(|(of, _)| *of == server).map(|(_, figures)| figures[row]);
-            let cells = [of(Server::Corelog), of(Server::Kafka), goal]
+            let [corelog, kafka, bound] = [of(Server::Corelog), of(Server::Kafka), goal]
                 .map(|cell| cell.map_or(String::new(), |it| format!("{it:.2}")));
             let met = of(Server::Corelog).zip(goal).map_or("", |(seen, goal)| report::met(seen <= goal));
-            writeln!(out, "| {title} | {} | {met} |", cells.join(" | "))?;
+            table.push(cells![title, corelog, kafka, bound, met]);
         }
         Ok(())
     }

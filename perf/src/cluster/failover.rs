@@ -15,6 +15,7 @@ use crate::report::{self, Frame, range, sorted};
 use crate::rig::Setup;
 use crate::servers::{KAFKA_VERSION, Server};
 use crate::sys;
+use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
 use crate::work::connect;
 
@@ -112,9 +113,21 @@ impl report::Report for Report {
             out,
             "Three nodes of both roles with default timeouts and no other load; Kafka is {KAFKA_VERSION}. From the signal until each of \
              {PARTITIONS} partitions, of which the node led a third, has acknowledged a record with `acks=all`. The client tries again \
-             every 5 ms. A machine that vanishes refuses no connection, and is like a frozen node.\n\n\
-             | server | fault | the node is | times | ms, median and range | p99 | at most | met? |\n|---|---|---|---|---|---|---|---|"
+             every 5 ms. A machine that vanishes refuses no connection, and is like a frozen node.\n"
         )?;
+        let mut table = Table::begin(
+            out,
+            cells![
+                "server",
+                "fault",
+                "the node is",
+                "times",
+                "ms, median and range",
+                "p99",
+                "at most",
+                "met?"
+            ],
+        );
         let mut shown = Vec::new();
         for (fault, _) in &self.samples {
             if shown.contains(fault) {
@@ -131,11 +144,7 @@ impl report::Report for Report {
             };
             let role = if fault.hits_controller { "the active controller" } else { "another one" };
             let (server, count, met) = (fault.server.name(), times.len(), report::met(p99 <= max));
-            writeln!(
-                out,
-                "| {server} | {name} | {role} | {count} | {} | {p99:.0} | {max} | {met} |",
-                range(&times)
-            )?;
+            table.push(cells![server, name, role, count, range(&times), format!("{p99:.0}"), max, met]);
         }
         Ok(())
     }

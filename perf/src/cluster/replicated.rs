@@ -14,6 +14,7 @@ use crate::produce::{self, Producing, Until};
 use crate::report::{self, Frame, median, range, sorted};
 use crate::rig::{Setup, measured};
 use crate::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
+use crate::table::{Table, cells};
 use crate::template::Batch;
 
 #[derive(Clone, Debug)]
@@ -138,9 +139,10 @@ impl report::Report for Report {
             out,
             "`acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
              CPUs and one disk. Kafka is {KAFKA_VERSION} (heap {KAFKA_HEAP} each). {rounds} rounds of \
-             {seconds} s ({STEADY_TIMES} times as long at the steady rate), median and range; no request is left out.\n\n\
-             | work | | Corelog | Kafka | times better | at least | met? |\n|---|---|---|---|---|---|---|"
+             {seconds} s ({STEADY_TIMES} times as long at the steady rate), median and range; no request is left out.\n"
         )?;
+        let mut table =
+            Table::begin(out, cells!["work", "", "Corelog", "Kafka", "times better", "at least", "met?"]);
         type Value = fn(&Outcome) -> f64;
         let rows: [(Load, &str, Option<f64>, Value); 5] = [
             (LARGE, "MB/s", Some(3.0), Outcome::megabytes_per_second),
@@ -156,15 +158,11 @@ impl report::Report for Report {
             });
             let ratio = median(&corelog).unwrap_or(f64::NAN) / median(&kafka).unwrap_or(f64::NAN);
             let better = if load.rate.is_some() { ratio.recip() } else { ratio };
-            let verdict =
-                floor.map_or("|".to_owned(), |floor| format!("{floor} | {}", report::met(better >= floor)));
-            writeln!(
-                out,
-                "| {} | {unit} | {} | {} | {better:.1} | {verdict} |",
-                load.title,
-                range(&corelog),
-                range(&kafka)
-            )?;
+            let mut row = cells![load.title, unit, range(&corelog), range(&kafka), format!("{better:.1}")];
+            if let Some(floor) = floor {
+                row.extend(cells![floor, report::met(better >= floor)]);
+            }
+            table.push(row);
         }
         writeln!(out, "\n## All figures\n\n```")?;
         for (server, _, outcome, cpu) in &self.samples {

@@ -22,6 +22,7 @@ use crate::report::{self, Frame, median, range, sorted};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, measured};
 use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Plan, Running, Server};
 use crate::sys::Cpus;
+use crate::table::{Table, cells};
 use crate::template::Topic;
 use crate::work::{connect, create_topic};
 
@@ -208,11 +209,11 @@ impl Report {
     /// Adds a row with a time of both servers, their ratio, and whether it meets the goal.
     fn put_time(
         &self,
-        out: &mut String,
+        table: &mut Table<'_>,
         title: &str,
         part_max: Option<f64>,
         time: fn(&Seen) -> &Vec<f64>,
-    ) -> std::fmt::Result {
+    ) {
         let [corelog, kafka] = [Server::Corelog, Server::Kafka].map(|server| self.find(server).map(time));
         let part = corelog.zip(kafka).and_then(|(of, to)| Some(median(of)? / median(to)?));
         let show = |times: Option<&Vec<f64>>| times.map_or(String::new(), |times| range(times));
@@ -221,14 +222,14 @@ impl Report {
             Some(_) => "no",
             None => "",
         };
-        writeln!(
-            out,
-            "| {title}, ms | {} | {} | {} | {} | {met} |",
+        table.push(cells![
+            format!("{title}, ms"),
             show(corelog),
             show(kafka),
             part.map_or(String::new(), |part| format!("{part:.3}")),
             part_max.map_or(String::new(), |max| format!("at most {max:.2}")),
-        )
+            met
+        ]);
     }
 }
 
@@ -250,49 +251,47 @@ impl report::Report for Report {
              on CPU 0, members on CPU 1. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, `{KAFKA_OPTIONS}`) is warmed for \
              all but the {starts} starts, which a new JVM makes. A coordinator's load is what its server's log says of it.\n",
         )?;
-        writeln!(out, "| | Corelog | Kafka | of Kafka's | wanted | met? |\n|---|---|---|---|---|---|")?;
-        self.put_time(out, "classic: all join", Some(REBALANCE_PART_MAX), |seen| &seen.classic.0)?;
-        self.put_time(out, "classic: one leaves", Some(REBALANCE_PART_MAX), |seen| &seen.classic.1)?;
-        self.put_time(out, "KIP-848: all join", Some(REBALANCE_PART_MAX), |seen| &seen.consumer.0)?;
-        self.put_time(out, "KIP-848: one leaves", Some(REBALANCE_PART_MAX), |seen| &seen.consumer.1)?;
+        let mut table = Table::begin(out, cells!["", "Corelog", "Kafka", "of Kafka's", "wanted", "met?"]);
+        self.put_time(&mut table, "classic: all join", Some(REBALANCE_PART_MAX), |seen| &seen.classic.0);
+        self.put_time(&mut table, "classic: one leaves", Some(REBALANCE_PART_MAX), |seen| &seen.classic.1);
+        self.put_time(&mut table, "KIP-848: all join", Some(REBALANCE_PART_MAX), |seen| &seen.consumer.0);
+        self.put_time(&mut table, "KIP-848: one leaves", Some(REBALANCE_PART_MAX), |seen| &seen.consumer.1);
         let held = held_groups * *partitions as usize;
         self.put_time(
-            out,
+            &mut table,
             &format!("a coordinator of {held} offsets is read"),
             Some(LOAD_PART_MAX),
             |seen| &seen.load,
-        )?;
-        self.put_time(out, "from the start of the process until they are answered", None, |seen| {
+        );
+        self.put_time(&mut table, "from the start of the process until they are answered", None, |seen| {
             &seen.start
-        })?;
+        });
         let [corelog, kafka] =
             [Server::Corelog, Server::Kafka].map(|server| self.find(server).map(Seen::offsets_per_second));
         let show = |rate: Option<f64>| rate.map_or(String::new(), |rate| format!("{rate:.0}"));
-        writeln!(
-            out,
-            "| offsets committed a second, {} a request, {seconds} s | {} | {} | {} | at least {COMMITS_MIN} | {} |",
-            offsets::COMMITTED_COUNT,
+        table.push(cells![
+            format!("offsets committed a second, {} a request, {seconds} s", offsets::COMMITTED_COUNT),
             show(corelog),
             show(kafka),
             corelog.zip(kafka).map_or(String::new(), |(of, to)| format!("{:.1}", of / to)),
-            corelog.map_or("", |rate| if rate >= COMMITS_MIN { "yes" } else { "no" }),
-        )?;
-        writeln!(
+            format!("at least {COMMITS_MIN}"),
+            corelog.map_or("", |rate| if rate >= COMMITS_MIN { "yes" } else { "no" })
+        ]);
+        writeln!(out)?;
+        let mut table = Table::begin(
             out,
-            "\n| commits | p50, us | p99, us | server, of a CPU | generator | steal |\n|---|---|---|---|---|---|"
-        )?;
+            cells!["commits", "p50, us", "p99, us", "server, of a CPU", "generator", "steal"],
+        );
         for seen in &self.seen {
             let share = |seconds: f64| 100.0 * seconds * 1e9 / seen.commits.elapsed.max(1) as f64;
-            writeln!(
-                out,
-                "| {} | {} | {} | {:.0} % | {:.0} % | {:.1} % |",
+            table.push(cells![
                 seen.server.name(),
                 seen.commits.quantile(0.5),
                 seen.commits.quantile(0.99),
-                share(seen.cpu.server),
-                share(seen.cpu.generator),
-                100.0 * seen.cpu.steal_share(),
-            )?;
+                format!("{:.0} %", share(seen.cpu.server)),
+                format!("{:.0} %", share(seen.cpu.generator)),
+                format!("{:.1} %", 100.0 * seen.cpu.steal_share())
+            ]);
         }
         self.run.baseline.put_section(out, self.warm_up().as_slice())
     }

@@ -14,6 +14,7 @@ use super::goals::{self, Bound, FETCH, GOALS, Reference, Standing, number};
 use super::results::Results;
 use super::{ROWS, Row, plot};
 use crate::baseline::COMPILER_PERCENT_MAX;
+use crate::table::{Table, cells};
 
 const BEGIN: &str = "<!-- headline: begin -->\n";
 const END: &str = "<!-- headline: end -->\n";
@@ -93,10 +94,8 @@ fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
     let standings: Vec<Standing> = goals.map(|goal| goal.standing(results)).collect();
     // Large produces need to meet only one of their two goals.
     let is_large_met = standings.iter().any(|it| it.goal.row == Row::Large && it.is_met() == Some(true));
-    writeln!(
-        out,
-        "| Workload | Corelog | Compared with | Ratio | Goal | Result |\n|---|---|---|---|---|---|"
-    )?;
+    let mut table =
+        Table::begin(out, cells!["Workload", "Corelog", "Compared with", "Ratio", "Goal", "Result"]);
     let mut title = "";
     for standing in &standings {
         let (goal, [own, other]) = (standing.goal, standing.figures());
@@ -117,7 +116,7 @@ fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
         let is_repeated = std::mem::replace(&mut title, goal.title) == goal.title;
         let (title, own) = if is_repeated { ("", "") } else { (goal.title, own.as_str()) };
         let other = format!("{}{}{other}", goal.reference_name(), if other.is_empty() { "" } else { ": " });
-        writeln!(out, "| {title} | {own} | {other} | {} | {limit} | {verdict} |", ratio_of(standing))?;
+        table.push(cells![title, own, other, ratio_of(standing), limit, verdict]);
     }
     put_cold_note(out, &standings)?;
     put_probe(out, results)?;
@@ -125,11 +124,16 @@ fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
 }
 
 fn put_probe(out: &mut String, results: &Results) -> fmt::Result {
-    writeln!(
+    writeln!(out)?;
+    let mut table = Table::begin(
         out,
-        "\n| The host's part of the tail | Probe's p99 beside Corelog | Of Corelog's p99 | Beside Kafka |"
-    )?;
-    writeln!(out, "|---|---|---|---|")?;
+        cells![
+            "The host's part of the tail",
+            "Probe's p99 beside Corelog",
+            "Of Corelog's p99",
+            "Beside Kafka"
+        ],
+    );
     for (title, row) in [
         ("16 MB/s for 5 minutes", Row::Steady),
         ("16 MB/s on journalled ext4", Row::Ext4),
@@ -143,7 +147,7 @@ fn put_probe(out: &mut String, results: &Results) -> fmt::Result {
             probe.zip(p99).map_or(String::new(), |(probe, p99)| format!("{:.0} %", 100.0 * probe / p99));
         let [probe, kafka] = [probe, kafka].map(|late| late.map(|late| format!("{} ms", number(late))));
         let probe = probe.unwrap_or_else(|| "not measured".to_owned());
-        writeln!(out, "| {title} | {probe} | {share} | {} |", kafka.unwrap_or_default())?;
+        table.push(cells![title, probe, share, kafka.unwrap_or_default()]);
     }
     Ok(())
 }
@@ -216,12 +220,12 @@ fn put_readme(out: &mut String, results: &Results) -> fmt::Result {
         out,
         "![How many times better than Kafka Corelog is in each workload](perf/results/headline.svg)\n"
     )?;
-    writeln!(out, "| Workload | Corelog | Kafka | Ratio |\n|---|---|---|---|")?;
+    let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Ratio"]);
     let mut standings = against_kafka(results);
     standings.retain(|standing| README_ROWS.contains(&standing.goal.row) && standing.ratio().is_some());
     for standing in &standings {
         let [own, other] = standing.figures();
-        writeln!(out, "| {} | {own} | {other} | {} |", standing.goal.title, ratio_of(standing))?;
+        table.push(cells![standing.goal.title, own, other, ratio_of(standing)]);
     }
     put_cold_note(out, &standings)
 }
@@ -236,10 +240,10 @@ fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
             let settings: Vec<_> = tuning.iter().filter_map(Value::as_str).map(quoted).collect();
             writeln!(out, "Both brokers have {}.\n", settings.join(", "))?;
         }
-        writeln!(out, "| Server and quantity | Rounds |\n|---|---|")?;
+        let mut table = Table::begin(out, cells!["Server and quantity", "Rounds"]);
         for name in series.keys() {
             let values: Vec<String> = results.values(row, name).into_iter().map(number).collect();
-            writeln!(out, "| {} | {} |", quoted(name), values.join("; "))?;
+            table.push(cells![quoted(name), values.join("; ")]);
         }
     }
     Ok(())

@@ -10,6 +10,7 @@ use crate::clock::SECOND;
 use crate::report::{self, Frame, median, met, range, sorted};
 use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Server};
 use crate::side_by_side::Sample;
+use crate::table::{Table, cells};
 use crate::work::Work;
 
 const THROUGHPUT_RATIO_MIN: f64 = 3.0;
@@ -35,9 +36,21 @@ impl Report {
         writeln!(
             out,
             "## Throughput\n\n\
-             Per core is MB per second of the broker's CPU time, which also holds where the generator is the limit.\n\n\
-             | workload | broker | MB/s | MB/s per core | broker busy | generator busy | steal | limit |\n|---|---|---|---|---|---|---|---|"
+             Per core is MB per second of the broker's CPU time, which also holds where the generator is the limit.\n"
         )?;
+        let mut table = Table::begin(
+            out,
+            cells![
+                "workload",
+                "broker",
+                "MB/s",
+                "MB/s per core",
+                "broker busy",
+                "generator busy",
+                "steal",
+                "limit"
+            ],
+        );
         let raw = |sample: &Sample| sample.outcome.megabytes_per_second();
         for work in WORKS {
             for server in [Server::Corelog, Server::Kafka] {
@@ -55,14 +68,16 @@ impl Report {
                     (false, true) => "**generator**",
                     (false, false) => "neither CPU was full",
                 };
-                writeln!(
-                    out,
-                    "| {} | {} | {} | {} | {broker:.0} % | {generator:.0} % | {steal:.1} % | {limit} |",
+                table.push(cells![
                     work.title(),
                     server.name(),
                     range(&self.values(server, work, raw)),
                     range(&self.values(server, work, megabytes_per_cpu_second)),
-                )?;
+                    format!("{broker:.0} %"),
+                    format!("{generator:.0} %"),
+                    format!("{steal:.1} %"),
+                    limit
+                ]);
             }
         }
         let ratio = |work, value: fn(&Sample) -> f64| {
@@ -70,16 +85,22 @@ impl Report {
             Some(median(&corelog)? / median(&kafka)?)
         };
         let (Some(warm_up), Some(_)) = (self.warm_up, ratio(WORKS[0], raw)) else { return Ok(()) };
-        writeln!(
+        writeln!(out)?;
+        let mut table = Table::begin(
             out,
-            "\n| workload | times Kafka's MB/s | times Kafka's per core, at least {THROUGHPUT_RATIO_MIN} | met? |\n|---|---|---|---|"
-        )?;
+            cells![
+                "workload",
+                "times Kafka's MB/s",
+                format!("times Kafka's per core, at least {THROUGHPUT_RATIO_MIN}"),
+                "met?"
+            ],
+        );
         for work in WORKS {
             if let (Some(raw), Some(per_core)) = (ratio(work, raw), ratio(work, megabytes_per_cpu_second)) {
                 let is_met = per_core >= THROUGHPUT_RATIO_MIN;
                 let verdict =
                     if is_met && !warm_up.is_complete() { "Kafka was not fully warmed" } else { met(is_met) };
-                writeln!(out, "| {} | {raw:.2} | {per_core:.2} | {verdict} |", work.title())?;
+                table.push(cells![work.title(), format!("{raw:.2}"), format!("{per_core:.2}"), verdict]);
             }
         }
         Ok(())
@@ -91,11 +112,22 @@ impl Report {
             "\n## Latency during a handshake storm\n\n\
              Corelog alone. {PROBE_RATE} produces of one 100 B record a second over {PROBE_CONNECTIONS} established connections, \
              timed from when they were due, all counted. Meanwhile {} clients a second make a full handshake, send ApiVersions \
-             and close. The other CPU is the generator's.\n\n\
-             | case | handshakes/s | their p99, us | p50, us | p99, us | steal, % | p99 to quiet, at most {P99_RATIO_MAX} | met? |\n\
-             |---|---|---|---|---|---|---|---|",
+             and close. The other CPU is the generator's.\n",
             self.run.handshake_rate
         )?;
+        let mut table = Table::begin(
+            out,
+            cells![
+                "case",
+                "handshakes/s",
+                "their p99, us",
+                "p50, us",
+                "p99, us",
+                "steal, %",
+                format!("p99 to quiet, at most {P99_RATIO_MAX}"),
+                "met?"
+            ],
+        );
         let samples = |case| self.storms.iter().filter(move |sample| sample.case == case);
         let values = |case, value: fn(&storm::Sample) -> f64| sorted(samples(case).map(value).collect());
         let p99 = |case| values(case, |sample| sample.probe.quantile(0.99) as f64);
@@ -104,16 +136,19 @@ impl Report {
             let (Some(own), Some(quiet)) = (median(&p99(case)), median(&p99(Case::Quiet))) else { continue };
             let is_valid = is_held(case) && is_held(Case::Quiet);
             let verdict = if is_valid { met(own <= P99_RATIO_MAX * quiet) } else { "a rate was not held" };
-            let judged =
-                if case == Case::Quiet { "|".to_owned() } else { format!("{:.2} | {verdict}", own / quiet) };
-            let cells = [
+            let series = [
                 values(case, |sample| sample.handshakes.requests_per_second()),
                 values(case, |sample| sample.handshakes.quantile(0.99) as f64),
                 values(case, |sample| sample.probe.quantile(0.5) as f64),
                 p99(case),
                 values(case, |sample| 100.0 * sample.cpu.steal_share()),
             ];
-            writeln!(out, "| {} | {} | {judged} |", case.name(), cells.map(|it| range(&it)).join(" | "))?;
+            let mut row = cells![case.name()];
+            row.extend(series.map(|it| range(&it)));
+            if case != Case::Quiet {
+                row.extend(cells![format!("{:.2}", own / quiet), verdict]);
+            }
+            table.push(row);
         }
         if self.storms.iter().any(|sample| !sample.has_priority) {
             writeln!(
@@ -150,13 +185,16 @@ impl report::Report for Report {
             writeln!(
                 out,
                 "\n## Memory of an idle connection\n\n\
-                 The growth of a new Corelog node's resident memory with {} connections beyond its first {IDLE_WARMING_COUNT}. The kernel's sockets are not in it.\n\n\
-                 | idle after | KiB a connection, at most {IDLE_KIB_MAX} | met? |\n|---|---|---|",
+                 The growth of a new Corelog node's resident memory with {} connections beyond its first {IDLE_WARMING_COUNT}. The kernel's sockets are not in it.\n",
                 self.run.idle_count
             )?;
+            let mut table = Table::begin(
+                out,
+                cells!["idle after", format!("KiB a connection, at most {IDLE_KIB_MAX}"), "met?"],
+            );
             let produce = format!("a produce of {} KiB", IDLE_PRODUCE_SIZE >> 10);
             for (after, kib) in [("the handshake", idle.after_handshake), (&produce, idle.after_produce)] {
-                writeln!(out, "| {after} | {kib:.1} | {} |", met(kib <= IDLE_KIB_MAX))?;
+                table.push(cells![after, format!("{kib:.1}"), met(kib <= IDLE_KIB_MAX)]);
             }
         }
         self.run.baseline.put_section(out, self.warm_up.as_slice())

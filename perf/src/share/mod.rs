@@ -24,6 +24,7 @@ use crate::report::{self, Frame};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::servers::{Running, Server};
 use crate::sys::{self, Cpus};
+use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
 use crate::transactions::{of_code, persist};
 use crate::work::{connect, create_topic};
@@ -248,8 +249,9 @@ impl report::Report for Report {
             "The server has one CPU and the consumers the other. Medians and ranges of {rounds} rounds of {seconds} s. Consumers drain \
              one partition with {backlog_batches_count} batches of {BATCH_RECORDS_COUNT} records of {VALUE_SIZE} bytes, 500 records \
              a fetch unless stated, and accept them with their next fetch. Latency is that of one consumer behind a producer of \
-             {RATE} single records a second.\n\n| | Corelog | Kafka | ratio | goal | met? |\n|---|---|---|---|---|---|"
+             {RATE} single records a second.\n"
         )?;
+        let mut table = Table::begin(out, cells!["", "Corelog", "Kafka", "ratio", "goal", "met?"]);
         for (sample, [corelog, kafka]) in self.rows() {
             let ratio =
                 report::median(&corelog).zip(report::median(&kafka)).map(|(ours, theirs)| ours / theirs);
@@ -261,15 +263,19 @@ impl report::Report for Report {
             let (ratio, met) =
                 (ratio.map_or(String::new(), |it| format!("{it:.2}")), is_met.map_or("", report::met));
             let (corelog, kafka) = (report::range(&corelog), report::range(&kafka));
-            writeln!(out, "| {} | {corelog} | {kafka} | {ratio} | {goal} | {met} |", sample.name)?;
+            table.push(cells![sample.name, corelog, kafka, ratio, goal, met]);
         }
         if let Some(bytes) = self.idle_bytes {
             let (count, met) =
                 (idle_groups_count * IDLE_PARTITIONS_COUNT as usize, report::met(bytes <= IDLE_BYTES_MAX));
-            writeln!(
-                out,
-                "| resident bytes for each of {count} idle share-partitions | {bytes:.0} | | | at most {IDLE_BYTES_MAX} | {met} |"
-            )?;
+            table.push(cells![
+                format!("resident bytes for each of {count} idle share-partitions"),
+                format!("{bytes:.0}"),
+                "",
+                "",
+                format!("at most {IDLE_BYTES_MAX}"),
+                met
+            ]);
         }
         baseline.put_section(out, &self.warm_ups)
     }

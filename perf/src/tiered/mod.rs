@@ -19,6 +19,7 @@ use crate::report::{self, Frame, median, met, range, sorted};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::servers::{self, KAFKA_VERSION, Plan, Server};
 use crate::sys::{self, Cpus};
+use crate::table::{Table, cells};
 use alone::{LATENCY_MS, NewReplica, OnS3, READERS_COUNT};
 use load::{BATCH_SIZE, PARTITIONS_COUNT, PRODUCES_PER_SECOND, READ_BYTES_PER_SECOND, Tiered};
 
@@ -164,54 +165,51 @@ impl Report {
     }
 
     fn put_goals(&self, out: &mut String) -> std::fmt::Result {
-        writeln!(out, "\n| goal | measured | met? |\n|---|---|---|")?;
+        writeln!(out)?;
+        let mut table = Table::begin(out, cells!["goal", "measured", "met?"]);
         let middle = |server, of: fn(&Sample) -> f64| median(&self.values(server, of));
         let speed = |server| middle(server, |sample| sample.catch_up_mb_per_second);
         if let Some((ours, theirs)) = speed(Server::Corelog).zip(speed(Server::Kafka)) {
             let ratio = ours / theirs;
-            writeln!(
-                out,
-                "| catch-up at least twice as fast as Kafka's | {ratio:.2} x | {} |",
+            table.push(cells![
+                "catch-up at least twice as fast as Kafka's",
+                format!("{ratio:.2} x"),
                 met(ratio >= 2.0)
-            )?;
+            ]);
         }
         if let Some(ratio) = middle(Server::Corelog, |sample| sample.busy_p99_us / sample.quiet_p99_us) {
-            writeln!(
-                out,
-                "| p99 of produces at most twice its quiet value | {ratio:.2} x | {} |",
+            table.push(cells![
+                "p99 of produces at most twice its quiet value",
+                format!("{ratio:.2} x"),
                 met(ratio <= 2.0)
-            )?;
+            ]);
         }
         let Some((on_s3, segment_bytes, replica)) = &self.alone else { return Ok(()) };
         let [without, with] =
             [&on_s3.without_latency, &on_s3.with_latency].map(|speeds| sorted(speeds.clone()));
         let percent = 100.0 * median(&with).unwrap_or(0.0) / median(&without).unwrap_or(1.0);
-        writeln!(
-            out,
-            "| with {LATENCY_MS} ms of store latency at least 80 % of the speed | {percent:.0} %: {} of {} MB/s | {} |",
-            range(&with),
-            range(&without),
+        table.push(cells![
+            format!("with {LATENCY_MS} ms of store latency at least 80 % of the speed"),
+            format!("{percent:.0} %: {} of {} MB/s", range(&with), range(&without)),
             met(percent >= 80.0)
-        )?;
+        ]);
         let growth = on_s3.growth_mib;
         let is_met = met(growth <= (CACHE_MIB + 64) as f64);
-        writeln!(
-            out,
-            "| memory within the cache of {CACHE_MIB} MiB plus 64 MiB | {growth:.0} MiB | {is_met} |"
-        )?;
+        table.push(cells![
+            format!("memory within the cache of {CACHE_MIB} MiB plus 64 MiB"),
+            format!("{growth:.0} MiB"),
+            is_met
+        ]);
         let (count, is_met) = (self.run.metadata_segments_count, met(*segment_bytes <= 300.0));
-        writeln!(
-            out,
-            "| at most 300 bytes for each of {count} remote segments | {segment_bytes:.0} bytes | {is_met} |"
-        )?;
+        table.push(cells![
+            format!("at most 300 bytes for each of {count} remote segments"),
+            format!("{segment_bytes:.0} bytes"),
+            is_met
+        ]);
         let NewReplica { seconds, remote_bytes, leader_bytes, replica_bytes } = *replica;
         let [remote, leader, copied] = [remote_bytes, leader_bytes, replica_bytes].map(|bytes| bytes >> 20);
-        writeln!(
-            out,
-            "| a new replica copies only the local tail | in sync after {seconds:.2} s with {copied} MiB; the leader has {leader} MiB \
-             local and {remote} MiB remote | {} |",
-            met(replica_bytes <= leader_bytes)
-        )
+        table.push(cells!["a new replica copies only the local tail", format!("in sync after {seconds:.2} s with {copied} MiB; the leader has {leader} MiB local and {remote} MiB remote"), met(replica_bytes <= leader_bytes)]);
+        Ok(())
     }
 }
 
@@ -235,11 +233,17 @@ impl report::Report for Report {
             BATCH_SIZE >> 10,
             READ_BYTES_PER_SECOND / 1e6
         )?;
-        writeln!(
+        let mut table = Table::begin(
             out,
-            "| server | catch-up, MB/s | quiet p99, us | busy p99, us | read meanwhile, MB/s | copied meanwhile, MB |"
-        )?;
-        writeln!(out, "|---|---|---|---|---|---|")?;
+            cells![
+                "server",
+                "catch-up, MB/s",
+                "quiet p99, us",
+                "busy p99, us",
+                "read meanwhile, MB/s",
+                "copied meanwhile, MB"
+            ],
+        );
         let columns: [fn(&Sample) -> f64; 5] = [
             |sample| sample.catch_up_mb_per_second,
             |sample| sample.quiet_p99_us,
@@ -248,8 +252,9 @@ impl report::Report for Report {
             |sample| sample.copied_mb,
         ];
         for server in self.run.setup.brokers() {
-            let cells = columns.map(|of| range(&self.values(server, of)));
-            writeln!(out, "| {} | {} |", server.name(), cells.join(" | "))?;
+            let mut row = cells![server.name()];
+            row.extend(columns.map(|of| range(&self.values(server, of))));
+            table.push(row);
         }
         self.put_goals(out)?;
         if self.samples.iter().any(|sample| !sample.has_priority) {

@@ -17,6 +17,7 @@ use crate::outcome::Outcome;
 use crate::report::{self, Frame};
 use crate::rig::{SERVER_CPU, Setup};
 use crate::servers::Server;
+use crate::table::{Table, cells};
 use crate::work::{connect, create_topic};
 pub(crate) use producers::load;
 
@@ -157,23 +158,28 @@ impl report::Report for Report {
              {rounds} rounds of {seconds} s in alternating order. A commit is the time from its request to the answer, a transaction \
              that from the first try to write. What is refused because the last transaction is not over is sent again after {PAUSE:?}.\n"
         )?;
-        writeln!(
+        let mut table = Table::begin(
             out,
-            "| server | producers | transactions/s | commit p50 | commit p99 | transaction p50 | transaction p99 |"
-        )?;
-        writeln!(out, "|---|---|---|---|---|---|---|")?;
+            cells![
+                "server",
+                "producers",
+                "transactions/s",
+                "commit p50",
+                "commit p99",
+                "transaction p50",
+                "transaction p99"
+            ],
+        );
         for seen in &self.seen {
-            writeln!(
-                out,
-                "| {} | {} | {:.0} | {} us | {} us | {} us | {} us |",
+            table.push(cells![
                 seen.server.name(),
                 seen.producers,
-                seen.transactions.requests_per_second(),
-                seen.commits.quantile(0.5),
-                seen.commits.quantile(0.99),
-                seen.transactions.quantile(0.5),
-                seen.transactions.quantile(0.99),
-            )?;
+                format!("{:.0}", seen.transactions.requests_per_second()),
+                format!("{} us", seen.commits.quantile(0.5)),
+                format!("{} us", seen.commits.quantile(0.99)),
+                format!("{} us", seen.transactions.quantile(0.5)),
+                format!("{} us", seen.transactions.quantile(0.99))
+            ]);
         }
         self.run.baseline.put_section(out, &self.warm_ups)
     }
