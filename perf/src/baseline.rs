@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 
 use crate::clock;
 use crate::endpoint::Endpoint;
-use crate::servers::{Plan, Running, Server};
+use crate::servers::{Plan, RunningServer, Server};
 use crate::sys::{self, Cpus};
 use crate::table::{Table, cells};
-use crate::work::{self, Shape, Work};
+use crate::workload::{self, Shape, Workload};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Baseline {
@@ -75,7 +75,7 @@ const RECEIVE: (&str, &str) = ("socket.receive.buffer.bytes", "-1");
 const COMPILER_NICENESS: i32 = -6;
 pub(crate) const COMPILER_PERCENT_MAX: f64 = 5.0;
 /// How long a workload runs in a pass.
-const WORK_SECONDS: f64 = 3.0;
+const WORKLOAD_SECONDS: f64 = 3.0;
 /// How long it takes until the files of a deleted topic are removed.
 pub(crate) const REMOVAL: Duration = Duration::from_millis(1500);
 
@@ -86,18 +86,19 @@ impl Baseline {
 
     /// How long each of `count` workloads runs in a pass.
     #[must_use]
-    pub fn work_seconds(&self, count: usize) -> f64 {
-        WORK_SECONDS.min(self.warm_seconds_max / count as f64).max(0.1)
+    pub fn workload_seconds(&self, count: usize) -> f64 {
+        WORKLOAD_SECONDS.min(self.warm_seconds_max / count as f64).max(0.1)
     }
 
-    /// [`Self::warm_on`] with a pass over `works`.
-    pub fn warm(&self, server: &Running, at: &Endpoint, works: &[Work]) -> io::Result<Warmed> {
-        let seconds = self.work_seconds(works.len());
+    /// [`Self::warm_on`] with a pass over `workloads`.
+    pub fn warm(&self, server: &RunningServer, at: &Endpoint, workloads: &[Workload]) -> io::Result<Warmed> {
+        let seconds = self.workload_seconds(workloads.len());
         let warmed = self.warm_on(&[server], || {
-            let run = |work: &Work| work.run(at, seconds, &Shape::default(), &mut |_| {}).map(drop);
-            let results: Vec<_> = works.iter().map(run).collect();
+            let run =
+                |workload: &Workload| workload.run(at, seconds, &Shape::default(), &mut |_| {}).map(drop);
+            let results: Vec<_> = workloads.iter().map(run).collect();
             // Minutes of large produces would fill the disk.
-            work::delete_topics(server)?;
+            workload::delete_topics(server)?;
             results.into_iter().collect()
         })?;
         if warmed.warm_up.is_some() {
@@ -111,7 +112,7 @@ impl Baseline {
     /// called.
     pub fn warm_on(
         &self,
-        nodes: &[&Running],
+        nodes: &[&RunningServer],
         mut pass: impl FnMut() -> io::Result<()>,
     ) -> io::Result<Warmed> {
         let kafkas: Vec<_> = nodes.iter().filter(|node| node.server() == Server::Kafka).collect();
@@ -242,8 +243,8 @@ impl Warmed {
     }
 
     /// Wraps a load's `on_window`, to count the compiler's CPU time in the measurement window.
-    pub fn along_with(&mut self, edge: &mut dyn FnMut(bool)) -> impl FnMut(bool) {
-        self.compiler.along_with(edge)
+    pub fn wrap(&mut self, on_window: &mut dyn FnMut(bool)) -> impl FnMut(bool) {
+        self.compiler.wrap(on_window)
     }
 
     /// Returns `None` unless the server is Kafka.
@@ -279,7 +280,7 @@ impl Compiler {
     }
 
     /// Begins or ends an interval.
-    pub fn on_edge(&mut self, is_end: bool) {
+    pub fn on_window(&mut self, is_end: bool) {
         let now = clock::now();
         if is_end {
             self.elapsed += now - self.begin;
@@ -296,17 +297,17 @@ impl Compiler {
     }
 
     /// Wraps a load's `on_window`, so that its measurement window counts as an interval.
-    pub fn along_with(&mut self, edge: &mut dyn FnMut(bool)) -> impl FnMut(bool) {
+    pub fn wrap(&mut self, on_window: &mut dyn FnMut(bool)) -> impl FnMut(bool) {
         move |is_end| {
-            edge(is_end);
-            self.on_edge(is_end);
+            on_window(is_end);
+            self.on_window(is_end);
         }
     }
 
     pub fn during<T>(&mut self, run: impl FnOnce() -> T) -> T {
-        self.on_edge(false);
+        self.on_window(false);
         let result = run();
-        self.on_edge(true);
+        self.on_window(true);
         result
     }
 

@@ -20,16 +20,16 @@ use protocol::{Offset, Rng, Timestamp};
 use serde_json::{Value, json};
 
 use crate::baseline::{Baseline, WarmUp};
-use crate::beside::load::{self, Beside};
+use crate::beside::load::{self, MixedLoad};
 use crate::clock::{self, SECOND};
 use crate::machine::{CpuTime, PageCache};
-use crate::report::{self, Frame};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, measured};
-use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Plan, Running, Server};
+use crate::report::{self, RunInfo};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, with_cpu_time};
+use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Plan, RunningServer, Server};
 use crate::sys::{self, Cpus};
 use crate::table::{Table, cells};
 use crate::template::{self, Batch, PRODUCE_VERSION, Topic};
-use crate::work::{self, Shape, Work, connect, create_topic, wait_for_end};
+use crate::workload::{self, Shape, Workload, connect, create_topic, wait_for_end};
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -70,12 +70,12 @@ pub struct Compacted {
 }
 
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct Measurement {
     pub server: Server,
     pub compacted: Vec<Compacted>,
     /// Small produces while nothing else happens, and while a log is compacted.
-    pub quiet: (load::Seen, CpuTime),
-    pub beside: (load::Seen, CpuTime),
+    pub quiet: (load::Measurement, CpuTime),
+    pub beside: (load::Measurement, CpuTime),
     /// The share of the `beside` measurement in which the cleaner was running.
     pub covered: f64,
     pub warm_up: Option<WarmUp>,
@@ -83,9 +83,9 @@ pub struct Seen {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
-    seen: Vec<Seen>,
+    results: Vec<Measurement>,
 }
 
 /// The cleaner begins at once.
@@ -105,7 +105,7 @@ const LONG_COUNT: usize = 4;
 const VERSION_COUNT: u64 = 5;
 const BATCH_SIZE: usize = 16 << 10;
 const IN_FLIGHT: usize = 5;
-const PATIENCE: u64 = 120 * SECOND;
+const TIMEOUT: u64 = 120 * SECOND;
 /// A fixed record timestamp keeps the input byte-identical.
 const TIME: Timestamp = Timestamp(1_790_596_800_000);
 /// The goal for the p99 during compaction, as a multiple of the quiet p99.
@@ -114,31 +114,36 @@ const P99_TIMES_MAX: f64 = 2.0;
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    let frame = setup.begin()?;
-    let mut report = Report { frame, run: run.clone(), seen: Vec::new() };
+    let info = setup.begin()?;
+    let mut report = Report { info, run: run.clone(), results: Vec::new() };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     for server in setup.brokers() {
         let mut plan = setup.plan(server.name(), Some(SERVER_CPU))?;
         plan.settings = [BACKOFF, CHECKPOINTS].map(|(key, value)| (key, value.to_owned())).to_vec();
         run.baseline.tune(&mut plan);
-        let seen = one_server(run, server, &plan, cache.as_mut());
+        let result = measure_server(run, server, &plan, cache.as_mut());
         fs::remove_dir_all(&plan.dir)?;
-        let seen = seen?;
-        println!("{}", seen.lines());
-        report.seen.push(seen);
+        let result = result?;
+        println!("{}", result.lines());
+        report.results.push(result);
     }
     Ok(report)
 }
 
-fn one_server(run: &Run, server: Server, plan: &Plan, cache: Option<&mut PageCache>) -> io::Result<Seen> {
+fn measure_server(
+    run: &Run,
+    server: Server,
+    plan: &Plan,
+    cache: Option<&mut PageCache>,
+) -> io::Result<Measurement> {
     let running = server.start(plan)?;
     let mut warmed = run.baseline.warm_on(&[&running], || {
         for input in INPUTS {
             fill_and_compact(&running, input, WARM_MIB.min(run.mib), &mut |_| {})?;
         }
-        Work::Small.run(running.at, run.baseline.work_seconds(2), &Shape::default(), &mut |_| {})?;
-        work::delete_topics(&running).map(drop)
+        Workload::Small.run(running.at, run.baseline.workload_seconds(2), &Shape::default(), &mut |_| {})?;
+        workload::delete_topics(&running).map(drop)
     })?;
     let mut connection = connect(running.at)?;
     // Fill the page cache only once, because that takes as long as writing a log.
@@ -158,7 +163,7 @@ fn one_server(run: &Run, server: Server, plan: &Plan, cache: Option<&mut PageCac
     let compacted = warmed.during(|| compacted.collect::<io::Result<Vec<_>>>())?;
 
     let topic = create_topic(&mut connection, "produced", 4)?;
-    let small = |seconds: f64| Beside {
+    let small = |seconds: f64| MixedLoad {
         at: running.at,
         small: (topic.clone(), Batch::new(1, 100)),
         rate: RATE,
@@ -169,37 +174,37 @@ fn one_server(run: &Run, server: Server, plan: &Plan, cache: Option<&mut PageCac
     };
     // The measurement must end before the compaction does, which now shares its CPU with the produces.
     let seconds = run.seconds.min(0.8 * LONG_COUNT as f64 * compacted[0].took - 0.5).max(0.5);
-    load::run_between(&small(seconds), &mut |_| {})?;
-    let quiet = measured(&running, |edge| load::run_between(&small(seconds), edge))?;
-    long.ask(&mut connection)?;
+    load::run_with_window(&small(seconds), &mut |_| {})?;
+    let quiet = with_cpu_time(&running, |on_window| load::run_with_window(&small(seconds), on_window))?;
+    long.enable_compaction(&mut connection)?;
     std::thread::sleep(Duration::from_millis(200));
     let (mut begin, mut end) = (0.0, 0.0);
-    let beside = measured(&running, |edge| {
-        load::run_between(&small(seconds), &mut |is_end| {
+    let beside = with_cpu_time(&running, |on_window| {
+        load::run_with_window(&small(seconds), &mut |is_end| {
             *(if is_end { &mut end } else { &mut begin }) = wall_seconds();
-            edge(is_end);
+            on_window(is_end);
         })
     })?;
     long.wait()?;
     let covered = ((long.last_change()? - begin) / (end - begin)).clamp(0.0, 1.0);
-    Ok(Seen { server, compacted, quiet, beside, covered, warm_up: warmed.warm_up() })
+    Ok(Measurement { server, compacted, quiet, beside, covered, warm_up: warmed.warm_up() })
 }
 
-/// Writes a new log and has it compacted, between `edge(false)` and `edge(true)`. All CPU time of the server
+/// Writes a new log and has it compacted, between `on_window(false)` and `on_window(true)`. All CPU time of the server
 /// counts.
 pub(crate) fn fill_and_compact(
-    running: &Running,
+    running: &RunningServer,
     input: Input,
     mib: usize,
-    edge: &mut dyn FnMut(bool),
+    on_window: &mut dyn FnMut(bool),
 ) -> io::Result<Compacted> {
     let mut connection = connect(running.at)?;
     let name = format!("compacted-{}", clock::now());
     let log = Log::fill(&mut connection, &running.data(), &name, input, mib << 20)?;
     sys::sync_filesystem(&fs::File::open(running.data())?)?;
-    edge(false);
+    on_window(false);
     let compacted = log.compact(&mut connection, running, 0.0);
-    edge(true);
+    on_window(true);
     compacted
 }
 
@@ -246,24 +251,29 @@ impl Log {
             };
             connection.send(&request, PRODUCE_VERSION).map_err(io::Error::other)?;
             if connection.pending() == IN_FLIGHT {
-                take_answer(connection)?;
+                receive_response(connection)?;
             }
         }
         while connection.pending() > 0 {
-            take_answer(connection)?;
+            receive_response(connection)?;
         }
         Ok(Self { name: name.to_owned(), input, data: data.to_owned() })
     }
 
     /// Sets `cleanup.policy=compact`.
-    fn ask(&self, connection: &mut Connection) -> io::Result<()> {
-        work::set_config(connection, (work::TOPIC, &self.name), "cleanup.policy", "compact")
+    fn enable_compaction(&self, connection: &mut Connection) -> io::Result<()> {
+        workload::set_config(connection, (workload::TOPIC, &self.name), "cleanup.policy", "compact")
     }
 
-    fn compact(&self, connection: &mut Connection, running: &Running, idle: f64) -> io::Result<Compacted> {
+    fn compact(
+        &self,
+        connection: &mut Connection,
+        running: &RunningServer,
+        idle: f64,
+    ) -> io::Result<Compacted> {
         let before = self.closed_size()?;
         let (begin, cpu) = (wall_seconds(), CpuTime::now(running.pid));
-        self.ask(connection)?;
+        self.enable_compaction(connection)?;
         self.wait()?;
         let cpu = CpuTime::now(running.pid).since(&cpu).server - idle * (wall_seconds() - begin);
         let took = self.last_change()? - begin;
@@ -272,7 +282,7 @@ impl Log {
 
     /// Waits until the cleaner checkpoint reaches the active segment.
     fn wait(&self) -> io::Result<()> {
-        let deadline = clock::now() + PATIENCE;
+        let deadline = clock::now() + TIMEOUT;
         let active = self.segments()?.last_key_value().map_or(0, |(base, _)| *base);
         let entry = format!("{} 0 ", self.name);
         loop {
@@ -319,11 +329,13 @@ impl Log {
     }
 }
 
-fn take_answer(connection: &mut Connection) -> io::Result<()> {
-    let answer = connection.recv::<ProduceRequest<'_>>().map_err(io::Error::other)?;
-    let mut rows = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
-    match rows.find(|row| row.error_code != 0) {
-        Some(row) => Err(io::Error::other(format!("a Produce was answered with error {}", row.error_code))),
+fn receive_response(connection: &mut Connection) -> io::Result<()> {
+    let response = connection.recv::<ProduceRequest<'_>>().map_err(io::Error::other)?;
+    let mut entries = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+    match entries.find(|entry| entry.error_code != 0) {
+        Some(entry) => {
+            Err(io::Error::other(format!("a Produce was answered with error {}", entry.error_code)))
+        }
         None => Ok(()),
     }
 }
@@ -339,10 +351,10 @@ impl Compacted {
     }
 }
 
-impl Seen {
+impl Measurement {
     /// The p99 during compaction divided by the quiet p99.
     fn times(&self) -> f64 {
-        let p99 = |seen: &load::Seen| seen.undisturbed.quantile(0.99).max(1) as f64;
+        let p99 = |result: &load::Measurement| result.undisturbed.quantile(0.99).max(1) as f64;
         p99(&self.beside.0) / p99(&self.quiet.0)
     }
 
@@ -367,7 +379,7 @@ impl Seen {
 
 impl Report {
     fn warm_up(&self) -> Option<WarmUp> {
-        self.seen.iter().find_map(|seen| seen.warm_up)
+        self.results.iter().find_map(|result| result.warm_up)
     }
 }
 
@@ -375,8 +387,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Compaction";
     const FILE_STEM: &'static str = "compaction";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
@@ -402,13 +414,13 @@ impl report::Report for Report {
                 "of Kafka's"
             ],
         );
-        let kafka = self.seen.iter().find(|seen| seen.server == Server::Kafka);
+        let kafka = self.results.iter().find(|result| result.server == Server::Kafka);
         for (number, input) in INPUTS.iter().enumerate() {
-            for seen in &self.seen {
-                let one = &seen.compacted[number];
+            for result in &self.results {
+                let one = &result.compacted[number];
                 table.push(cells![
                     input.title,
-                    seen.server.name(),
+                    result.server.name(),
                     format!("{:.1}", one.before as f64 / 1e6),
                     format!("{:.1}", one.after as f64 / 1e6),
                     format!("{:.1}", one.took),
@@ -424,7 +436,7 @@ impl report::Report for Report {
         writeln!(
             out,
             "\n{RATE} produces of one small record a second, alone and while a log is compacted on the same CPU. Those that were \
-             under way while the host had taken a CPU away for 3 ms and more are left out:\n"
+             in flight while the host had taken a CPU away for 3 ms and more are left out:\n"
         )?;
         let mut table = Table::begin(
             out,
@@ -443,36 +455,36 @@ impl report::Report for Report {
                 "steal"
             ],
         );
-        for seen in &self.seen {
-            let (quiet, beside) = (&seen.quiet.0, &seen.beside.0);
+        for result in &self.results {
+            let (quiet, beside) = (&result.quiet.0, &result.beside.0);
             let held =
                 if quiet.small.held_rate() && beside.small.held_rate() { "" } else { ", rate not held" };
-            let met = match seen.server {
+            let met = match result.server {
                 Server::Kafka => "",
-                _ if held.is_empty() && seen.covered == 1.0 && seen.times() <= P99_TIMES_MAX => "yes",
+                _ if held.is_empty() && result.covered == 1.0 && result.times() <= P99_TIMES_MAX => "yes",
                 _ => "no",
             };
             table.push(cells![
-                seen.server.name(),
+                result.server.name(),
                 quiet.undisturbed.quantile(0.5),
                 beside.undisturbed.quantile(0.5),
                 quiet.undisturbed.quantile(0.99),
                 beside.undisturbed.quantile(0.99),
-                format!("{:.1}", seen.times()),
+                format!("{:.1}", result.times()),
                 format!("at most {P99_TIMES_MAX}"),
                 met,
                 format!("{}{held}", beside.undisturbed.latencies.max()),
                 format!("{:.1} %", 100.0 * beside.disturbed_share()),
-                format!("{:.0} %", 100.0 * seen.covered),
-                format!("{:.1} %", 100.0 * seen.beside.1.steal_share())
+                format!("{:.0} %", 100.0 * result.covered),
+                format!("{:.1} %", 100.0 * result.beside.1.steal_share())
             ]);
         }
         self.run.baseline.put_section(out, self.warm_up().as_slice())
     }
 
     fn figures(&self) -> Option<Value> {
-        let seen = self.seen.iter().map(|seen| {
-            let compacted = seen.compacted.iter().map(|one| {
+        let results = self.results.iter().map(|result| {
+            let compacted = result.compacted.iter().map(|one| {
                 json!({
                     "input": one.input.title,
                     "before": one.before,
@@ -482,15 +494,15 @@ impl report::Report for Report {
                 })
             });
             json!({
-                "server": seen.server.name(),
+                "server": result.server.name(),
                 "compacted": compacted.collect::<Vec<_>>(),
-                "quiet": report::figures(&seen.quiet.0.small, &seen.quiet.1),
-                "beside": report::figures(&seen.beside.0.small, &seen.beside.1),
-                "covered": seen.covered,
+                "quiet": report::figures(&result.quiet.0.small, &result.quiet.1),
+                "beside": report::figures(&result.beside.0.small, &result.beside.1),
+                "covered": result.covered,
             })
         });
         Some(
-            json!({ "seen": seen.collect::<Vec<_>>(), "baseline": self.run.baseline.figures(self.warm_up().as_slice()) }),
+            json!({ "seen": results.collect::<Vec<_>>(), "baseline": self.run.baseline.figures(self.warm_up().as_slice()) }),
         )
     }
 }

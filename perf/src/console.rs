@@ -10,22 +10,22 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use crate::beside::load::{self, Beside};
+use crate::beside::load::{self, MixedLoad};
 use crate::clock::{self, SECOND};
 use crate::groups::offsets;
-use crate::machine::Ran;
-use crate::many::{accept_all, make_topic};
+use crate::machine::CpuUsage;
+use crate::many::{create_large_topic, produce_to_all};
 use crate::outcome::Outcome;
-use crate::report::{self, Frame, met};
+use crate::report::{self, RunInfo, met};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port};
 use crate::servers::Server;
 use crate::sys::{self, Cpus};
 use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
-use crate::work::{connect, create_topic};
+use crate::workload::{connect, create_topic};
 
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     rounds: usize,
     /// In the order of `PAGES`.
     pages: Vec<Measured>,
@@ -66,7 +66,7 @@ const WAIT_MAX: u64 = SECOND;
 const P99_RATIO_MAX: f64 = 1.1;
 
 pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
-    let frame = setup.begin()?;
+    let info = setup.begin()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     let mut plan = setup.plan("console", Some(SERVER_CPU))?;
     let admin = SocketAddr::from(([127, 0, 0, 1], free_port()?));
@@ -75,7 +75,7 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
     let produced = populate(running.at)?;
     sys::sync_filesystem(&std::fs::File::open(&plan.dir)?)?;
     std::thread::sleep(SETTLE);
-    let load = Beside {
+    let load = MixedLoad {
         at: running.at,
         small: (produced.clone(), Batch::new(1, 100)),
         rate: PRODUCE_RATE,
@@ -88,16 +88,16 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
     for _ in 0..rounds {
         for ((_, routes), page) in PAGES.iter().zip(&mut pages) {
             for (side, routes) in [&[][..], routes].into_iter().enumerate() {
-                let before = Ran::of(running.pid, "shard");
-                let (seen, wait_max) = turn(&load, admin, routes)?;
-                page.shard[side] += Ran::of(running.pid, "shard").since(before).nanos;
-                page.produces[side].add(&seen.undisturbed);
+                let before = CpuUsage::of(running.pid, "shard");
+                let (result, wait_max) = turn(&load, admin, routes)?;
+                page.shard[side] += CpuUsage::of(running.pid, "shard").since(before).nanos;
+                page.produces[side].add(&result.undisturbed);
                 page.wait_max = page.wait_max.max(wait_max);
             }
         }
     }
     running.kill()?;
-    Ok(Report { frame, rounds, pages })
+    Ok(Report { info, rounds, pages })
 }
 
 /// Creates the topics and the groups. Returns another topic, for the produces.
@@ -106,27 +106,27 @@ fn populate(at: SocketAddr) -> io::Result<Topic> {
     offsets::find_coordinator(&mut connection)?;
     let mut topics = Vec::new();
     for name in (0..TOPICS_COUNT).map(|number| format!("topic-{number}")) {
-        let id = make_topic(&mut connection, &name, PARTITIONS_COUNT)?;
+        let id = create_large_topic(&mut connection, &name, PARTITIONS_COUNT)?;
         topics.push(Topic { name, id, partitions: PARTITIONS_COUNT });
     }
     for (number, topic) in topics.iter().enumerate() {
-        accept_all(&mut connection, &topic.name, PARTITIONS_COUNT)?;
-        offsets::commit_topic(&mut connection, &offsets::held(number), topic, 0)?;
+        produce_to_all(&mut connection, &topic.name, PARTITIONS_COUNT)?;
+        offsets::commit_topic(&mut connection, &offsets::group_id(number), topic, 0)?;
     }
     create_topic(&mut connection, "produced", 4)
 }
 
 /// Produces while these routes are polled. Also returns the longest wait for a route.
-fn turn(load: &Beside, admin: SocketAddr, routes: &[(&str, u64)]) -> io::Result<(load::Seen, u64)> {
+fn turn(load: &MixedLoad, admin: SocketAddr, routes: &[(&str, u64)]) -> io::Result<(load::Measurement, u64)> {
     std::thread::scope(|scope| {
         let spawn = |(route, interval): &(&str, u64)| {
             let (route, interval) = (route.replace("{produced}", &load.small.0.name), *interval);
             scope.spawn(move || poll(admin, &route, interval))
         };
         let polls: Vec<_> = routes.iter().map(spawn).collect();
-        let seen = load::run_between(load, &mut |_| {})?;
+        let result = load::run_with_window(load, &mut |_| {})?;
         let waits = polls.into_iter().map(|poll| poll.join().expect("a poll does not panic"));
-        Ok((seen, waits.collect::<io::Result<Vec<_>>>()?.into_iter().max().unwrap_or(0)))
+        Ok((result, waits.collect::<io::Result<Vec<_>>>()?.into_iter().max().unwrap_or(0)))
     })
 }
 
@@ -152,8 +152,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "The web console";
     const FILE_STEM: &'static str = "console";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {

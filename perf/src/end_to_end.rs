@@ -46,7 +46,7 @@ const MAX_BYTES: i32 = 1 << 20;
 const GRACE: u64 = 5 * SECOND;
 
 /// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
-pub fn run_between(load: &EndToEnd, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
+pub fn run_with_window(load: &EndToEnd, on_window: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
     let epoll = Epoll::new()?;
     let partitions = load.topic.partitions;
     let mut producers = (0..partitions)
@@ -59,7 +59,7 @@ pub fn run_between(load: &EndToEnd, edge: &mut dyn FnMut(bool)) -> io::Result<Ou
     let mut consumer = Pipe::connect(&load.at, &epoll, consumer_token, vec![Vec::new()])?;
     let mut offsets: Vec<(i32, i64)> = (0..partitions).map(|partition| (partition, 0)).collect();
     let mut ids = 0;
-    ask(&mut consumer, &epoll, load, &offsets, &mut ids)?;
+    send_fetch(&mut consumer, &epoll, load, &offsets, &mut ids)?;
 
     let mut outcome = Outcome { target_rate: Some(load.rate), ..Outcome::default() };
     let mut ready = vec![Ready::NONE; producers.len() + 1];
@@ -71,11 +71,11 @@ pub fn run_between(load: &EndToEnd, edge: &mut dyn FnMut(bool)) -> io::Result<Ou
     loop {
         let now = clock::now();
         if stage == 0 && now >= from {
-            edge(false);
+            on_window(false);
             stage = 1;
         }
         if stage == 1 && now >= end {
-            edge(true);
+            on_window(true);
             stage = 2;
         }
         if stage == 2 && (arrived == due || now > end + GRACE) {
@@ -93,16 +93,16 @@ pub fn run_between(load: &EndToEnd, edge: &mut dyn FnMut(bool)) -> io::Result<Ou
         }
         for event in epoll.wait(&mut ready, 0)? {
             if event.token() == consumer_token {
-                let mut is_answered = false;
-                consumer.receive(|slot, answer| {
-                    is_answered = true;
+                let mut has_response = false;
+                consumer.receive(|slot, response| {
+                    has_response = true;
                     let time = clock::now();
-                    let response = fetch::decode(answer, &slot.frame)?;
-                    for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
-                        for batch in whole_batches(row.records.as_deref().unwrap_or_default()) {
+                    let response = fetch::decode(response, &slot.frame)?;
+                    for entry in response.responses.iter().flat_map(|topic| &topic.partitions) {
+                        for batch in whole_batches(entry.records.as_deref().unwrap_or_default()) {
                             let stamp = load.batch.stamp_of(batch).unwrap_or_default();
                             arrived += 1;
-                            offsets[row.partition_index as usize].1 += 1;
+                            offsets[entry.partition_index as usize].1 += 1;
                             if (from..end).contains(&stamp) {
                                 outcome.count(1, batch.len() as u64, time.saturating_sub(stamp));
                             }
@@ -110,15 +110,15 @@ pub fn run_between(load: &EndToEnd, edge: &mut dyn FnMut(bool)) -> io::Result<Ou
                     }
                     Ok(())
                 })?;
-                if is_answered {
-                    ask(&mut consumer, &epoll, load, &offsets, &mut ids)?;
+                if has_response {
+                    send_fetch(&mut consumer, &epoll, load, &offsets, &mut ids)?;
                 } else {
                     consumer.flush(&epoll)?;
                 }
             } else {
                 let pipe = &mut producers[event.token()];
                 if event.is_readable() {
-                    pipe.receive(|slot, answer| produce::check(answer, slot.frame.bytes()))?;
+                    pipe.receive(|slot, response| produce::check(response, slot.frame.bytes()))?;
                 }
                 pipe.flush(&epoll)?;
             }
@@ -131,7 +131,7 @@ pub fn run_between(load: &EndToEnd, edge: &mut dyn FnMut(bool)) -> io::Result<Ou
     Ok(outcome)
 }
 
-fn ask(
+fn send_fetch(
     consumer: &mut Pipe<Vec<u8>>,
     epoll: &Epoll,
     load: &EndToEnd,

@@ -99,8 +99,8 @@ impl Socket {
     /// Reads once into `input` after its first `filled` bytes, and returns how many were added. With TLS that
     /// may be none, and `input` grows to hold all that was decrypted.
     pub fn read(&mut self, input: &mut Vec<u8>, filled: usize) -> io::Result<usize> {
-        let room = if self.tls.is_some() { &mut self.ciphertext[..] } else { &mut input[filled..] };
-        let size = self.stream.read(room)?;
+        let buffer = if self.tls.is_some() { &mut self.ciphertext[..] } else { &mut input[filled..] };
+        let size = self.stream.read(buffer)?;
         if size == 0 {
             return Err(io::Error::new(ErrorKind::UnexpectedEof, "the broker closed the connection"));
         }

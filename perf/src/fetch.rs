@@ -19,7 +19,7 @@ use crate::sys::{Epoll, Ready};
 use crate::template::{self, FETCH_VERSION, FetchFrame, Topic};
 
 #[derive(Clone, Debug)]
-pub struct Fetching {
+pub struct FetchLoad {
     pub at: Endpoint,
     /// Connection `i` reads partition `i` modulo the partition count.
     pub topic: Topic,
@@ -31,7 +31,7 @@ pub struct Fetching {
     /// Records per full response.
     pub records: u64,
     /// Full responses per partition.
-    pub answers: u64,
+    pub responses_count: u64,
     pub until: Until,
 }
 
@@ -41,17 +41,17 @@ impl Frame for FetchFrame {
     }
 }
 
-struct Lane {
+struct Consumer {
     pipe: Pipe<FetchFrame>,
     /// The number of Fetch requests sent, which gives the next fetch offset.
     next: u64,
 }
 
-impl Lane {
-    fn fill(&mut self, epoll: &Epoll, load: &Fetching, sent: &mut i32) -> io::Result<()> {
+impl Consumer {
+    fn fill(&mut self, epoll: &Epoll, load: &FetchLoad, sent: &mut i32) -> io::Result<()> {
         while let Some(slot) = self.pipe.queue() {
             *sent = sent.wrapping_add(1);
-            let offset = (self.next % load.answers * load.records) as i64;
+            let offset = (self.next % load.responses_count * load.records) as i64;
             slot.frame.patch(*sent, offset);
             slot.since = clock::now();
             slot.mark = offset as u64;
@@ -62,17 +62,17 @@ impl Lane {
 }
 
 /// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
-pub fn run_between(load: &Fetching, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
+pub fn run_with_window(load: &FetchLoad, on_window: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
     let epoll = Epoll::new()?;
-    let mut lanes = (0..load.connections)
+    let mut consumers = (0..load.connections)
         .map(|number| {
             let partition = number as i32 % load.topic.partitions;
             let frame = FetchFrame::new(&load.topic, partition, load.max_bytes);
             let pipe = Pipe::connect(&load.at, &epoll, number, vec![frame; load.in_flight])?;
-            Ok(Lane { pipe, next: 0 })
+            Ok(Consumer { pipe, next: 0 })
         })
         .collect::<io::Result<Vec<_>>>()?;
-    let mut ready = vec![Ready::NONE; lanes.len()];
+    let mut ready = vec![Ready::NONE; consumers.len()];
     let begin = clock::now();
     let (from, end, max) = match load.until {
         Until::Time { warm, counted } => (begin + warm, begin + warm + counted, u64::MAX),
@@ -80,56 +80,56 @@ pub fn run_between(load: &Fetching, edge: &mut dyn FnMut(bool)) -> io::Result<Ou
     };
     let mut outcome = Outcome::default();
     let mut sent = 0;
-    for lane in &mut lanes {
-        lane.fill(&epoll, load, &mut sent)?;
+    for consumer in &mut consumers {
+        consumer.fill(&epoll, load, &mut sent)?;
     }
-    let mut answered = 0_u64;
+    let mut completed = 0_u64;
     let mut is_counting = false;
     loop {
         let now = clock::now();
         if !is_counting && now >= from {
-            edge(false);
+            on_window(false);
             is_counting = true;
         }
-        if now >= end || answered >= max {
+        if now >= end || completed >= max {
             break;
         }
         for event in epoll.wait(&mut ready, 100)? {
-            let lane = &mut lanes[event.token()];
+            let consumer = &mut consumers[event.token()];
             if event.is_readable() {
-                lane.pipe.receive(|slot, answer| {
-                    let bytes = records_size(answer, slot.frame.bytes(), slot.mark as i64)?;
+                consumer.pipe.receive(|slot, response| {
+                    let bytes = records_size(response, slot.frame.bytes(), slot.mark as i64)?;
                     if bytes < load.max_bytes as usize {
                         return Err(io::Error::other(format!(
                             "a Fetch at {} was answered with {bytes} bytes of {}",
                             slot.mark, load.max_bytes
                         )));
                     }
-                    answered += 1;
+                    completed += 1;
                     if is_counting {
                         outcome.count(load.records, bytes as u64, clock::now() - slot.since);
                     }
                     Ok(())
                 })?;
             }
-            lane.fill(&epoll, load, &mut sent)?;
+            consumer.fill(&epoll, load, &mut sent)?;
         }
     }
     outcome.elapsed = clock::now() - from;
-    edge(true);
+    on_window(true);
     Ok(outcome)
 }
 
 /// Decodes a Fetch response, and checks its correlation id and error codes.
-pub(crate) fn decode<'a>(answer: &'a [u8], request: &[u8]) -> io::Result<FetchResponse<'a>> {
-    let mut reader = Reader::new(answer);
+pub(crate) fn decode<'a>(response: &'a [u8], request: &[u8]) -> io::Result<FetchResponse<'a>> {
+    let mut reader = Reader::new(response);
     let id = read_response_header(&mut reader, ApiKey::Fetch, FETCH_VERSION).map_err(io::Error::other)?;
     if id != template::correlation_id(request) {
         return Err(io::Error::other("an answer out of order"));
     }
     let response = FetchResponse::decode(&mut reader, FETCH_VERSION).map_err(io::Error::other)?;
-    let rows = response.responses.iter().flat_map(|topic| &topic.partitions);
-    let codes = rows.map(|row| row.error_code).chain([response.error_code]);
+    let entries = response.responses.iter().flat_map(|topic| &topic.partitions);
+    let codes = entries.map(|entry| entry.error_code).chain([response.error_code]);
     match codes.into_iter().find(|&code| code != 0) {
         Some(code) => Err(io::Error::other(format!("a Fetch was answered with error {code}"))),
         None => Ok(response),
@@ -137,10 +137,10 @@ pub(crate) fn decode<'a>(answer: &'a [u8], request: &[u8]) -> io::Result<FetchRe
 }
 
 /// Returns the size of the records in a single-partition response. They must start at `offset`.
-fn records_size(answer: &[u8], request: &[u8], offset: i64) -> io::Result<usize> {
-    let response = decode(answer, request)?;
-    let row = response.responses.iter().flat_map(|topic| &topic.partitions).next();
-    let records = row.and_then(|row| row.records.as_deref()).unwrap_or_default();
+fn records_size(response: &[u8], request: &[u8], offset: i64) -> io::Result<usize> {
+    let response = decode(response, request)?;
+    let entry = response.responses.iter().flat_map(|topic| &topic.partitions).next();
+    let records = entry.and_then(|entry| entry.records.as_deref()).unwrap_or_default();
     match peek_header(records) {
         Ok(head) if head.base_offset.0 == offset => Ok(records.len()),
         Ok(head) => {

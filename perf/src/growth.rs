@@ -29,14 +29,14 @@ use protocol::records::BatchBuilder;
 use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
 
 use crate::clock;
-use crate::machine::Ran;
-use crate::report::{self, Frame};
+use crate::machine::CpuUsage;
+use crate::report::{self, RunInfo};
 use crate::rig::Setup;
-use crate::servers::{Plan, Running, Server};
+use crate::servers::{Plan, RunningServer, Server};
 use crate::table::{Table, cells};
 use crate::template::Topic;
-use crate::transactions::{of_code, persist};
-use crate::work::{connect, create_topic, wait_for_end};
+use crate::transactions::{check_code, retry};
+use crate::workload::{connect, create_topic, wait_for_end};
 
 const FACTOR: usize = 10;
 /// The goal, for CPU time and for bytes.
@@ -51,7 +51,7 @@ struct Load {
     /// A load with only a few partitions gets one shard. A partition's shard follows from its random topic
     /// id, so with two shards a request would cross shards on one node and not on the other.
     shards: &'static str,
-    start: fn(&Plan, usize) -> io::Result<(Running, Round)>,
+    start: fn(&Plan, usize) -> io::Result<(RunningServer, Round)>,
 }
 
 /// Runs one round. Returns the bytes to count in addition to the growth of the logs.
@@ -97,7 +97,7 @@ struct Cost {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     rounds: usize,
     /// For each load, at the smaller size and at the larger.
     costs: Vec<[Cost; 2]>,
@@ -105,7 +105,7 @@ pub struct Report {
 
 /// Runs all loads at both sizes.
 pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
-    let mut report = Report { frame: setup.begin()?, rounds: rounds.max(1), costs: Vec::new() };
+    let mut report = Report { info: setup.begin()?, rounds: rounds.max(1), costs: Vec::new() };
     for load in &LOADS {
         let sizes = [load.size, load.size * FACTOR];
         let mut runs = [Run::start(setup, load, sizes[0])?, Run::start(setup, load, sizes[1])?];
@@ -125,7 +125,7 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
 /// One load at one size, on its own node.
 struct Run {
     plan: Plan,
-    node: Running,
+    node: RunningServer,
     round: Round,
     costs: Vec<Cost>,
 }
@@ -150,9 +150,9 @@ impl Run {
 
     fn measure_round(&mut self) -> io::Result<()> {
         let data = self.plan.dir.join("data");
-        let (size, ran) = (logs_size(&data)?, Ran::of(self.node.pid, ""));
+        let (size, usage) = (logs_size(&data)?, CpuUsage::of(self.node.pid, ""));
         let other_bytes = (self.round)()?;
-        let cpu_ms = Ran::of(self.node.pid, "").since(ran).nanos as f64 / 1e6;
+        let cpu_ms = CpuUsage::of(self.node.pid, "").since(usage).nanos as f64 / 1e6;
         self.costs.push(Cost { cpu_ms, bytes: (logs_size(&data)? - size) as f64 + other_bytes as f64 });
         Ok(())
     }
@@ -187,7 +187,7 @@ fn logs_size(data: &Path) -> io::Result<u64> {
     Ok(size)
 }
 
-fn wide_transaction(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
+fn wide_transaction(plan: &Plan, size: usize) -> io::Result<(RunningServer, Round)> {
     let node = Server::Corelog.start(plan)?;
     let mut connection = connect(node.at)?;
     let topic = create_topic(&mut connection, "wide", size as i32)?;
@@ -203,7 +203,7 @@ fn wide_transaction(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
     Ok((node, Box::new(round)))
 }
 
-fn open_offsets(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
+fn open_offsets(plan: &Plan, size: usize) -> io::Result<(RunningServer, Round)> {
     let node = Server::Corelog.start(plan)?;
     let mut connection = connect(node.at)?;
     let topic = create_topic(&mut connection, "input", 100)?;
@@ -220,7 +220,7 @@ fn open_offsets(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
     Ok((node, Box::new(round)))
 }
 
-fn aborted_transactions(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
+fn aborted_transactions(plan: &Plan, size: usize) -> io::Result<(RunningServer, Round)> {
     let node = Server::Corelog.start(plan)?;
     let connection = &mut connect(node.at)?;
     let topic = create_topic(connection, "aborted", 1)?;
@@ -264,12 +264,12 @@ fn fetch_committed(
     response.encode(bytes, VERSION).expect("it was decoded in this version");
     let partition = response.responses.iter().flat_map(|topic| &topic.partitions).next();
     let partition = partition.ok_or(Error::Missing("partition"))?;
-    of_code(partition.error_code)?;
+    check_code(partition.error_code)?;
     let (_, next) = client::unpack_records(partition.records.as_deref().unwrap_or_default(), offset)?;
     if next > offset { Ok(next) } else { Err(Error::Missing("batch")) }
 }
 
-fn classic_group(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
+fn classic_group(plan: &Plan, size: usize) -> io::Result<(RunningServer, Round)> {
     let node = Server::Corelog.start(plan)?;
     wait_for_groups(&mut connect(node.at)?)?;
     let mut members = (0..size).map(|_| connect(node.at)).collect::<io::Result<Vec<_>>>()?;
@@ -292,7 +292,7 @@ fn rebalance(members: &mut [Connection]) -> Result<(), Error> {
     let mut syncs = Vec::new();
     for member in members.iter_mut() {
         let joined = member.recv::<JoinGroupRequest<'_>>()?;
-        of_code(joined.error_code)?;
+        check_code(joined.error_code)?;
         let assignments = joined.members.iter().map(|member| SyncGroupRequestAssignment {
             member_id: member.member_id.to_string().into(),
             assignment: vec![0; 20].into(),
@@ -309,16 +309,16 @@ fn rebalance(members: &mut [Connection]) -> Result<(), Error> {
         member.send(sync, 2)?;
     }
     for member in members.iter_mut() {
-        of_code(member.recv::<SyncGroupRequest<'_>>()?.error_code)?;
+        check_code(member.recv::<SyncGroupRequest<'_>>()?.error_code)?;
     }
     for (member, SyncGroupRequest { generation_id, member_id, .. }) in members.iter_mut().zip(syncs.clone()) {
         let heartbeat =
             HeartbeatRequest { group_id: GROUP.into(), generation_id, member_id, ..Default::default() };
-        of_code(member.call(&heartbeat, 2)?.error_code)?;
+        check_code(member.call(&heartbeat, 2)?.error_code)?;
     }
     for (member, SyncGroupRequest { member_id, .. }) in members.iter_mut().zip(syncs) {
         let leave = LeaveGroupRequest { group_id: GROUP.into(), member_id, ..Default::default() };
-        of_code(member.call(&leave, 2)?.error_code)?;
+        check_code(member.call(&leave, 2)?.error_code)?;
     }
     Ok(())
 }
@@ -327,13 +327,13 @@ const GROUP: &str = "growth";
 
 fn find_coordinator(connection: &mut Connection, key_type: i8) -> io::Result<()> {
     let request = FindCoordinatorRequest { key_type, key: GROUP.into(), ..Default::default() };
-    persist(|| of_code(connection.call(&request, 3)?.error_code))
+    retry(|| check_code(connection.call(&request, 3)?.error_code))
 }
 
 fn wait_for_groups(connection: &mut Connection) -> io::Result<()> {
     find_coordinator(connection, 0)?;
     let request = OffsetFetchRequest { group_id: GROUP.into(), ..Default::default() };
-    persist(|| of_code(connection.call(&request, 7)?.error_code))
+    retry(|| check_code(connection.call(&request, 7)?.error_code))
 }
 
 /// A producer with transactions of version 2 (KIP-890). Each transaction writes at most one batch to a
@@ -353,9 +353,9 @@ impl Producer {
             transaction_timeout_ms: 600_000,
             ..Default::default()
         };
-        let (id, epoch) = persist(|| {
+        let (id, epoch) = retry(|| {
             let response = connection.call(&request, 5)?;
-            of_code(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
+            check_code(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
         })?;
         Ok(Self { transactional_id, id, epoch })
     }
@@ -377,10 +377,10 @@ impl Producer {
                 ..Default::default()
             }],
         };
-        persist(|| {
+        retry(|| {
             let response = connection.call(&request, 12)?;
             let mut partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
-            partitions.try_for_each(|partition| of_code(partition.error_code))
+            partitions.try_for_each(|partition| check_code(partition.error_code))
         })
     }
 
@@ -404,10 +404,10 @@ impl Producer {
             }],
             ..Default::default()
         };
-        persist(|| {
+        retry(|| {
             let response = connection.call(&request, 5)?;
             let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-            partitions.try_for_each(|partition| of_code(partition.error_code))
+            partitions.try_for_each(|partition| check_code(partition.error_code))
         })
     }
 
@@ -418,9 +418,9 @@ impl Producer {
             producer_epoch: self.epoch,
             committed,
         };
-        (self.id, self.epoch) = persist(|| {
+        (self.id, self.epoch) = retry(|| {
             let response = connection.call(&request, 5)?;
-            of_code(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
+            check_code(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
         })?;
         Ok(())
     }
@@ -430,8 +430,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Growth at ten times the size";
     const FILE_STEM: &'static str = "growth";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {

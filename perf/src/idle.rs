@@ -14,21 +14,21 @@ use client::Connection;
 use crate::clock::{self, SECOND};
 use crate::groups::members::{Members, Protocol};
 use crate::groups::offsets;
-use crate::machine::Ran;
-use crate::report::{self, Frame};
+use crate::machine::CpuUsage;
+use crate::report::{self, RunInfo};
 use crate::rig::Setup;
-use crate::servers::{Running, Server};
+use crate::servers::{RunningServer, Server};
 use crate::table::{Table, cells};
-use crate::work::{connect, create_topic};
+use crate::workload::{connect, create_topic};
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     seconds: f64,
     /// One entry for each of [`CASES`].
-    ran: Vec<Ran>,
+    usage: Vec<CpuUsage>,
     /// The bare server gets requests at the rate of the heartbeats, which shows this machine's wake-up cost.
-    bare: Ran,
+    bare: CpuUsage,
 }
 
 /// Consecutive measurements, after `warm` nanoseconds that do not count.
@@ -40,10 +40,10 @@ pub(crate) struct Windows {
 }
 
 /// A node with its clients.
-struct Subject {
+struct TestedBroker {
     groups: Vec<Members>,
     silent: Vec<Connection>,
-    running: Running,
+    running: RunningServer,
 }
 
 /// The group protocol and the shard count. A heartbeat causes one wake-up, or three wake-ups on two shards if
@@ -66,14 +66,14 @@ const PERCENT_MAX: f64 = 0.5;
 
 /// Measures each case for `seconds`.
 pub fn measure(setup: &Setup, seconds: f64) -> io::Result<Report> {
-    let frame = setup.begin()?;
+    let info = setup.begin()?;
     bench::raise_open_files_limit();
-    let mut ran = Vec::new();
+    let mut usage = Vec::new();
     for (protocol, shards) in CASES {
-        ran.extend(node_cost(setup, protocol, shards, Windows { count: 1, seconds, warm: WARM })?);
+        usage.extend(node_cost(setup, protocol, shards, Windows { count: 1, seconds, warm: WARM })?);
     }
     let bare = bare_cost(setup, Windows { count: 1, seconds, warm: WARM })?[0];
-    Ok(Report { frame, seconds, ran, bare })
+    Ok(Report { info, seconds, usage, bare })
 }
 
 /// Returns a new node's CPU time in each window, with the clients of `protocol` or without clients.
@@ -82,28 +82,28 @@ pub(crate) fn node_cost(
     protocol: Option<Protocol>,
     shards: usize,
     windows: Windows,
-) -> io::Result<Vec<Ran>> {
-    let Subject { running, mut groups, mut silent } = Subject::start(setup, protocol, shards)?;
-    let ran = cost(&running, windows, |group| groups.get_mut(group).map_or(Ok(()), Members::heartbeat))?;
+) -> io::Result<Vec<CpuUsage>> {
+    let TestedBroker { running, mut groups, mut silent } = TestedBroker::start(setup, protocol, shards)?;
+    let usage = cost(&running, windows, |group| groups.get_mut(group).map_or(Ok(()), Members::heartbeat))?;
     // Check that the silent connections are still open.
     for connection in &mut silent {
         connection.metadata(Some(&[])).map_err(io::Error::other)?;
     }
-    Ok(ran)
+    Ok(usage)
 }
 
 /// Returns the bare server's CPU time for as many empty Metadata requests as a node gets heartbeats.
-pub(crate) fn bare_cost(setup: &Setup, windows: Windows) -> io::Result<Vec<Ran>> {
+pub(crate) fn bare_cost(setup: &Setup, windows: Windows) -> io::Result<Vec<CpuUsage>> {
     let bare = Server::Bare.start(&setup.plan("bare", None)?)?;
     let mut connection = connect(bare.at)?;
     cost(&bare, windows, |_| connection.metadata(Some(&[])).map(drop).map_err(io::Error::other))
 }
 
 fn cost(
-    server: &Running,
+    server: &RunningServer,
     windows: Windows,
     mut heartbeat: impl FnMut(usize) -> io::Result<()>,
-) -> io::Result<Vec<Ran>> {
+) -> io::Result<Vec<CpuUsage>> {
     let mut send_for = |nanos: u64| {
         let begin = clock::now();
         for (number, due) in
@@ -112,7 +112,7 @@ fn cost(
             std::thread::sleep(Duration::from_nanos(due.saturating_sub(clock::now())));
             heartbeat(number % GROUPS_COUNT)?;
         }
-        io::Result::Ok(Ran::of(server.pid, ""))
+        io::Result::Ok(CpuUsage::of(server.pid, ""))
     };
     let mut before = send_for(windows.warm)?;
     let window = |_| {
@@ -130,7 +130,7 @@ pub(crate) fn name_of(protocol: Option<Protocol>) -> &'static str {
     }
 }
 
-impl Subject {
+impl TestedBroker {
     fn start(setup: &Setup, protocol: Option<Protocol>, shards: usize) -> io::Result<Self> {
         let mut plan = setup.plan(&format!("{}-{shards}", name_of(protocol)), None)?;
         plan.settings.push(("corelog.shards", shards.to_string()));
@@ -161,8 +161,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Idle clients";
     const FILE_STEM: &'static str = "idle";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
@@ -185,9 +185,9 @@ impl report::Report for Report {
             ],
         );
         let mut idle = 0.0;
-        for ((protocol, shards), ran) in CASES.into_iter().zip(&self.ran) {
-            let percent = ran.percent_of(self.seconds);
-            let wake_ups = format!("{:.0}", ran.count as f64 / self.seconds);
+        for ((protocol, shards), usage) in CASES.into_iter().zip(&self.usage) {
+            let percent = usage.percent_of(self.seconds);
+            let wake_ups = format!("{:.0}", usage.count as f64 / self.seconds);
             let mut row = cells![shards, name_of(protocol), wake_ups, format!("{percent:.3}")];
             let above = percent - idle;
             match protocol {

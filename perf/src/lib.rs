@@ -4,7 +4,6 @@
 //! latencies from the time a request was due, one thread. The bare server is the roofline of the same
 //! minutes. The rig runs both beside Corelog and Apache Kafka and writes the table.
 
-pub mod absence;
 pub mod bare;
 pub mod baseline;
 pub mod beside;
@@ -22,6 +21,7 @@ pub mod idle;
 pub mod machine;
 pub mod many;
 pub mod outcome;
+pub mod pauses;
 pub mod pipe;
 pub mod produce;
 pub mod recovery;
@@ -38,4 +38,4 @@ mod table;
 pub mod template;
 pub mod tiered;
 pub mod transactions;
-pub mod work;
+pub mod workload;

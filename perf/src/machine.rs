@@ -134,26 +134,26 @@ pub fn children() -> Vec<u32> {
 
 /// How long and how often threads have run, as the scheduler counts it.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Ran {
+pub struct CpuUsage {
     pub nanos: u64,
     pub count: u64,
 }
 
-impl Ran {
+impl CpuUsage {
     /// Sums the counters of the live threads of `pid` whose names start with `name`.
     #[must_use]
     pub fn of(pid: u32, name: &str) -> Self {
-        let mut ran = Self::default();
+        let mut usage = Self::default();
         for thread in fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
             let read = |file| fs::read_to_string(thread.path().join(file)).unwrap_or_default();
             let numbers: Vec<u64> = read("schedstat").split_whitespace().flat_map(str::parse).collect();
             if read("comm").starts_with(name)
                 && let [nanos, _waited, count] = numbers[..]
             {
-                ran = Self { nanos: ran.nanos + nanos, count: ran.count + count };
+                usage = Self { nanos: usage.nanos + nanos, count: usage.count + count };
             }
         }
-        ran
+        usage
     }
 
     /// Returns the increase since `before`.
@@ -178,14 +178,14 @@ pub fn resident_kib(pid: u32) -> u64 {
     status_kib(pid, "VmRSS:")
 }
 
-/// The peak resident memory since [`forget_peak`].
+/// The peak resident memory since [`reset_peak`].
 #[must_use]
 pub fn peak_kib(pid: u32) -> u64 {
     status_kib(pid, "VmHWM:")
 }
 
 /// Resets the peak resident memory of a process.
-pub fn forget_peak(pid: u32) -> io::Result<()> {
+pub fn reset_peak(pid: u32) -> io::Result<()> {
     fs::write(format!("/proc/{pid}/clear_refs"), "5")
 }
 
@@ -256,7 +256,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_of_this_process_is_counted() {
+    fn cpu_time_and_memory_of_this_process_are_read() {
         let before = CpuTime::now(std::process::id());
         assert!(before.total > 0.0 && before.busy > 0.0 && before.server >= 0.0);
         assert!(resident_kib(std::process::id()) > 0);

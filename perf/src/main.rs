@@ -17,7 +17,7 @@ use perf::rig::{self, Comparison, Setup};
 use perf::servers::{self, Server};
 use perf::sys::Cpus;
 use perf::transactions;
-use perf::work::{self, Shape, Work};
+use perf::workload::{self, Shape, Workload};
 use perf::{console, growth, idle, recovery, runtimes, scrape, security, share, tiered};
 
 const HELP: &str = "\
@@ -98,8 +98,8 @@ fn main() -> ExitCode {
     // SAFETY: no other thread has started.
     unsafe { client::export_kerberos_config() };
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let asks_for_help = args.iter().any(|arg| arg == "--help" || arg == "-h");
-    let run = if asks_for_help {
+    let wants_help = args.iter().any(|arg| arg == "--help" || arg == "-h");
+    let run = if wants_help {
         print!("{HELP}");
         Ok(())
     } else {
@@ -378,7 +378,7 @@ fn groups(options: &Options<'_>) -> io::Result<()> {
         rounds: options.number("--rounds")?.unwrap_or(if is_quick { 3 } else { 9 }),
         warm_rounds: 1,
         seconds: options.number("--seconds")?.unwrap_or(if is_quick { 1.0 } else { 6.0 }),
-        held_groups: 100,
+        stored_groups: 100,
         starts: if is_quick { 1 } else { 3 },
     };
     options.conclude(&run.setup, groups::compare(&run))
@@ -486,8 +486,11 @@ fn bare(options: &Options<'_>) -> io::Result<()> {
 }
 
 fn load(options: &Options<'_>) -> io::Result<()> {
-    let work =
-        options.args.first().and_then(|name| Work::of_name(name)).ok_or_else(|| io::Error::other(HELP))?;
+    let workload = options
+        .args
+        .first()
+        .and_then(|name| Workload::of_name(name))
+        .ok_or_else(|| io::Error::other(HELP))?;
     if let Some(cpu) = options.number("--cpu")? {
         Cpus::one(cpu).enter()?;
     }
@@ -507,8 +510,8 @@ fn load(options: &Options<'_>) -> io::Result<()> {
         true => Endpoint::from_file(&address, &options.required::<PathBuf>("--command-config")?)?,
         false => Endpoint::new(&address, &Default::default())?,
     };
-    let outcome = work.run(at, seconds, &shape, &mut |_| {})?;
-    println!("{:<12}{}", work.name(), outcome.line());
+    let outcome = workload.run(at, seconds, &shape, &mut |_| {})?;
+    println!("{:<12}{}", workload.name(), outcome.line());
     Ok(())
 }
 
@@ -516,16 +519,16 @@ fn comparison(options: &Options<'_>) -> io::Result<Comparison> {
     let is_quick = options.has("--quick");
     let list = |name: &str| options.text(name).map(|text| text.split(',').collect::<Vec<_>>());
     let unknown = |word: &&str| io::Error::other(format!("'{word}' is unknown\n\n{HELP}"));
-    let works = match list("--works") {
+    let workloads = match list("--works") {
         Some(names) => names
             .iter()
-            .map(|name| Work::of_name(name).ok_or_else(|| unknown(name)))
+            .map(|name| Workload::of_name(name).ok_or_else(|| unknown(name)))
             .collect::<io::Result<_>>()?,
-        None => work::ALL.to_vec(),
+        None => workload::ALL.to_vec(),
     };
     Ok(Comparison {
         setup: options.setup()?,
-        works,
+        workloads,
         rounds: options.number("--rounds")?.unwrap_or(if is_quick { 1 } else { 3 }),
         seconds: options.number("--seconds")?.unwrap_or(if is_quick { 2.0 } else { 8.0 }),
         baseline: options.baseline(if is_quick { 20.0 } else { 300.0 })?,

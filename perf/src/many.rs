@@ -20,16 +20,16 @@ use protocol::{Offset, Timestamp};
 
 use crate::baseline::{Baseline, WarmUp};
 use crate::clock::{self, SECOND, seconds_since};
-use crate::machine::Ran;
+use crate::machine::CpuUsage;
 use crate::outcome::Outcome;
-use crate::produce::{self, Producing, Until};
-use crate::report::{self, Frame};
+use crate::produce::{self, ProduceLoad, Until};
+use crate::report::{self, RunInfo};
 use crate::rig::Setup;
-use crate::servers::{Running, Server};
+use crate::servers::{RunningServer, Server};
 use crate::sys;
 use crate::table::Table;
 use crate::template::{Batch, Topic};
-use crate::work::{connect, create_topic};
+use crate::workload::{connect, create_topic};
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -50,12 +50,12 @@ pub struct Run {
 
 /// The results of one server. Times are in seconds.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct Measurement {
     pub server: Server,
     /// The time that the file system alone takes to create and sync the directories.
     pub bare: f64,
     /// The time from the first CreateTopics request to the last response.
-    pub answered: f64,
+    pub created: f64,
     /// For each topic in order, the time from the first CreateTopics until all its partitions have accepted a
     /// record.
     pub accepted: Vec<f64>,
@@ -73,31 +73,31 @@ pub struct Seen {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
-    seen: Vec<Seen>,
+    results: Vec<Measurement>,
 }
 
 const RATE: f64 = 1000.0;
 const IDLE: Duration = Duration::from_secs(20);
-const PATIENCE: u64 = 300 * SECOND;
+const TIMEOUT: u64 = 300 * SECOND;
 
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    let frame = setup.begin()?;
-    let mut report = Report { frame, run: run.clone(), seen: Vec::new() };
+    let info = setup.begin()?;
+    let mut report = Report { info, run: run.clone(), results: Vec::new() };
     for server in setup.brokers() {
-        let seen = one_server(run, server);
+        let result = measure_server(run, server);
         fs::remove_dir_all(setup.dir.join(server.name()))?;
-        let seen = seen?;
-        println!("{}", seen.line());
-        report.seen.push(seen);
+        let result = result?;
+        println!("{}", result.line());
+        report.results.push(result);
     }
     Ok(report)
 }
 
-fn one_server(run: &Run, server: Server) -> io::Result<Seen> {
+fn measure_server(run: &Run, server: Server) -> io::Result<Measurement> {
     let [plan_of_few, plan] =
         ["few", "many"].map(|name| run.setup.plan(&format!("{}/{name}", server.name()), None));
     let (mut plan_of_few, mut plan) = (plan_of_few?, plan?);
@@ -110,19 +110,19 @@ fn one_server(run: &Run, server: Server) -> io::Result<Seen> {
     let names: Vec<String> = (0..run.topics_of(server)).map(|number| format!("many-{number}")).collect();
     let mut topics = Vec::new();
     for name in &names {
-        let id = make_topic(&mut connection, name, run.partitions)?;
+        let id = create_large_topic(&mut connection, name, run.partitions)?;
         topics.push(Topic { id, name: name.clone(), partitions: run.partitions });
     }
-    let answered = seconds_since(begin);
+    let created = seconds_since(begin);
     let mut accepted = Vec::new();
     for name in &names {
-        accept_all(&mut connection, name, run.partitions)?;
+        produce_to_all(&mut connection, name, run.partitions)?;
         accepted.push(seconds_since(begin));
     }
     let bare = bare(&plan.dir.join("data"), &plan.dir.join("bare"), "many-")?;
-    let before = Ran::of(running.pid, "");
+    let before = CpuUsage::of(running.pid, "");
     std::thread::sleep(IDLE);
-    let idle = Ran::of(running.pid, "").since(before).percent_of(IDLE.as_secs_f64()) / 100.0;
+    let idle = CpuUsage::of(running.pid, "").since(before).percent_of(IDLE.as_secs_f64()) / 100.0;
 
     let beside = server.start(&plan_of_few)?;
     let few_topic = create_topic(&mut connect(beside.at)?, "few", 16)?;
@@ -130,8 +130,8 @@ fn one_server(run: &Run, server: Server) -> io::Result<Seen> {
     let mut warmed = run.baseline.warm_on(&[&beside, &running], || {
         // At the steady rate alone, the compiler would look idle before the request path is hot.
         for rate in [None, Some(RATE)] {
-            produce_small(&beside, &few_topic, rate, run.baseline.work_seconds(4))?;
-            produce_small(&running, &many_topic, rate, run.baseline.work_seconds(4))?;
+            produce_small(&beside, &few_topic, rate, run.baseline.workload_seconds(4))?;
+            produce_small(&running, &many_topic, rate, run.baseline.workload_seconds(4))?;
         }
         Ok(())
     })?;
@@ -145,9 +145,20 @@ fn one_server(run: &Run, server: Server) -> io::Result<Seen> {
     let begin = clock::now();
     running.stop()?;
     let stop = seconds_since(begin);
-    let running = server.start_until(&plan, |at| accept_all(&mut connect(at)?, &names[0], 1))?;
+    let running = server.start_until(&plan, |at| produce_to_all(&mut connect(at)?, &names[0], 1))?;
     let start = running.first_use as f64 / 1e9;
-    Ok(Seen { server, bare, answered, accepted, idle, few, many, stop, start, warm_up: warmed.warm_up() })
+    Ok(Measurement {
+        server,
+        bare,
+        created,
+        accepted,
+        idle,
+        few,
+        many,
+        stop,
+        start,
+        warm_up: warmed.warm_up(),
+    })
 }
 
 impl Run {
@@ -156,9 +167,14 @@ impl Run {
     }
 }
 
-fn produce_small(running: &Running, topic: &Topic, rate: Option<f64>, seconds: f64) -> io::Result<Outcome> {
+fn produce_small(
+    running: &RunningServer,
+    topic: &Topic,
+    rate: Option<f64>,
+    seconds: f64,
+) -> io::Result<Outcome> {
     let counted = (seconds * SECOND as f64) as u64;
-    produce::run(&Producing {
+    produce::run(&ProduceLoad {
         at: running.at.into(),
         topic: topic.clone(),
         batch: Batch::new(1, 100),
@@ -170,12 +186,12 @@ fn produce_small(running: &Running, topic: &Topic, rate: Option<f64>, seconds: f
     })
 }
 
-pub(crate) fn make_topic(
+pub(crate) fn create_large_topic(
     connection: &mut Connection,
     name: &str,
     partitions: i32,
 ) -> io::Result<protocol::Uuid> {
-    connection.set_timeout(Duration::from_nanos(PATIENCE)).map_err(io::Error::other)?;
+    connection.set_timeout(Duration::from_nanos(TIMEOUT)).map_err(io::Error::other)?;
     let topic = CreatableTopic {
         name: name.into(),
         num_partitions: partitions,
@@ -184,34 +200,34 @@ pub(crate) fn make_topic(
     };
     let request =
         CreateTopicsRequest { topics: vec![topic], timeout_ms: 300_000, ..CreateTopicsRequest::default() };
-    let answer = connection.call_highest(&request).map_err(io::Error::other)?;
-    match answer.topics.first().map(|row| (row.error_code, row.topic_id)) {
+    let response = connection.call_highest(&request).map_err(io::Error::other)?;
+    match response.topics.first().map(|entry| (entry.error_code, entry.topic_id)) {
         Some((0, id)) => Ok(id),
         other => Err(io::Error::other(format!("{name} was not made: {other:?}"))),
     }
 }
 
 /// Produces one record to each of a topic's first `partitions` partitions, and retries until all succeed.
-pub(crate) fn accept_all(connection: &mut Connection, name: &str, partitions: i32) -> io::Result<()> {
+pub(crate) fn produce_to_all(connection: &mut Connection, name: &str, partitions: i32) -> io::Result<()> {
     const VERSION: i16 = 9;
     let mut batch = BatchBuilder::new(Offset(0));
     batch.append(Timestamp(clock::wall_ms()), None, Some(b"first"), []);
     let batch = batch.finish();
-    let deadline = clock::now() + PATIENCE;
+    let deadline = clock::now() + TIMEOUT;
     let mut left: Vec<i32> = (0..partitions).collect();
     while !left.is_empty() {
-        let rows =
+        let entries =
             left.iter().map(|&index| PartitionProduceData { index, records: Some((&batch[..]).into()) });
         let topic = TopicProduceData {
             name: name.into(),
-            partition_data: rows.collect(),
+            partition_data: entries.collect(),
             ..TopicProduceData::default()
         };
         let request =
             ProduceRequest { acks: 1, timeout_ms: 30_000, topic_data: vec![topic], ..Default::default() };
-        let answer = connection.call(&request, VERSION).map_err(io::Error::other)?;
-        let rows = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
-        left = rows.filter(|row| row.error_code != 0).map(|row| row.index).collect();
+        let response = connection.call(&request, VERSION).map_err(io::Error::other)?;
+        let entries = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+        left = entries.filter(|entry| entry.error_code != 0).map(|entry| entry.index).collect();
         if clock::now() > deadline {
             return Err(io::Error::other(format!("{} partitions of {name} take nothing", left.len())));
         }
@@ -257,9 +273,9 @@ fn p999(rounds: &[Outcome]) -> u64 {
     each.get(each.len() / 2).copied().unwrap_or_default()
 }
 
-impl Seen {
+impl Measurement {
     fn accepted_all(&self) -> f64 {
-        self.accepted.iter().copied().fold(self.answered, f64::max)
+        self.accepted.iter().copied().fold(self.created, f64::max)
     }
 
     #[must_use]
@@ -268,7 +284,7 @@ impl Seen {
             "{:<8} bare {:.2} s, answered {:.2} s, accepted {:.2} s, idle {:.2} %, p99.9 {} us of {} us, stop {:.2} s, start {:.2} s",
             self.server.name(),
             self.bare,
-            self.answered,
+            self.created,
             self.accepted_all(),
             100.0 * self.idle,
             p999(&self.many),
@@ -283,8 +299,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Many partitions";
     const FILE_STEM: &'static str = "many";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
@@ -296,41 +312,43 @@ impl report::Report for Report {
              are medians of {rounds} rounds, taken in turn on this server and on one of the same kind with 16 partitions. \
              Kafka is warmed for those; its other figures are of a new JVM.\n"
         )?;
-        if self.seen.iter().any(|seen| self.run.topics_of(seen.server) < *topics) {
+        if self.results.iter().any(|result| self.run.topics_of(result.server) < *topics) {
             let count = self.run.topics_of(Server::Kafka);
             writeln!(out, "Kafka has {count} of the topics: with all of them it takes over ten minutes.\n")?;
         }
-        let row = |title: &str, cell: &dyn Fn(&Seen) -> String| -> Vec<String> {
-            std::iter::once(title.to_owned()).chain(self.seen.iter().map(cell)).collect()
+        let row = |title: &str, cell: &dyn Fn(&Measurement) -> String| -> Vec<String> {
+            std::iter::once(title.to_owned()).chain(self.results.iter().map(cell)).collect()
         };
-        let mut table = Table::begin(out, row("", &|seen| seen.server.name().to_owned()));
-        type Time = fn(&Seen) -> f64;
+        let mut table = Table::begin(out, row("", &|result| result.server.name().to_owned()));
+        type Time = fn(&Measurement) -> f64;
         let times: [(&str, Time); 5] = [
-            ("bare", |seen| seen.bare),
-            ("all topics made", |seen| seen.answered),
-            ("all partitions take records", Seen::accepted_all),
-            ("a clean stop", |seen| seen.stop),
-            ("a start to the first record", |seen| seen.start),
+            ("bare", |result| result.bare),
+            ("all topics made", |result| result.created),
+            ("all partitions take records", Measurement::accepted_all),
+            ("a clean stop", |result| result.stop),
+            ("a start to the first record", |result| result.start),
         ];
         for (title, time) in times {
-            table.push(row(title, &|seen| format!("{:.2} s ({:.2})", time(seen), time(seen) / seen.bare)));
+            table.push(row(title, &|result| {
+                format!("{:.2} s ({:.2})", time(result), time(result) / result.bare)
+            }));
         }
-        table.push(row("topic by topic", &|seen| {
-            let times: Vec<String> = seen.accepted.iter().map(|time| format!("{time:.1}")).collect();
+        table.push(row("topic by topic", &|result| {
+            let times: Vec<String> = result.accepted.iter().map(|time| format!("{time:.1}")).collect();
             format!("{} s", times.join(" "))
         }));
-        table.push(row("idle, of one CPU", &|seen| format!("{:.2} %", 100.0 * seen.idle)));
+        table.push(row("idle, of one CPU", &|result| format!("{:.2} %", 100.0 * result.idle)));
         let title = format!("p99.9 of {RATE} produces a second, with 16 partitions");
-        table.push(row(&title, &|seen| format!("{} us", p999(&seen.few))));
-        table.push(row(&format!("the same over {partitions}, with all"), &|seen| {
-            let (few, many) = (p999(&seen.few), p999(&seen.many));
+        table.push(row(&title, &|result| format!("{} us", p999(&result.few))));
+        table.push(row(&format!("the same over {partitions}, with all"), &|result| {
+            let (few, many) = (p999(&result.few), p999(&result.many));
             format!("{many} us ({:.2})", many as f64 / few.max(1) as f64)
         }));
-        table.push(row("round by round, with 16 and with all", &|seen| {
-            let pairs = seen.few.iter().zip(&seen.many);
+        table.push(row("round by round, with 16 and with all", &|result| {
+            let pairs = result.few.iter().zip(&result.many);
             let pairs = pairs.map(|(few, many)| format!("{}/{}", few.quantile(0.999), many.quantile(0.999)));
             format!("{} us", pairs.collect::<Vec<_>>().join(" "))
         }));
-        self.run.baseline.put_section(out, self.seen.iter().find_map(|seen| seen.warm_up).as_slice())
+        self.run.baseline.put_section(out, self.results.iter().find_map(|result| result.warm_up).as_slice())
     }
 }

@@ -22,7 +22,7 @@ pub struct Outcome {
 
 impl Default for Outcome {
     fn default() -> Self {
-        let latencies = Histogram::new_with_bounds(1, 60_000_000, 3).expect("the bounds are sound");
+        let latencies = Histogram::new_with_bounds(1, 60_000_000, 3).expect("the bounds are valid");
         Self { requests: 0, records: 0, bytes: 0, elapsed: 0, latencies, target_rate: None }
     }
 }
@@ -47,7 +47,7 @@ impl Outcome {
 
     /// Records the latency so far of the requests still pending when the window ends, so that a stall at the
     /// end is not hidden. They do not count as completed requests.
-    pub fn note_waiting(&mut self, now: u64, since: impl Iterator<Item = u64>) {
+    pub fn record_pending(&mut self, now: u64, since: impl Iterator<Item = u64>) {
         for since in since {
             self.latencies.saturating_record((now.saturating_sub(since) / 1000).max(1));
         }

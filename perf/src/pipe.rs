@@ -39,7 +39,7 @@ pub struct Pipe<F> {
     written: usize,
     /// The bytes already written of the first incomplete slot.
     partly: usize,
-    waits_for_room: bool,
+    is_write_blocked: bool,
     input: Vec<u8>,
     filled: usize,
 }
@@ -63,7 +63,7 @@ impl<F: Frame> Pipe<F> {
             used: 0,
             written: 0,
             partly: 0,
-            waits_for_room: false,
+            is_write_blocked: false,
             input: vec![0; INPUT_SIZE],
             filled: 0,
         })
@@ -103,7 +103,7 @@ impl<F: Frame> Pipe<F> {
             let sent = match self.socket.write(&buffers[..count]) {
                 Ok(sent) => sent,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    return self.wait_for_room(epoll, true);
+                    return self.set_write_blocked(epoll, true);
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) => return Err(error),
@@ -111,8 +111,8 @@ impl<F: Frame> Pipe<F> {
             self.account(sent);
         }
         match self.socket.flush() {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.wait_for_room(epoll, true),
-            flushed => flushed.and_then(|()| self.wait_for_room(epoll, false)),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.set_write_blocked(epoll, true),
+            flushed => flushed.and_then(|()| self.set_write_blocked(epoll, false)),
         }
     }
 
@@ -129,10 +129,10 @@ impl<F: Frame> Pipe<F> {
         }
     }
 
-    fn wait_for_room(&mut self, epoll: &Epoll, room: bool) -> io::Result<()> {
-        if self.waits_for_room != room {
-            self.waits_for_room = room;
-            epoll.watch_room(&self.socket.stream, self.token, room)?;
+    fn set_write_blocked(&mut self, epoll: &Epoll, is_blocked: bool) -> io::Result<()> {
+        if self.is_write_blocked != is_blocked {
+            self.is_write_blocked = is_blocked;
+            epoll.watch_writable(&self.socket.stream, self.token, is_blocked)?;
         }
         Ok(())
     }
@@ -141,7 +141,7 @@ impl<F: Frame> Pipe<F> {
     /// request's slot.
     pub fn receive(
         &mut self,
-        mut answered: impl FnMut(&mut Slot<F>, &[u8]) -> io::Result<()>,
+        mut on_response: impl FnMut(&mut Slot<F>, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
         let read = match self.socket.read(&mut self.input, self.filled) {
             Ok(read) => read,
@@ -152,16 +152,16 @@ impl<F: Frame> Pipe<F> {
         };
         self.filled += read;
         let mut at = 0;
-        while let Some(announced) = self.input[at..self.filled].first_chunk() {
-            let size = usize::try_from(i32::from_be_bytes(*announced)).unwrap_or(usize::MAX);
+        while let Some(prefix) = self.input[at..self.filled].first_chunk() {
+            let size = usize::try_from(i32::from_be_bytes(*prefix)).unwrap_or(usize::MAX);
             if self.filled - at - 4 < size {
-                self.make_room(size)?;
+                self.reserve_input(size)?;
                 break;
             }
             if self.written == 0 {
                 return Err(io::Error::other("an answer to no request"));
             }
-            answered(&mut self.slots[self.oldest], &self.input[at + 4..][..size])?;
+            on_response(&mut self.slots[self.oldest], &self.input[at + 4..][..size])?;
             self.oldest = (self.oldest + 1) % self.slots.len();
             self.used -= 1;
             self.written -= 1;
@@ -172,7 +172,7 @@ impl<F: Frame> Pipe<F> {
         Ok(())
     }
 
-    fn make_room(&mut self, frame_size: usize) -> io::Result<()> {
+    fn reserve_input(&mut self, frame_size: usize) -> io::Result<()> {
         if frame_size > client::FRAME_SIZE_MAX {
             return Err(io::Error::other("an answer beyond all measure"));
         }

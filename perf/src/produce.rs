@@ -25,7 +25,7 @@ pub enum Until {
 }
 
 #[derive(Clone, Debug)]
-pub struct Producing {
+pub struct ProduceLoad {
     pub at: Endpoint,
     /// Connection `i` sends to partition `i` modulo the partition count.
     pub topic: Topic,
@@ -48,7 +48,7 @@ impl Frame for ProduceFrame {
 }
 
 /// One connection. `late` has the due times of the requests that wait for a free slot.
-struct Lane {
+struct Client {
     pipe: Pipe<ProduceFrame>,
     producer: Option<(i64, i16)>,
     sequence: i32,
@@ -58,7 +58,7 @@ struct Lane {
     sent_max: u64,
 }
 
-impl Lane {
+impl Client {
     /// Sends the requests that are due, up to the in-flight limit. In a closed loop all requests are due.
     fn fill(&mut self, epoll: &Epoll, is_closed: bool) -> io::Result<()> {
         let timestamp = clock::wall_ms();
@@ -75,31 +75,35 @@ impl Lane {
 }
 
 /// Runs the load, and counts the responses inside the measurement window.
-pub fn run(load: &Producing) -> io::Result<Outcome> {
-    run_between(load, &mut |_| {})
+pub fn run(load: &ProduceLoad) -> io::Result<Outcome> {
+    run_with_window(load, &mut |_| {})
 }
 
 /// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
-pub fn run_between(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
-    drive(load, std::slice::from_ref(&load.at), true, edge)
+pub fn run_with_window(load: &ProduceLoad, on_window: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
+    drive(load, std::slice::from_ref(&load.at), true, on_window)
 }
 
-/// Like [`run_between`], but an open loop sleeps between requests and leaves its CPU to other threads.
-pub fn run_sleeping(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
-    drive(load, std::slice::from_ref(&load.at), false, edge)
+/// Like [`run_with_window`], but an open loop sleeps between requests and leaves its CPU to other threads.
+pub fn run_sleeping(load: &ProduceLoad, on_window: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
+    drive(load, std::slice::from_ref(&load.at), false, on_window)
 }
 
-/// Like [`run_between`] for a cluster. `leaders` has each partition's leader, or one leader for all.
-pub fn run_on(load: &Producing, leaders: &[SocketAddr], edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
+/// Like [`run_with_window`] for a cluster. `leaders` has each partition's leader, or one leader for all.
+pub fn run_on(
+    load: &ProduceLoad,
+    leaders: &[SocketAddr],
+    on_window: &mut dyn FnMut(bool),
+) -> io::Result<Outcome> {
     let leaders: Vec<Endpoint> = leaders.iter().map(|&leader| leader.into()).collect();
-    drive(load, &leaders, leaders.len() == 1, edge)
+    drive(load, &leaders, leaders.len() == 1, on_window)
 }
 
 fn drive(
-    load: &Producing,
+    load: &ProduceLoad,
     leaders: &[Endpoint],
     spins: bool,
-    edge: &mut dyn FnMut(bool),
+    on_window: &mut dyn FnMut(bool),
 ) -> io::Result<Outcome> {
     let epoll = Epoll::new()?;
     let mut outcome = Outcome { target_rate: load.rate, ..Outcome::default() };
@@ -108,47 +112,47 @@ fn drive(
         Until::Count(count) => (0, u64::MAX, count),
     };
     let max = each_max.saturating_mul(load.connections as u64);
-    let mut lanes = connect(load, leaders, &epoll, each_max)?;
-    let mut ready = vec![Ready::NONE; lanes.len()];
+    let mut clients = connect(load, leaders, &epoll, each_max)?;
+    let mut ready = vec![Ready::NONE; clients.len()];
     let begin = clock::now();
     let (from, end) = (begin + warm, (begin + warm).saturating_add(counted));
     let is_closed = load.rate.is_none();
     if is_closed {
-        for lane in &mut lanes {
-            lane.fill(&epoll, true)?;
+        for client in &mut clients {
+            client.fill(&epoll, true)?;
         }
     }
-    let mut answered = 0_u64;
+    let mut completed = 0_u64;
     let mut is_counting = false;
     let mut due_count = 0_u64;
     loop {
         let now = clock::now();
         if !is_counting && now >= from {
-            edge(false);
+            on_window(false);
             is_counting = true;
         }
-        if now >= end || answered >= max {
+        if now >= end || completed >= max {
             break;
         }
-        let mut asleep = SECOND / 10;
+        let mut timeout_ns = SECOND / 10;
         if let Some(rate) = load.rate {
             let mut at = begin + (due_count as f64 * SECOND as f64 / rate) as u64;
             while at <= now && due_count < max {
-                let lane = due_count as usize % lanes.len();
-                lanes[lane].late.push_back(at);
-                lanes[lane].fill(&epoll, false)?;
+                let client = due_count as usize % clients.len();
+                clients[client].late.push_back(at);
+                clients[client].fill(&epoll, false)?;
                 due_count += 1;
                 at = begin + (due_count as f64 * SECOND as f64 / rate) as u64;
             }
             // An open loop spins, so that its own wake-ups delay no request, unless it shares its CPU.
-            asleep = if spins { 0 } else { at.saturating_sub(clock::now()) };
+            timeout_ns = if spins { 0 } else { at.saturating_sub(clock::now()) };
         }
-        for event in epoll.wait_ns(&mut ready, asleep)? {
-            let lane = &mut lanes[event.token()];
+        for event in epoll.wait_ns(&mut ready, timeout_ns)? {
+            let client = &mut clients[event.token()];
             if event.is_readable() {
-                lane.pipe.receive(|slot, answer| {
-                    check(answer, slot.frame.bytes())?;
-                    answered += 1;
+                client.pipe.receive(|slot, response| {
+                    check(response, slot.frame.bytes())?;
+                    completed += 1;
                     if is_counting {
                         let latency = clock::now().saturating_sub(slot.since);
                         let bytes = slot.frame.batch_size() as u64;
@@ -157,21 +161,26 @@ fn drive(
                     Ok(())
                 })?;
             }
-            lane.fill(&epoll, is_closed)?;
+            client.fill(&epoll, is_closed)?;
         }
     }
     let now = clock::now();
     outcome.elapsed = now - from;
-    edge(true);
+    on_window(true);
     if !is_closed {
-        for lane in &lanes {
-            outcome.note_waiting(now, lane.pipe.waiting().chain(lane.late.iter().copied()));
+        for client in &clients {
+            outcome.record_pending(now, client.pipe.waiting().chain(client.late.iter().copied()));
         }
     }
     Ok(outcome)
 }
 
-fn connect(load: &Producing, leaders: &[Endpoint], epoll: &Epoll, sent_max: u64) -> io::Result<Vec<Lane>> {
+fn connect(
+    load: &ProduceLoad,
+    leaders: &[Endpoint],
+    epoll: &Epoll,
+    sent_max: u64,
+) -> io::Result<Vec<Client>> {
     (0..load.connections)
         .map(|number| {
             let partition = number as i32 % load.topic.partitions;
@@ -179,17 +188,17 @@ fn connect(load: &Producing, leaders: &[Endpoint], epoll: &Epoll, sent_max: u64)
             let frames = vec![frame; load.in_flight];
             let pipe = Pipe::connect(&leaders[partition as usize % leaders.len()], epoll, number, frames)?;
             let producer = load.producers.get(number).copied();
-            Ok(Lane { pipe, producer, sequence: 0, late: VecDeque::new(), sent: 0, sent_max })
+            Ok(Client { pipe, producer, sequence: 0, late: VecDeque::new(), sent: 0, sent_max })
         })
         .collect()
 }
 
 /// Checks a single-partition Produce response. In the generator's version its fields have fixed positions:
 /// correlation id, tags, count, topic id, count, partition, error code.
-pub(crate) fn check(answer: &[u8], request: &[u8]) -> io::Result<()> {
+pub(crate) fn check(response: &[u8], request: &[u8]) -> io::Result<()> {
     const ERROR_AT: usize = 4 + 1 + 1 + 16 + 1 + 4;
     let (Some(id), Some(code)) =
-        (answer.first_chunk(), answer.get(ERROR_AT..).and_then(|rest| rest.first_chunk()))
+        (response.first_chunk(), response.get(ERROR_AT..).and_then(|rest| rest.first_chunk()))
     else {
         return Err(io::Error::other("an answer too short to be one to a Produce"));
     };

@@ -11,14 +11,14 @@ use std::path::PathBuf;
 
 use crate::clock;
 use crate::machine::PageCache;
-use crate::produce::{self, Producing, Until};
-use crate::report::{self, Frame, median, range, sorted};
+use crate::produce::{self, ProduceLoad, Until};
+use crate::report::{self, RunInfo, median, range, sorted};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::servers::{KAFKA_VERSION, Plan, Server};
 use crate::sys::{self, Cpus};
 use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
-use crate::work::{connect, create_topic, producer_id, wait_for_end};
+use crate::workload::{connect, create_topic, producer_id, wait_for_end};
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -33,7 +33,7 @@ pub struct Run {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
     samples: Vec<Sample>,
 }
@@ -63,7 +63,7 @@ const SCAN_READ_SIZE: usize = 1 << 20;
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new() };
+    let mut report = Report { info: setup.begin()?, run: run.clone(), samples: Vec::new() };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     let killed = Killed::fill(run)?;
@@ -94,7 +94,7 @@ impl Killed {
         let running = Server::Corelog.start(&plan)?;
         let mut connection = connect(running.at)?;
         let topic = create_topic(&mut connection, "recovered", run.partitions)?;
-        let filled = produce::run(&Producing {
+        let filled = produce::run(&ProduceLoad {
             at: running.at.into(),
             topic: topic.clone(),
             batch: Batch::of_size(run.batch_size),
@@ -174,8 +174,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Recovery";
     const FILE_STEM: &'static str = "recovery";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {

@@ -14,13 +14,13 @@ use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION};
 
 /// When and on which machine a run was made.
 #[derive(Clone, Debug)]
-pub struct Frame {
+pub struct RunInfo {
     began_ms: i64,
     environment: Value,
     note: String,
 }
 
-impl Frame {
+impl RunInfo {
     /// Describes a run that begins now, with its data in `dir`.
     #[must_use]
     pub fn new(dir: &Path, note: &str) -> Self {
@@ -33,7 +33,7 @@ pub trait Report {
     /// The name of the report's files, without the extension.
     const FILE_STEM: &'static str;
 
-    fn frame(&self) -> &Frame;
+    fn info(&self) -> &RunInfo;
 
     /// Writes the report's body: the method and the tables.
     fn put_tables(&self, out: &mut String) -> std::fmt::Result;
@@ -50,7 +50,7 @@ pub trait Report {
     }
 
     fn put_markdown(&self, out: &mut String) -> std::fmt::Result {
-        let Frame { environment, note, .. } = self.frame();
+        let RunInfo { environment, note, .. } = self.info();
         writeln!(out, "# {}\n", Self::TITLE)?;
         if !note.is_empty() {
             writeln!(out, "{note}\n")?;
@@ -62,7 +62,7 @@ pub trait Report {
     /// Replaces the files of the previous run. Returns the path of the tables.
     fn save(&self, folder: &Path) -> io::Result<PathBuf> {
         fs::create_dir_all(folder)?;
-        let Frame { began_ms, environment, note } = self.frame();
+        let RunInfo { began_ms, environment, note } = self.info();
         let stem = Self::FILE_STEM;
         if let Some(mut figures) = self.figures() {
             figures["began_ms"] = json!(began_ms);

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use crate::baseline::Baseline;
 use crate::machine::{self, CpuTime, PageCache};
-use crate::report::Frame;
-use crate::servers::{Plan, Running, Server};
+use crate::report::RunInfo;
+use crate::servers::{Plan, RunningServer, Server};
 use crate::side_by_side::{Report, Sample, Start};
 use crate::sys::Cpus;
-use crate::work::{Shape, Work};
+use crate::workload::{Shape, Workload};
 
 /// The servers, binaries and directory of a measurement.
 #[derive(Clone, Debug)]
@@ -36,9 +36,9 @@ impl Setup {
     }
 
     /// Creates the data directory, and records the time and the machine.
-    pub fn begin(&self) -> io::Result<Frame> {
+    pub fn begin(&self) -> io::Result<RunInfo> {
         std::fs::create_dir_all(&self.dir)?;
-        Ok(Frame::new(&self.dir, &self.note))
+        Ok(RunInfo::new(&self.dir, &self.note))
     }
 
     /// Plans a server with its data in the subfolder `name`, pinned to `cpu` if that is given.
@@ -61,7 +61,7 @@ impl Setup {
 #[derive(Clone, Debug)]
 pub struct Comparison {
     pub setup: Setup,
-    pub works: Vec<Work>,
+    pub workloads: Vec<Workload>,
     pub rounds: usize,
     /// How long each workload is measured.
     pub seconds: f64,
@@ -81,7 +81,7 @@ pub fn compare(comparison: &Comparison) -> io::Result<Report> {
     let setup = &comparison.setup;
     std::fs::create_dir_all(&setup.dir)?;
     let mut report = Report {
-        frame: Frame::new(&setup.dir, &setup.note),
+        info: RunInfo::new(&setup.dir, &setup.note),
         rounds: comparison.rounds,
         seconds: comparison.seconds,
         baseline: comparison.baseline,
@@ -100,7 +100,8 @@ pub fn compare(comparison: &Comparison) -> io::Result<Report> {
         for server in servers {
             let mut plan = setup.plan(&format!("{}-{round}", server.name()), Some(SERVER_CPU))?;
             comparison.baseline.tune(&mut plan);
-            if let Err(error) = one_server(comparison, server, &plan, round, cache.as_mut(), &mut report) {
+            if let Err(error) = measure_server(comparison, server, &plan, round, cache.as_mut(), &mut report)
+            {
                 println!("FAILED: {}: {error}", server.name());
                 report.failures.push(format!("{}, round {}: {error}", server.name(), round + 1));
             }
@@ -110,7 +111,7 @@ pub fn compare(comparison: &Comparison) -> io::Result<Report> {
     Ok(report)
 }
 
-fn one_server(
+fn measure_server(
     comparison: &Comparison,
     server: Server,
     plan: &Plan,
@@ -126,30 +127,30 @@ fn one_server(
     let start = Start {
         server,
         round,
-        first_answer: running.first_answer,
+        first_response: running.first_response,
         first_metadata: running.first_metadata,
         resident_kib: machine::resident_kib(running.pid),
     };
     println!("{}", start.line());
     report.starts.push(start);
-    let mut warmed = comparison.baseline.warm(&running, &running.at.into(), &comparison.works)?;
-    for &work in &comparison.works {
+    let mut warmed = comparison.baseline.warm(&running, &running.at.into(), &comparison.workloads)?;
+    for &workload in &comparison.workloads {
         if let Some(cache) = cache.as_deref_mut() {
             cache.fill()?;
         }
         std::thread::sleep(PAUSE);
-        let load = |edge: &mut dyn FnMut(bool)| {
-            work.run(running.at, comparison.seconds, &Shape::default(), &mut warmed.along_with(edge))
+        let load = |on_window: &mut dyn FnMut(bool)| {
+            workload.run(running.at, comparison.seconds, &Shape::default(), &mut warmed.wrap(on_window))
         };
-        match measured(&running, load) {
+        match with_cpu_time(&running, load) {
             Ok((outcome, cpu)) => {
-                let sample = Sample { server, work, round, outcome, cpu };
+                let sample = Sample { server, workload, round, outcome, cpu };
                 println!("{}", sample.line());
                 report.samples.push(sample);
             }
             Err(error) => {
                 // Continue, because the other workloads and servers still give results.
-                let failure = format!("{}, {}, round {}: {error}", server.name(), work.name(), round + 1);
+                let failure = format!("{}, {}, round {}: {error}", server.name(), workload.name(), round + 1);
                 println!("FAILED: {failure}");
                 let log = std::fs::read_to_string(&running.log).unwrap_or_default();
                 let tail: Vec<&str> = log.lines().rev().take(10).collect();
@@ -166,8 +167,8 @@ fn one_server(
 
 /// Runs `load`, and returns its result with the CPU time of its measurement window. The load calls its
 /// argument with `false` when the window begins and with `true` when it ends.
-pub(crate) fn measured<T>(
-    running: &Running,
+pub(crate) fn with_cpu_time<T>(
+    running: &RunningServer,
     load: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<T>,
 ) -> io::Result<(T, CpuTime)> {
     let mut before = CpuTime::default();

@@ -5,17 +5,17 @@ use std::fs;
 use std::io;
 
 use crate::machine::PageCache;
-use crate::report::{self, Frame, median, range, sorted};
-use crate::rig::{Comparison, GENERATOR_CPU, SERVER_CPU, measured};
+use crate::report::{self, RunInfo, median, range, sorted};
+use crate::rig::{Comparison, GENERATOR_CPU, SERVER_CPU, with_cpu_time};
 use crate::servers::Server;
 use crate::side_by_side::Sample;
 use crate::sys::Cpus;
 use crate::table::{Table, cells};
-use crate::work::{Shape, Work};
+use crate::workload::{Shape, Workload};
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Comparison,
     samples: Vec<(&'static str, Sample)>,
 }
@@ -26,7 +26,7 @@ const RUNTIMES: [&str; 3] = ["ring", "epoll", "glommio"];
 /// Runs every workload on every runtime. The order of the runtimes rotates with each round.
 pub fn compare(run: &Comparison) -> io::Result<Report> {
     let setup = &run.setup;
-    let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new() };
+    let mut report = Report { info: setup.begin()?, run: run.clone(), samples: Vec::new() };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     for round in 0..run.rounds {
@@ -35,10 +35,11 @@ pub fn compare(run: &Comparison) -> io::Result<Report> {
             plan.settings.push(("corelog.runtime", runtime.to_owned()));
             cache.as_mut().map_or(Ok(()), PageCache::fill)?;
             let running = Server::Corelog.start(&plan)?;
-            for &work in &run.works {
-                let (outcome, cpu) =
-                    measured(&running, |edge| work.run(running.at, run.seconds, &Shape::default(), edge))?;
-                let sample = Sample { server: Server::Corelog, work, round, outcome, cpu };
+            for &workload in &run.workloads {
+                let (outcome, cpu) = with_cpu_time(&running, |on_window| {
+                    workload.run(running.at, run.seconds, &Shape::default(), on_window)
+                })?;
+                let sample = Sample { server: Server::Corelog, workload, round, outcome, cpu };
                 println!("{runtime:<8}{}", sample.line());
                 report.samples.push((runtime, sample));
             }
@@ -50,14 +51,15 @@ pub fn compare(run: &Comparison) -> io::Result<Report> {
 }
 
 impl Report {
-    fn put_row(&self, table: &mut Table<'_>, work: Work, unit: &str, value: fn(&Sample) -> f64) {
+    fn put_row(&self, table: &mut Table<'_>, workload: Workload, unit: &str, value: fn(&Sample) -> f64) {
         let [ring, epoll, glommio] = RUNTIMES.map(|runtime| {
-            let samples = self.samples.iter().filter(|(of, sample)| *of == runtime && sample.work == work);
+            let samples =
+                self.samples.iter().filter(|(of, sample)| *of == runtime && sample.workload == workload);
             sorted(samples.map(|(_, sample)| value(sample)).collect())
         });
         let ratio = median(&glommio).unwrap_or(f64::NAN) / median(&ring).unwrap_or(f64::NAN);
         table.push(cells![
-            work.title(),
+            workload.title(),
             unit,
             range(&ring),
             range(&epoll),
@@ -71,8 +73,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "The three backends";
     const FILE_STEM: &'static str = "runtimes";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
@@ -89,19 +91,19 @@ impl report::Report for Report {
             percent(|sample| sample.cpu.foreign_share())
         )?;
         let mut table = Table::begin(out, cells!["work", "", "ring", "epoll", "glommio", "glommio to ring"]);
-        for &work in &self.run.works {
-            match work {
-                Work::Large | Work::Fetch => {
-                    self.put_row(&mut table, work, "MB/s", |it| it.outcome.megabytes_per_second())
+        for &workload in &self.run.workloads {
+            match workload {
+                Workload::Large | Workload::Fetch => {
+                    self.put_row(&mut table, workload, "MB/s", |it| it.outcome.megabytes_per_second())
                 }
-                Work::Small => {
-                    self.put_row(&mut table, work, "requests/s", |it| it.outcome.requests_per_second())
+                Workload::Small => {
+                    self.put_row(&mut table, workload, "requests/s", |it| it.outcome.requests_per_second())
                 }
-                Work::Single | Work::EndToEnd => {
-                    self.put_row(&mut table, work, "p50, us", |it| it.outcome.quantile(0.5) as f64)
+                Workload::Single | Workload::EndToEnd => {
+                    self.put_row(&mut table, workload, "p50, us", |it| it.outcome.quantile(0.5) as f64)
                 }
             }
-            self.put_row(&mut table, work, "CPU us a request", Sample::cpu_per_million);
+            self.put_row(&mut table, workload, "CPU us a request", Sample::cpu_per_million);
         }
         Ok(())
     }

@@ -9,18 +9,18 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use crate::clock;
-use crate::machine::Ran;
-use crate::many::{accept_all, make_topic};
-use crate::report::{self, Frame, range, sorted};
+use crate::machine::CpuUsage;
+use crate::many::{create_large_topic, produce_to_all};
+use crate::report::{self, RunInfo, range, sorted};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port};
 use crate::servers::Server;
 use crate::sys::{self, Cpus};
 use crate::table::{Table, cells};
-use crate::work::connect;
+use crate::workload::connect;
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     text_size: u64,
     rounds: Vec<Round>,
 }
@@ -30,8 +30,8 @@ pub struct Report {
 struct Round {
     /// The duration of a scrape without other requests.
     took: u64,
-    shard: Ran,
-    admin: Ran,
+    shard: CpuUsage,
+    admin: CpuUsage,
     /// The client's longest latency during another scrape. `wait_without` is for an equal time without a
     /// scrape.
     wait: u64,
@@ -47,7 +47,7 @@ const SETTLE: Duration = Duration::from_secs(7);
 const WAIT_US_MAX: u64 = 500;
 
 pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
-    let mut report = Report { frame: setup.begin()?, text_size: 0, rounds: Vec::new() };
+    let mut report = Report { info: setup.begin()?, text_size: 0, rounds: Vec::new() };
     Cpus::one(GENERATOR_CPU).enter()?;
     let mut plan = setup.plan("scraped", Some(SERVER_CPU))?;
     let plane = SocketAddr::from(([127, 0, 0, 1], free_port()?));
@@ -55,15 +55,15 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
     let running = Server::Corelog.start(&plan)?;
     let mut connection = connect(running.at)?;
     for name in (0..TOPICS_COUNT).map(|number| format!("scraped-{number}")) {
-        make_topic(&mut connection, &name, PARTITIONS)?;
-        accept_all(&mut connection, &name, PARTITIONS)?;
+        create_large_topic(&mut connection, &name, PARTITIONS)?;
+        produce_to_all(&mut connection, &name, PARTITIONS)?;
     }
     std::thread::sleep(SETTLE);
-    let ran = || (Ran::of(running.pid, "shard"), Ran::of(running.pid, "admin"));
+    let usage = || (CpuUsage::of(running.pid, "shard"), CpuUsage::of(running.pid, "admin"));
     for _ in 0..rounds {
-        let (before, begin) = (ran(), clock::now());
+        let (before, begin) = (usage(), clock::now());
         report.text_size = scrape(plane)?;
-        let (took, after) = (clock::now() - begin, ran());
+        let (took, after) = (clock::now() - begin, usage());
         let (wait, scraped) = longest_wait(running.at, || scrape(plane))?;
         scraped?;
         let (wait_without, ()) = longest_wait(running.at, || std::thread::sleep(Duration::from_nanos(took)))?;
@@ -94,7 +94,7 @@ fn longest_wait<T: Send>(at: SocketAddr, during: impl FnOnce() -> T + Send) -> i
         let other = scope.spawn(during);
         let client = scope.spawn(move || {
             // Without real-time priority, the latency includes the client's wait for its own CPU.
-            let _ = sys::go_first();
+            let _ = sys::set_realtime_priority();
             let mut longest = 0;
             while !other.is_finished() {
                 let begin = clock::now();
@@ -102,7 +102,7 @@ fn longest_wait<T: Send>(at: SocketAddr, during: impl FnOnce() -> T + Send) -> i
                 longest = longest.max(clock::now() - begin);
                 std::thread::sleep(STEP);
             }
-            Ok((longest, other.join().expect("it does not panic")))
+            Ok((longest, other.join().expect("the scrape does not panic")))
         });
         client.join().expect("the client does not panic")
     })
@@ -112,8 +112,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "A scrape";
     const FILE_STEM: &'static str = "scrape";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {

@@ -62,7 +62,7 @@ impl Plan {
 
 /// A started server that responds to requests.
 #[derive(Debug)]
-pub struct Running {
+pub struct RunningServer {
     server: Server,
     plan: Plan,
     child: Option<Child>,
@@ -73,7 +73,7 @@ pub struct Running {
     /// The server's log file.
     pub log: PathBuf,
     /// Nanoseconds from process start to the first ApiVersions response.
-    pub first_answer: u64,
+    pub first_response: u64,
     /// Nanoseconds from process start to the first Metadata response that lists the broker.
     pub first_metadata: u64,
     /// Nanoseconds from process start until the callback of [`Server::start_until`] returned.
@@ -100,16 +100,16 @@ impl Server {
     }
 
     /// Formats and starts the server, and waits until it serves requests.
-    pub fn start(self, plan: &Plan) -> io::Result<Running> {
+    pub fn start(self, plan: &Plan) -> io::Result<RunningServer> {
         self.start_until(plan, |_| Ok(()))
     }
 
-    /// Like [`Self::start`], then calls `first_use` and records the time in [`Running::first_use`].
+    /// Like [`Self::start`], then calls `first_use` and records the time in [`RunningServer::first_use`].
     pub fn start_until(
         self,
         plan: &Plan,
         first_use: impl FnOnce(SocketAddr) -> io::Result<()>,
-    ) -> io::Result<Running> {
+    ) -> io::Result<RunningServer> {
         fs::create_dir_all(&plan.dir)?;
         let properties = plan.dir.join("server.properties");
         fs::write(&properties, properties_text(plan))?;
@@ -140,14 +140,14 @@ impl Server {
         let child = command.spawn();
         own.enter()?;
         let child = child?;
-        let mut running = Running {
+        let mut running = RunningServer {
             server: self,
             plan: plan.clone(),
             pid: child.id(),
             child: Some(child),
             at: plan.address(),
             log: log_path,
-            first_answer: 0,
+            first_response: 0,
             first_metadata: 0,
             first_use: 0,
         };
@@ -156,7 +156,7 @@ impl Server {
         first_use(running.at)?;
         running.first_use = clock::now() - begin;
         if self == Self::Kafka {
-            (running.pid, running.log) = running.said()?;
+            (running.pid, running.log) = running.read_pid_and_log_path()?;
         }
         Ok(running)
     }
@@ -198,7 +198,7 @@ impl Server {
                     command.env("JVM_OPTS", KAFKA_OPTIONS);
                 }
                 let version = ["--version", KAFKA_VERSION, "--heap", KAFKA_HEAP];
-                command.arg("start").arg(properties).args(version).args(KAFKA_PATIENCE)
+                command.arg("start").arg(properties).args(version).args(KAFKA_TIMEOUT_OPTION)
             }
         };
         Ok(command)
@@ -265,18 +265,18 @@ pub(crate) fn output(command: &mut Command) -> io::Result<String> {
 
 /// The timeout for a start, and for Kafka's shutdown. Both take minutes with 10,000 partitions.
 const START_MAX: u64 = 900 * SECOND;
-const KAFKA_PATIENCE: [&str; 2] = ["--timeout", "900"];
+const KAFKA_TIMEOUT_OPTION: [&str; 2] = ["--timeout", "900"];
 /// How often a starting or exiting server is polled.
-const ASK_EVERY: Duration = Duration::from_micros(250);
+const POLL_INTERVAL: Duration = Duration::from_micros(250);
 
-impl Running {
+impl RunningServer {
     fn wait_until_served(&mut self, begin: u64) -> io::Result<()> {
         loop {
             if let Ok(mut connection) = Connection::connect(self.at, "perf", Duration::from_secs(10))
                 && connection.versions().is_ok()
             {
-                if self.first_answer == 0 {
-                    self.first_answer = clock::now() - begin;
+                if self.first_response == 0 {
+                    self.first_response = clock::now() - begin;
                 }
                 if !self.plan.is_broker {
                     return Ok(());
@@ -289,7 +289,7 @@ impl Running {
                     if clock::now() - begin > START_MAX {
                         break;
                     }
-                    std::thread::sleep(ASK_EVERY);
+                    std::thread::sleep(POLL_INTERVAL);
                 }
             }
             let ended = self.child.as_mut().and_then(|child| child.try_wait().ok().flatten());
@@ -299,11 +299,11 @@ impl Running {
                 return Err(io::Error::other(format!("{} does not serve:\n{log}", self.server.name())));
             }
             // Poll a cluster less often, because its nodes share the generator's CPU.
-            std::thread::sleep(if self.plan.voters.is_empty() { ASK_EVERY } else { 20 * ASK_EVERY });
+            std::thread::sleep(if self.plan.voters.is_empty() { POLL_INTERVAL } else { 20 * POLL_INTERVAL });
         }
     }
 
-    fn said(&mut self) -> io::Result<(u32, PathBuf)> {
+    fn read_pid_and_log_path(&mut self) -> io::Result<(u32, PathBuf)> {
         let Some(output) = self.child.as_mut().and_then(|child| child.stdout.take()) else {
             return Err(io::Error::other("Kafka's script says nothing"));
         };
@@ -326,7 +326,7 @@ impl Running {
             return run(Command::new(&self.plan.kafka)
                 .arg("stop")
                 .arg(self.plan.dir.join("server.properties"))
-                .args(KAFKA_PATIENCE));
+                .args(KAFKA_TIMEOUT_OPTION));
         }
         sys::signal(self.pid, libc::SIGTERM)?;
         let status = child.map(|mut child| child.wait()).transpose()?;
@@ -345,7 +345,7 @@ impl Running {
         self.child.take().map(|mut child| child.wait()).transpose()?;
         // Kafka is not a child of this process, so it is polled.
         while fs::read_dir(format!("/proc/{}/task", self.pid)).is_ok_and(|threads| threads.count() > 1) {
-            std::thread::sleep(ASK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
@@ -354,8 +354,8 @@ impl Running {
     pub fn number_logged(&self, line: &str, before: &str) -> io::Result<f64> {
         for _ in 0..100 {
             let log = fs::read_to_string(&self.log)?;
-            let said = log.lines().rev().find_map(|text| text.split_once(line)?.1.split_once(before));
-            if let Some((_, number)) = said {
+            let found = log.lines().rev().find_map(|text| text.split_once(line)?.1.split_once(before));
+            if let Some((_, number)) = found {
                 let end = number.find(|c: char| !c.is_ascii_digit()).unwrap_or(number.len());
                 return number[..end].parse().map_err(io::Error::other);
             }
@@ -382,7 +382,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningServer {
     fn drop(&mut self) {
         if self.child.is_none() {
             return;

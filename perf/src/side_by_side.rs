@@ -7,16 +7,16 @@ use serde_json::{Value, json};
 use crate::baseline::{Baseline, WarmUp};
 use crate::machine::CpuTime;
 use crate::outcome::Outcome;
-use crate::report::{self, Frame, median, range, sorted};
+use crate::report::{self, RunInfo, median, range, sorted};
 use crate::servers::{ALL, KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Server};
 use crate::table::{Table, cells};
-use crate::work::Work;
+use crate::workload::Workload;
 
 /// One workload on one server in one round.
 #[derive(Clone, Debug)]
 pub struct Sample {
     pub server: Server,
-    pub work: Work,
+    pub workload: Workload,
     pub round: usize,
     pub outcome: Outcome,
     /// The CPU time in the measurement window.
@@ -29,7 +29,7 @@ pub struct Start {
     pub server: Server,
     pub round: usize,
     /// Nanoseconds from process start to the first ApiVersions response.
-    pub first_answer: u64,
+    pub first_response: u64,
     /// Nanoseconds from process start to the first Metadata response that lists the broker.
     pub first_metadata: u64,
     /// The resident memory of the idle server.
@@ -38,7 +38,7 @@ pub struct Start {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    pub frame: Frame,
+    pub info: RunInfo,
     pub rounds: usize,
     pub seconds: f64,
     pub baseline: Baseline,
@@ -83,7 +83,7 @@ impl Sample {
     pub fn figures(&self) -> Value {
         let mut figures = report::figures(&self.outcome, &self.cpu);
         figures["server"] = json!(self.server.name());
-        figures["work"] = json!(self.work.name());
+        figures["work"] = json!(self.workload.name());
         figures["round"] = json!(self.round);
         figures
     }
@@ -93,7 +93,7 @@ impl Sample {
         format!(
             "{:<8} {:<11} {}  cpu {:.2} s/GB {:.1} s/M  generator {:.0} % steal {:.1} % foreign {:.0} %",
             self.server.name(),
-            self.work.name(),
+            self.workload.name(),
             self.outcome.line(),
             self.cpu_per_gigabyte(),
             self.cpu_per_million(),
@@ -110,7 +110,7 @@ impl Start {
         format!(
             "{:<8} start       first answer {:.1} ms, first metadata {:.1} ms, resident {:.1} MB",
             self.server.name(),
-            self.first_answer as f64 / 1e6,
+            self.first_response as f64 / 1e6,
             self.first_metadata as f64 / 1e6,
             self.resident_kib as f64 / 1024.0,
         )
@@ -118,9 +118,10 @@ impl Start {
 }
 
 impl Report {
-    fn of_samples(&self, work: Work, value: impl Fn(&Sample) -> f64) -> [Vec<f64>; 3] {
+    fn of_samples(&self, workload: Workload, value: impl Fn(&Sample) -> f64) -> [Vec<f64>; 3] {
         ALL.map(|server| {
-            let samples = self.samples.iter().filter(|sample| sample.server == server && sample.work == work);
+            let samples =
+                self.samples.iter().filter(|sample| sample.server == server && sample.workload == workload);
             sorted(samples.map(&value).collect())
         })
     }
@@ -133,19 +134,19 @@ impl Report {
 
     /// The rows with a goal, followed by latencies without a goal.
     fn measures(&self) -> Vec<Measure> {
-        let rate = |work: Work, unit, floor, value: fn(&Sample) -> f64| Measure {
-            title: work.title().to_owned(),
+        let rate = |workload: Workload, unit, floor, value: fn(&Sample) -> f64| Measure {
+            title: workload.title().to_owned(),
             unit,
             is_rate: true,
             floor: Some(floor),
-            values: self.of_samples(work, value),
+            values: self.of_samples(workload, value),
         };
-        let time = |work: Work, name: &str, floor, value: fn(&Sample) -> f64| Measure {
-            title: format!("{}, {name}", work.title()),
+        let time = |workload: Workload, name: &str, floor, value: fn(&Sample) -> f64| Measure {
+            title: format!("{}, {name}", workload.title()),
             unit: "us",
             is_rate: false,
             floor,
-            values: self.of_samples(work, value),
+            values: self.of_samples(workload, value),
         };
         let start = |title: &str, unit, floor, value: fn(&Start) -> f64| Measure {
             title: title.to_owned(),
@@ -155,19 +156,19 @@ impl Report {
             values: self.of_starts(value),
         };
         vec![
-            rate(Work::Large, "MB/s", 2.4, |sample| sample.outcome.megabytes_per_second()),
-            rate(Work::Small, "requests/s", 8.0, |sample| sample.outcome.requests_per_second()),
-            rate(Work::Fetch, "MB/s", 2.6, |sample| sample.outcome.megabytes_per_second()),
-            time(Work::EndToEnd, "p99.9", Some(4.0), |sample| sample.outcome.quantile(0.999) as f64),
-            start("start to first answer, empty", "ms", 200.0, |start| start.first_answer as f64 / 1e6),
+            rate(Workload::Large, "MB/s", 2.4, |sample| sample.outcome.megabytes_per_second()),
+            rate(Workload::Small, "requests/s", 8.0, |sample| sample.outcome.requests_per_second()),
+            rate(Workload::Fetch, "MB/s", 2.6, |sample| sample.outcome.megabytes_per_second()),
+            time(Workload::EndToEnd, "p99.9", Some(4.0), |sample| sample.outcome.quantile(0.999) as f64),
+            start("start to first answer, empty", "ms", 200.0, |start| start.first_response as f64 / 1e6),
             start("start to first Metadata with a broker", "ms", 200.0, |start| {
                 start.first_metadata as f64 / 1e6
             }),
             start("resident memory, idle", "MB", 15.0, |start| start.resident_kib as f64 / 1024.0),
-            time(Work::EndToEnd, "p50", None, |sample| sample.outcome.quantile(0.5) as f64),
-            time(Work::EndToEnd, "p99", None, |sample| sample.outcome.quantile(0.99) as f64),
-            time(Work::Single, "p50", None, |sample| sample.outcome.quantile(0.5) as f64),
-            time(Work::Single, "p99", None, |sample| sample.outcome.quantile(0.99) as f64),
+            time(Workload::EndToEnd, "p50", None, |sample| sample.outcome.quantile(0.5) as f64),
+            time(Workload::EndToEnd, "p99", None, |sample| sample.outcome.quantile(0.99) as f64),
+            time(Workload::Single, "p50", None, |sample| sample.outcome.quantile(0.5) as f64),
+            time(Workload::Single, "p99", None, |sample| sample.outcome.quantile(0.99) as f64),
         ]
     }
 
@@ -181,7 +182,7 @@ impl Report {
         for sample in &self.samples {
             let outcome = &sample.outcome;
             table.push(cells![
-                sample.work.name(),
+                sample.workload.name(),
                 sample.server.name(),
                 sample.round + 1,
                 outcome.quantile(0.5),
@@ -204,8 +205,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Side by side";
     const FILE_STEM: &'static str = "side-by-side";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
@@ -240,20 +241,20 @@ impl report::Report for Report {
                 "foreign"
             ],
         );
-        for work in crate::work::ALL {
+        for workload in crate::workload::ALL {
             let costs: [[Vec<f64>; 3]; 5] = [
-                self.of_samples(work, Sample::cpu_per_gigabyte),
-                self.of_samples(work, Sample::cpu_per_million),
-                self.of_samples(work, |sample| 100.0 * sample.generator_share()),
-                self.of_samples(work, |sample| 100.0 * sample.cpu.steal_share()),
-                self.of_samples(work, |sample| 100.0 * sample.cpu.foreign_share()),
+                self.of_samples(workload, Sample::cpu_per_gigabyte),
+                self.of_samples(workload, Sample::cpu_per_million),
+                self.of_samples(workload, |sample| 100.0 * sample.generator_share()),
+                self.of_samples(workload, |sample| 100.0 * sample.cpu.steal_share()),
+                self.of_samples(workload, |sample| 100.0 * sample.cpu.foreign_share()),
             ];
             for (number, server) in ALL.into_iter().enumerate() {
                 if let [Some(gigabyte), Some(million), Some(generator), Some(steal), Some(foreign)] =
                     costs.each_ref().map(|cost| median(&cost[number]))
                 {
                     table.push(cells![
-                        work.name(),
+                        workload.name(),
                         server.name(),
                         format!("{gigabyte:.2}"),
                         format!("{million:.1}"),
@@ -279,7 +280,7 @@ impl report::Report for Report {
             json!({
                 "server": start.server.name(),
                 "round": start.round,
-                "first_answer_ns": start.first_answer,
+                "first_answer_ns": start.first_response,
                 "first_metadata_ns": start.first_metadata,
                 "resident_kib": start.resident_kib,
             })
@@ -335,13 +336,13 @@ mod tests {
     fn sample(server: Server, round: usize, bytes: u64) -> Sample {
         let mut outcome = Outcome { elapsed: 1_000_000_000, ..Outcome::default() };
         outcome.count(60, bytes, 1000);
-        Sample { server, work: Work::Large, round, outcome, cpu: CpuTime::default() }
+        Sample { server, workload: Workload::Large, round, outcome, cpu: CpuTime::default() }
     }
 
     #[test]
-    fn a_floor_is_met_only_by_medians_whose_ranges_do_not_overlap() {
+    fn goal_is_met_only_if_the_ranges_do_not_overlap() {
         let mut report = Report {
-            frame: Frame::new(Path::new("."), ""),
+            info: RunInfo::new(Path::new("."), ""),
             rounds: 2,
             seconds: 1.0,
             baseline: Baseline { warm_seconds_max: 1.0, tuning: &[] },

@@ -58,12 +58,12 @@ impl Epoll {
     }
 
     /// Sets whether a descriptor is also watched for writability.
-    pub fn watch_room(&self, fd: &impl AsRawFd, token: usize, room: bool) -> io::Result<()> {
-        self.control(libc::EPOLL_CTL_MOD, fd.as_raw_fd(), token, room)
+    pub fn watch_writable(&self, fd: &impl AsRawFd, token: usize, writable: bool) -> io::Result<()> {
+        self.control(libc::EPOLL_CTL_MOD, fd.as_raw_fd(), token, writable)
     }
 
-    fn control(&self, operation: i32, fd: RawFd, token: usize, room: bool) -> io::Result<()> {
-        let events = libc::EPOLLIN | libc::EPOLLRDHUP | if room { libc::EPOLLOUT } else { 0 };
+    fn control(&self, operation: i32, fd: RawFd, token: usize, writable: bool) -> io::Result<()> {
+        let events = libc::EPOLLIN | libc::EPOLLRDHUP | if writable { libc::EPOLLOUT } else { 0 };
         let mut event = libc::epoll_event { events: events as u32, u64: token as u64 };
         // SAFETY: `event` lives through the call, which only reads it.
         check(unsafe { libc::epoll_ctl(self.fd.as_raw_fd(), operation, fd, &raw mut event) }).map(drop)
@@ -71,16 +71,16 @@ impl Epoll {
 
     /// Waits up to `timeout_ns` and returns the ready events.
     pub fn wait_ns<'r>(&self, ready: &'r mut [Ready], timeout_ns: u64) -> io::Result<&'r [Ready]> {
-        let room = i32::try_from(ready.len()).unwrap_or(i32::MAX);
+        let capacity = i32::try_from(ready.len()).unwrap_or(i32::MAX);
         let timeout = libc::timespec {
             tv_sec: (timeout_ns / 1_000_000_000) as libc::time_t,
             tv_nsec: (timeout_ns % 1_000_000_000) as libc::c_long,
         };
-        // SAFETY: `Ready` is laid out as `epoll_event`, the kernel writes at most `room` of them, and it
+        // SAFETY: `Ready` is laid out as `epoll_event`, the kernel writes at most `capacity` of them, and it
         // reads `timeout`.
         let found = unsafe {
             let (fd, list) = (self.fd.as_raw_fd(), ready.as_mut_ptr().cast());
-            libc::epoll_pwait2(fd, list, room, &raw const timeout, std::ptr::null())
+            libc::epoll_pwait2(fd, list, capacity, &raw const timeout, std::ptr::null())
         };
         match check(found) {
             Ok(count) => Ok(&ready[..count as usize]),
@@ -91,10 +91,10 @@ impl Epoll {
 
     /// Waits up to `timeout_ms` and returns the ready events. -1 waits indefinitely.
     pub fn wait<'r>(&self, ready: &'r mut [Ready], timeout_ms: i32) -> io::Result<&'r [Ready]> {
-        let room = i32::try_from(ready.len()).unwrap_or(i32::MAX);
-        // SAFETY: `Ready` is laid out as `epoll_event`, and the kernel writes at most `room` of them.
+        let capacity = i32::try_from(ready.len()).unwrap_or(i32::MAX);
+        // SAFETY: `Ready` is laid out as `epoll_event`, and the kernel writes at most `capacity` of them.
         let found =
-            unsafe { libc::epoll_wait(self.fd.as_raw_fd(), ready.as_mut_ptr().cast(), room, timeout_ms) };
+            unsafe { libc::epoll_wait(self.fd.as_raw_fd(), ready.as_mut_ptr().cast(), capacity, timeout_ms) };
         match check(found) {
             Ok(count) => Ok(&ready[..count as usize]),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => Ok(&[]),
@@ -239,7 +239,7 @@ impl Cpus {
 }
 
 /// Gives the calling thread priority over all normal threads. It must not run for long.
-pub fn go_first() -> io::Result<()> {
+pub fn set_realtime_priority() -> io::Result<()> {
     schedule(libc::SCHED_FIFO, 1)
 }
 

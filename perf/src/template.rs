@@ -177,7 +177,11 @@ impl ProduceFrame {
         let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 30_000, topic_data };
         let bytes = frame(&request, PRODUCE_VERSION);
         let batch_at = bytes.len() - PRODUCE_TAIL_SIZE - batch.bytes.len();
-        assert_eq!(bytes[batch_at..][..batch.bytes.len()], batch.bytes, "the batch lies where it is patched");
+        assert_eq!(
+            bytes[batch_at..][..batch.bytes.len()],
+            batch.bytes,
+            "the batch is at the patched position"
+        );
         Self { bytes, batch_at, batch: batch.clone() }
     }
 
@@ -239,7 +243,7 @@ impl FetchFrame {
         let offset_at = bytes
             .windows(8)
             .position(|window| window == MARK.to_be_bytes())
-            .expect("the offset lies in the request");
+            .expect("the offset is in the request");
         Self { bytes, offset_at }
     }
 
@@ -331,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_can_be_made_to_fill_a_fetch_without_rest() {
+    fn batch_of_size_has_exactly_that_size() {
         for size in [4096, 16 * 1024] {
             let batch = Batch::of_size(size);
             assert_eq!(batch.bytes().len(), size);

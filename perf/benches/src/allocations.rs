@@ -16,7 +16,7 @@ pub struct Counting;
 
 /// Returns the number of allocations of this thread so far, and their total size in bytes.
 #[must_use]
-pub fn so_far() -> (u64, u64) {
+pub fn totals() -> (u64, u64) {
     (COUNT.get(), BYTES.get())
 }
 

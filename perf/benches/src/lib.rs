@@ -3,5 +3,5 @@
 //! `cargo run --release -p benches --bin pattern` prints the costs; `tests/counts.rs` enforces their budgets.
 
 pub mod allocations;
+pub mod harness;
 pub mod profile;
-pub mod stand;

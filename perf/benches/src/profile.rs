@@ -47,7 +47,7 @@ impl Profile {
                     count.parse::<u64>().expect("a count");
             }
         }
-        assert!(profile.total > 0, "callgrind says how much it collected");
+        assert!(profile.total > 0, "callgrind prints a summary");
         profile
     }
 
@@ -63,19 +63,19 @@ impl Profile {
     }
 
     /// Sums the instructions of the source lines that `is_selected` accepts, including code inlined there.
-    pub fn part(&self, program: &Path, is_meant: impl Fn(&str, usize) -> bool) -> u64 {
+    pub fn count_lines(&self, program: &Path, is_selected: impl Fn(&str, usize) -> bool) -> u64 {
         let text = output(Command::new("addr2line").arg("-aie").arg(program).args(self.counts.keys()));
         let mut known = BTreeMap::new();
         let mut sum = 0;
         // addr2line prints each address, its source line, and the lines that it was inlined into.
-        for (places, count) in text.split("\n0x").zip(self.counts.values()) {
-            let mut places = places.lines().filter_map(|place| {
-                let (file, number) = place.rsplit_once(':')?;
+        for (locations, count) in text.split("\n0x").zip(self.counts.values()) {
+            let mut locations = locations.lines().filter_map(|location| {
+                let (file, number) = location.rsplit_once(':')?;
                 Some((file, number.split(' ').next()?.parse().ok()?))
             });
-            if places
-                .any(|(file, number)| *known.entry((file, number)).or_insert_with(|| is_meant(file, number)))
-            {
+            if locations.any(|(file, number)| {
+                *known.entry((file, number)).or_insert_with(|| is_selected(file, number))
+            }) {
                 sum += count;
             }
         }

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use benches::allocations::{self, Counting};
+use benches::harness::{self, Harness};
 use benches::profile::Profile;
-use benches::stand::{self, Stand};
 use broker::report::SLICE_COUNT;
 use metadata::records::{Record, Resource, ResourceKind};
 
@@ -22,7 +22,7 @@ const FETCH_INSTRUCTIONS_MAX: u64 = 5_600;
 
 /// The budget for one slice of a partition report; a shard builds one slice at a time. At a few instructions
 /// per nanosecond, this is far below half a millisecond.
-const LOOK_INSTRUCTIONS_MAX: u64 = 250_000;
+const REPORT_INSTRUCTIONS_MAX: u64 = 250_000;
 
 /// The share of a request's instructions that may go to updating metrics.
 const METRICS_PERCENT_MAX: f64 = 2.0;
@@ -36,20 +36,20 @@ const COUNTED: usize = 6_400;
 
 /// Counts a warm shard's allocations over `COUNTED` requests, `per_turn` in each turn. Allocations for jobs,
 /// such as writing index entries every few megabytes, are not per request and are excluded.
-fn allocations_of(stand: &mut Stand, frame: &[u8], per_turn: usize) -> u64 {
+fn allocations_of(harness: &mut Harness, frame: &[u8], per_turn: usize) -> u64 {
     let mut run = |count: usize| {
         let mut allocated = 0;
         for _ in 0..count / 64 {
-            let frames = stand::received(frame, 64);
-            let (before, jobs) = (allocations::so_far().0, stand.seen.jobs);
+            let frames = harness::receive_buffer(frame, 64);
+            let (before, jobs) = (allocations::totals().0, harness.counts.jobs);
             for (number, frame) in (1..).zip(frames) {
-                stand.arrive(number as u64 % 8, frame);
+                harness.push_frame(number as u64 % 8, frame);
                 if number % per_turn == 0 {
-                    stand.run();
+                    harness.run();
                 }
             }
-            if stand.seen.jobs == jobs {
-                allocated += allocations::so_far().0 - before;
+            if harness.counts.jobs == jobs {
+                allocated += allocations::totals().0 - before;
             }
         }
         allocated
@@ -66,16 +66,16 @@ fn a_config_change_allocates_nothing_for_other_share_groups() {
     };
     let of_group = |name: &str| config(ResourceKind::GROUP, name, "share.delivery.count.limit", "3");
     let [alone, beside] = [0, 200].map(|groups_count| {
-        let mut stand = Stand::new(1, groups_count);
-        stand.apply(&[Record::FeatureLevel { name: "share.version".to_owned(), level: 1 }]);
+        let mut harness = Harness::new(1, groups_count);
+        harness.apply(&[Record::FeatureLevel { name: "share.version".to_owned(), level: 1 }]);
         for number in 0..groups_count {
-            stand.arrive(number, stand::share_fetch(&number.to_string())[..].into());
-            stand.apply(&[of_group(&number.to_string())]);
+            harness.push_frame(number, harness::share_fetch(&number.to_string())[..].into());
+            harness.apply(&[of_group(&number.to_string())]);
         }
-        assert_eq!(stand.share_partitions_count(), groups_count);
-        let before = allocations::so_far().0;
-        stand.apply(&[of_group("other"), config(ResourceKind::BROKER, "", "log.retention.ms", "100000")]);
-        allocations::so_far().0 - before
+        assert_eq!(harness.share_partitions_count(), groups_count);
+        let before = allocations::totals().0;
+        harness.apply(&[of_group("other"), config(ResourceKind::BROKER, "", "log.retention.ms", "100000")]);
+        allocations::totals().0 - before
     });
     assert!(beside < alone + 200, "{alone} allocations alone, {beside} beside 200 groups");
 }
@@ -83,10 +83,10 @@ fn a_config_change_allocates_nothing_for_other_share_groups() {
 #[test]
 fn a_produce_allocates_nothing_beyond_the_receive_buffer() {
     for (records, size) in [(1, 100), (60, 1024)] {
-        let frame = stand::produce(0, &stand::batch(records, size));
+        let frame = harness::produce(0, &harness::batch(records, size));
         for per_turn in [1, 8, 64] {
-            let mut stand = Stand::new(1, 8);
-            let allocated = allocations_of(&mut stand, &frame, per_turn);
+            let mut harness = Harness::new(1, 8);
+            let allocated = allocations_of(&mut harness, &frame, per_turn);
             // The list of pending index entries doubles occasionally, which is no cost per request.
             assert!(
                 allocated <= 4,
@@ -98,38 +98,42 @@ fn a_produce_allocates_nothing_beyond_the_receive_buffer() {
 
 #[test]
 fn a_hot_fetch_allocates_nothing_beyond_the_receive_buffer() {
-    let mut stand = Stand::new(1, 8);
-    let batch = stand::produce(0, &stand::batch(15, 1024));
-    for frame in stand::received(&batch, 64) {
-        stand.arrive(0, frame);
-        stand.run();
+    let mut harness = Harness::new(1, 8);
+    let batch = harness::produce(0, &harness::batch(15, 1024));
+    for frame in harness::receive_buffer(&batch, 64) {
+        harness.push_frame(0, frame);
+        harness.run();
     }
     for per_turn in [1, 8] {
-        let allocated = allocations_of(&mut stand, &stand::fetch(0, 30, 64 * 1024), per_turn);
+        let allocated = allocations_of(&mut harness, &harness::fetch(0, 30, 64 * 1024), per_turn);
         assert_eq!(allocated, 0, "{per_turn} a turn, {COUNTED} requests");
     }
-    assert!(stand.seen.ranges > COUNTED as u64, "the answers hold ranges of the file");
+    assert!(harness.counts.ranges > COUNTED as u64, "the responses have file ranges");
 }
 
 #[test]
 fn a_turn_of_eight_requests_is_one_write() {
-    let mut stand = Stand::new(1, 8);
-    let frame = stand::produce(0, &stand::batch(1, 100));
-    let before = stand.seen;
-    for (connection, frame) in (0..8).zip(stand::received(&frame, 8)) {
-        stand.arrive(connection, frame);
+    let mut harness = Harness::new(1, 8);
+    let frame = harness::produce(0, &harness::batch(1, 100));
+    let before = harness.counts;
+    for (connection, frame) in (0..8).zip(harness::receive_buffer(&frame, 8)) {
+        harness.push_frame(connection, frame);
     }
-    stand.run();
-    assert_eq!(stand.seen.appends - before.appends, 1);
-    assert_eq!(stand.seen.buffers - before.buffers, 8);
-    assert_eq!(stand.seen.turns - before.turns, 2, "one turn for the frames, one for the end of the write");
-    assert!(stand.seen.sent_bytes > before.sent_bytes);
+    harness.run();
+    assert_eq!(harness.counts.appends - before.appends, 1);
+    assert_eq!(harness.counts.buffers - before.buffers, 8);
+    assert_eq!(
+        harness.counts.turns - before.turns,
+        2,
+        "one turn for the frames, one for the end of the write"
+    );
+    assert!(harness.counts.sent_bytes > before.sent_bytes);
 }
 
 #[test]
-fn a_look_at_ten_thousand_partitions_is_told_in_slices() {
-    let stand = Stand::new(2 * SLICE_COUNT as i32, 1);
-    assert_eq!(stand.look(10_000), SLICE_COUNT);
+fn partition_report_is_limited_to_one_slice() {
+    let harness = Harness::new(2 * SLICE_COUNT as i32, 1);
+    assert_eq!(harness.report_partitions(10_000), SLICE_COUNT);
 }
 
 #[test]
@@ -147,8 +151,8 @@ fn a_request_keeps_to_its_budget_of_instructions() {
         assert!(each >= budget / 2, "{work}: {each} instructions a request: lower the budget of {budget}");
     }
     let each = (instructions(&program, "look", 300) - instructions(&program, "look", 100)) / 200;
-    println!("look: {each} instructions a slice, at most {LOOK_INSTRUCTIONS_MAX}");
-    assert!(each <= LOOK_INSTRUCTIONS_MAX, "{each} instructions a slice");
+    println!("look: {each} instructions a slice, at most {REPORT_INSTRUCTIONS_MAX}");
+    assert!(each <= REPORT_INSTRUCTIONS_MAX, "{each} instructions a slice");
 }
 
 #[test]
@@ -161,16 +165,16 @@ fn a_hundred_thousand_acls_add_few_instructions_to_a_produce() {
         .map(|work| (instructions(&program, work, 9_600) - instructions(&program, work, 3_200)) / 6_400);
     let percent = 100.0 * (authorized as f64 / plain as f64 - 1.0);
     println!("produce: {authorized} instructions with ACLs, {plain} without, {percent:.2} % more");
-    assert!(authorized > plain, "the authorizer is not asked");
+    assert!(authorized > plain, "the authorizer is not called");
     assert!(percent <= ACLS_PERCENT_MAX, "{percent:.2} %");
 }
 
 #[test]
-fn an_authorized_produce_allocates_nothing_either() {
-    let mut stand = Stand::with_acls(1, 8, 1_000);
-    let allocated = allocations_of(&mut stand, &stand::produce(0, &stand::batch(1, 100)), 8);
+fn produce_with_acls_allocates_nothing() {
+    let mut harness = Harness::with_acls(1, 8, 1_000);
+    let allocated = allocations_of(&mut harness, &harness::produce(0, &harness::batch(1, 100)), 8);
     assert!(allocated <= 4, "{allocated} in {COUNTED} requests");
-    assert!(stand.seen.buffers >= COUNTED as u64, "the requests are appended");
+    assert!(harness.counts.buffers >= COUNTED as u64, "the requests are appended");
 }
 
 #[test]
@@ -182,7 +186,8 @@ fn metrics_take_a_small_part_of_the_instructions_of_a_request() {
     for work in ["produce", "fetch"] {
         let (few, many) = (Profile::of(&program, work, 3_200), Profile::of(&program, work, 9_600));
         let requests = many.without(&few);
-        let (all, metrics) = (requests.total / 6_400, requests.part(&program, counts_for_metrics) / 6_400);
+        let (all, metrics) =
+            (requests.total / 6_400, requests.count_lines(&program, counts_for_metrics) / 6_400);
         let percent = 100.0 * metrics as f64 / all as f64;
         println!("{work}: {metrics} of {all} instructions a request count for metrics, {percent:.2} %");
         assert!(metrics >= 20, "{work}: the lines that count were not found");
@@ -254,12 +259,12 @@ fn an_authorization_check_allocates_nothing() {
     let props = [(ALLOW_EVERYONE.to_owned(), "true".to_owned())].into();
     let (authorizer, acls) = (Authorizer::read(CLASS, &props).unwrap().unwrap(), Some(&image.acl_index));
     let strict = Authorizer::read(CLASS, &Default::default()).unwrap().unwrap();
-    let (before, address) = (allocations::so_far().0, [10, 0, 0, 1].into());
+    let (before, address) = (allocations::totals().0, [10, 0, 0, 1].into());
     let allowed = [("User:u", "t500"), ("User:u", "t1x"), ("User:v", "t500"), ("User:v", "other")].map(
         |(principal, name)| {
             authorizer.decide(acls, &Action { principal, address, operation, resource, name }).is_allowed()
         },
     );
     assert!(strict.decide_any_topic_write(acls, "User:u", address).is_allowed());
-    assert_eq!((allowed, allocations::so_far().0), ([true, true, false, true], before));
+    assert_eq!((allowed, allocations::totals().0), ([true, true, false, true], before));
 }

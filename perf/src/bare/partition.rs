@@ -22,7 +22,7 @@ pub struct Partition {
     index: Vec<(i64, u64)>,
     indexed: u64,
     /// The next offset to assign.
-    planned: i64,
+    next_offset: i64,
     /// The log end offset, without the queued batches.
     end: i64,
     size: u64,
@@ -45,7 +45,7 @@ impl Partition {
             file: Arc::new(file),
             index: Vec::new(),
             indexed: 0,
-            planned: 0,
+            next_offset: 0,
             end: 0,
             size: 0,
             queued: Vec::new(),
@@ -63,14 +63,14 @@ impl Partition {
         connection: usize,
         at: usize,
     ) -> (i64, bool) {
-        let base = self.planned;
+        let base = self.next_offset;
         stamp(batch, Offset(base), LeaderEpoch(0));
         let position = self.size + self.queued_size;
         if self.index.is_empty() || position - self.indexed >= INDEX_INTERVAL {
             self.index.push((base, position));
             self.indexed = position;
         }
-        self.planned += i64::from(record_count);
+        self.next_offset += i64::from(record_count);
         self.queued_size += batch.len() as u64;
         self.queued.push((connection, at, batch.len()));
         (base, self.queued.len() == 1)
@@ -94,7 +94,7 @@ impl Partition {
         }
         write_back.on_append(&self.file, begin..self.size);
         self.queued_size = 0;
-        self.end = self.planned;
+        self.end = self.next_offset;
         Ok(())
     }
 

@@ -19,7 +19,7 @@ use super::server::Topics;
 use crate::template::{FETCH_VERSION, PRODUCE_VERSION};
 
 /// The APIs in the ApiVersions response, each with one version.
-const SERVED: [(ApiKey, i16); 7] = [
+const SUPPORTED_APIS: [(ApiKey, i16); 7] = [
     (ApiKey::Produce, PRODUCE_VERSION),
     (ApiKey::Fetch, FETCH_VERSION),
     (ApiKey::ListOffsets, 9),
@@ -30,14 +30,14 @@ const SERVED: [(ApiKey, i16); 7] = [
 ];
 
 /// Handles a request that is neither Produce nor Fetch.
-pub fn answer(topics: &mut Topics, frame: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
+pub fn handle(topics: &mut Topics, frame: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
     let reader = &mut Reader::new(frame);
     let header = RequestHeader::decode(reader).map_err(io::Error::other)?;
     let key = ApiKey::try_from(header.key).map_err(io::Error::other)?;
     let (version, id) = (header.version, header.correlation_id);
     match key {
         ApiKey::ApiVersions => {
-            let listed = SERVED.iter().map(|&(key, version)| ApiVersion {
+            let listed = SUPPORTED_APIS.iter().map(|&(key, version)| ApiVersion {
                 api_key: key.code(),
                 min_version: if key == ApiKey::ApiVersions { 0 } else { version },
                 max_version: version,
@@ -101,17 +101,17 @@ pub fn answer(topics: &mut Topics, frame: &[u8], out: &mut Vec<u8>) -> io::Resul
         }
         ApiKey::ListOffsets => {
             let request = ListOffsetsRequest::decode(reader, version).map_err(io::Error::other)?;
-            let answered = request.topics.iter().map(|topic| {
+            let results = request.topics.iter().map(|topic| {
                 let partitions = topic.partitions.iter().map(|partition| ListOffsetsPartitionResponse {
                     partition_index: partition.partition_index,
                     offset: topics
-                        .named(&topic.name, partition.partition_index)
+                        .by_name(&topic.name, partition.partition_index)
                         .map_or(-1, |found| found.end()),
                     ..Default::default()
                 });
                 ListOffsetsTopicResponse { name: topic.name.clone(), partitions: partitions.collect() }
             });
-            let response = ListOffsetsResponse { topics: answered.collect(), ..Default::default() };
+            let response = ListOffsetsResponse { topics: results.collect(), ..Default::default() };
             put(out, key, version, id, |out| response.encode(out, version))
         }
         ApiKey::InitProducerId => {
@@ -147,7 +147,7 @@ pub fn begin(out: &mut Vec<u8>, key: ApiKey, version: i16, id: i32) -> usize {
 }
 
 /// Writes the size prefix. `file_bytes` counts the part of the frame that is sent from files.
-pub fn end(out: &mut [u8], from: usize, beside: usize) {
-    let size = (out.len() - from - 4 + beside) as u32;
+pub fn end(out: &mut [u8], from: usize, file_bytes: usize) {
+    let size = (out.len() - from - 4 + file_bytes) as u32;
     out[from..][..4].copy_from_slice(&size.to_be_bytes());
 }

@@ -54,12 +54,12 @@ impl Topics {
 
     /// Looks up a partition by topic name.
     #[must_use]
-    pub fn named(&self, name: &str, partition: i32) -> Option<&Partition> {
+    pub fn by_name(&self, name: &str, partition: i32) -> Option<&Partition> {
         let topic = self.list.iter().find(|topic| topic.name == name)?;
         topic.partitions.get(usize::try_from(partition).ok()?)
     }
 
-    fn of_id(&mut self, id: Uuid, partition: i32) -> io::Result<(usize, usize, &mut Partition)> {
+    fn by_id(&mut self, id: Uuid, partition: i32) -> io::Result<(usize, usize, &mut Partition)> {
         let number = usize::from(id.0[15]).wrapping_sub(1);
         let at = partition as usize;
         let found = self.list.get_mut(number).and_then(|topic| topic.partitions.get_mut(at));
@@ -85,7 +85,7 @@ struct Connection {
     out: Vec<u8>,
     sent: usize,
     ranges: VecDeque<Range>,
-    waits_for_room: bool,
+    is_write_blocked: bool,
     /// A pending Fetch request and its deadline.
     waiting: Option<(Vec<u8>, u64)>,
 }
@@ -151,11 +151,11 @@ impl Server {
                 out: Vec::new(),
                 sent: 0,
                 ranges: VecDeque::new(),
-                waits_for_room: false,
+                is_write_blocked: false,
                 waiting: None,
             });
             match self.connections.get_mut(token) {
-                Some(place) => *place = connection,
+                Some(slot) => *slot = connection,
                 None => self.connections.push(connection),
             }
         }
@@ -252,7 +252,7 @@ fn handle(
             let frame = connection.input[frame].to_vec();
             fetch(topics, connection, token, &frame, false)
         }
-        _ => requests::answer(topics, &connection.input[frame], &mut connection.out),
+        _ => requests::handle(topics, &connection.input[frame], &mut connection.out),
     }
 }
 
@@ -268,24 +268,24 @@ fn produce(
     let header = RequestHeader::decode(&mut reader).map_err(io::Error::other)?;
     let request = ProduceRequestView::decode(&mut reader, header.version).map_err(io::Error::other)?;
     let topic = request.topic_data.iter().next().ok_or_else(|| io::Error::other("no topic"))?;
-    let row = topic.partition_data.iter().next().ok_or_else(|| io::Error::other("no partition"))?;
+    let entry = topic.partition_data.iter().next().ok_or_else(|| io::Error::other("no partition"))?;
     let batch =
-        BatchView::parse(row.records.unwrap_or_default()).map_err(|_| io::Error::other("no batch"))?;
+        BatchView::parse(entry.records.unwrap_or_default()).map_err(|_| io::Error::other("no batch"))?;
     batch.check_crc().map_err(|_| io::Error::other("a batch with another CRC"))?;
-    let (id, topic_id, partition) = (header.correlation_id, topic.topic_id, row.index);
+    let (id, topic_id, partition) = (header.correlation_id, topic.topic_id, entry.index);
     let (at, len) = (batch.bytes().as_ptr() as usize - connection.input.as_ptr() as usize, batch.total_len());
     let record_count = batch.record_count();
-    let (topic, number, found) = topics.of_id(topic_id, partition)?;
+    let (topic, number, found) = topics.by_id(topic_id, partition)?;
     let (base_offset, is_first) = found.queue(&mut connection.input[at..at + len], record_count, token, at);
     if is_first {
         dirty.push((topic, number));
     }
     let out = &mut connection.out;
     let from = requests::begin(out, ApiKey::Produce, PRODUCE_VERSION, id);
-    let row = ProduceRow { index: partition, base_offset, log_start_offset: 0, ..ProduceRow::default() };
+    let entry = ProduceRow { index: partition, base_offset, log_start_offset: 0, ..ProduceRow::default() };
     let written = ProduceResponseWriter::begin(out, PRODUCE_VERSION, 1).and_then(|mut writer| {
         writer.topic(out, "", topic_id, 1)?;
-        writer.partition(out, &row)?;
+        writer.partition(out, &entry)?;
         writer.end(out, 0, &[])
     });
     written.map_err(io::Error::other)?;
@@ -307,18 +307,18 @@ fn fetch(
     let request = FetchRequestView::decode(&mut reader, version).map_err(io::Error::other)?;
     let topic = request.topics.iter().next().ok_or_else(|| io::Error::other("no topic"))?;
     let mut left = request.max_bytes.max(0) as u64;
-    let mut rows = Vec::new();
+    let mut entries = Vec::new();
     for wanted in topic.partitions {
-        let (_, _, partition) = topics.of_id(topic.topic_id, wanted.partition)?;
+        let (_, _, partition) = topics.by_id(topic.topic_id, wanted.partition)?;
         let max = left.min(wanted.partition_max_bytes.max(0) as u64);
         let (file, position, len) = partition.locate(wanted.fetch_offset, max)?;
         left -= len as u64;
-        rows.push((wanted.partition, partition.end(), file, position, len));
+        entries.push((wanted.partition, partition.end(), file, position, len));
     }
-    let is_empty = rows.iter().all(|&(.., len)| len == 0);
+    let is_empty = entries.iter().all(|&(.., len)| len == 0);
     if is_empty && !is_last && request.max_wait_ms > 0 {
         for wanted in topic.partitions {
-            let (_, _, partition) = topics.of_id(topic.topic_id, wanted.partition)?;
+            let (_, _, partition) = topics.by_id(topic.topic_id, wanted.partition)?;
             if !partition.waiting.contains(&token) {
                 partition.waiting.push(token);
             }
@@ -329,25 +329,25 @@ fn fetch(
     }
     let out = &mut connection.out;
     let from = requests::begin(out, ApiKey::Fetch, version, header.correlation_id);
-    let mut beside = 0;
+    let mut file_bytes = 0;
     let mut writer = FetchResponseWriter::begin(out, version, 0, 0, 0, 1).map_err(io::Error::other)?;
-    writer.topic(out, "", topic.topic_id, rows.len()).map_err(io::Error::other)?;
-    for (partition_index, end, file, position, len) in rows {
-        let row = FetchRow {
+    writer.topic(out, "", topic.topic_id, entries.len()).map_err(io::Error::other)?;
+    for (partition_index, end, file, position, len) in entries {
+        let entry = FetchRow {
             partition_index,
             high_watermark: end,
             last_stable_offset: end,
             log_start_offset: 0,
             ..FetchRow::default()
         };
-        let at = writer.partition(out, &row, Some(len)).map_err(io::Error::other)?;
+        let at = writer.partition(out, &entry, Some(len)).map_err(io::Error::other)?;
         if len > 0 {
             connection.ranges.push_back(Range { at, file, position, len });
-            beside += len;
+            file_bytes += len;
         }
     }
     writer.end(out, &[]).map_err(io::Error::other)?;
-    requests::end(out, from, beside);
+    requests::end(out, from, file_bytes);
     Ok(())
 }
 
@@ -363,9 +363,9 @@ impl Connection {
             }
         };
         let is_full = matches!(&sent, Err(error) if error.kind() == io::ErrorKind::WouldBlock);
-        if self.waits_for_room != is_full {
-            self.waits_for_room = is_full;
-            epoll.watch_room(&self.stream, token, is_full)?;
+        if self.is_write_blocked != is_full {
+            self.is_write_blocked = is_full;
+            epoll.watch_writable(&self.stream, token, is_full)?;
         }
         if is_full { Ok(()) } else { sent }
     }

@@ -13,9 +13,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::absence::{self, Watch};
 use crate::clock::{self, SECOND};
 use crate::outcome::Outcome;
+use crate::pauses::{self, PauseProbe};
 use crate::pipe::Pipe;
 use crate::produce;
 use crate::rig::{GENERATOR_CPU, SERVER_CPU};
@@ -23,7 +23,7 @@ use crate::sys::{self, Epoll, Ready};
 use crate::template::{self, Batch, FetchFrame, Patch, ProduceFrame, Topic};
 
 #[derive(Clone, Debug)]
-pub struct Beside {
+pub struct MixedLoad {
     pub at: SocketAddr,
     /// The topic and the batch of the small produces. Each partition has its own connection.
     pub small: (Topic, Batch),
@@ -52,7 +52,7 @@ pub struct Readers {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Seen {
+pub struct Measurement {
     pub small: Outcome,
     /// The small produces that overlapped no host pause; all of them if the pause probe could not run.
     pub undisturbed: Outcome,
@@ -61,7 +61,7 @@ pub struct Seen {
     pub unqueued: Outcome,
     /// The delay from a produce's due time until the generator sent it. It is part of the latency.
     pub send_delays: Outcome,
-    /// See [`absence::Watched::late_p99_us`].
+    /// See [`pauses::ProbeResult::late_p99_us`].
     pub probe_p99_us: Option<u64>,
     /// The readers' throughput, in bytes per second.
     pub read_rate: f64,
@@ -69,7 +69,7 @@ pub struct Seen {
     pub fill_rate: f64,
 }
 
-impl Seen {
+impl Measurement {
     /// The share of the small produces that were in flight during a host pause.
     #[must_use]
     pub fn disturbed_share(&self) -> f64 {
@@ -80,14 +80,14 @@ impl Seen {
 
 /// The size of a cold batch. The records of a Fetch response are a multiple of it.
 pub const COLD_BATCH_SIZE: usize = 64 << 10;
-const ANSWER_SIZE: i32 = 1 << 20;
+const FETCH_SIZE: i32 = 1 << 20;
 /// The consumer's default `fetch.max.bytes`.
-const STUCK_ANSWER_SIZE: i32 = 50 << 20;
+const STUCK_FETCH_SIZE: i32 = 50 << 20;
 /// The limit per connection. It is so high that only a stalled broker delays sending.
 const SMALL_IN_FLIGHT: usize = 256;
 const FILL_IN_FLIGHT: usize = 5;
 /// The generator spins for this long before a produce is due.
-const AWAKE_NS: u64 = 60_000;
+const SPIN_NS: u64 = 60_000;
 /// The maximum bytes read from a Fetch response before the small produces are served again.
 const RECEIVED_MAX: usize = 64 << 10;
 
@@ -100,9 +100,10 @@ struct Pace {
 
 impl Pace {
     /// Whether another request is within the limit, after `requested` bytes so far.
-    fn allows(&self, now: u64, asked: u64) -> bool {
-        self.rate
-            .is_none_or(|rate| asked as f64 <= now.saturating_sub(self.begin) as f64 * rate / SECOND as f64)
+    fn allows(&self, now: u64, requested: u64) -> bool {
+        self.rate.is_none_or(|rate| {
+            requested as f64 <= now.saturating_sub(self.begin) as f64 * rate / SECOND as f64
+        })
     }
 }
 
@@ -124,7 +125,7 @@ const ERRORS_AT: [usize; 2] = [13, 41];
 
 impl Reader {
     fn new(
-        load: &Beside,
+        load: &MixedLoad,
         readers: &Readers,
         partition: i32,
         epoll: &Epoll,
@@ -134,7 +135,7 @@ impl Reader {
         stream.set_nodelay(true)?;
         stream.set_nonblocking(true)?;
         epoll.add(&stream, token)?;
-        let frame = FetchFrame::new(&readers.topic, partition, ANSWER_SIZE);
+        let frame = FetchFrame::new(&readers.topic, partition, FETCH_SIZE);
         Ok(Self { stream, frame, next: 0, head: [0; HEAD_SIZE], filled: 0, left: None })
     }
 
@@ -142,7 +143,7 @@ impl Reader {
         self.left.is_none()
     }
 
-    fn ask(&mut self) -> io::Result<()> {
+    fn send_fetch(&mut self) -> io::Result<()> {
         self.frame.patch(1, self.next);
         self.filled = 0;
         self.left = Some(0);
@@ -193,7 +194,7 @@ impl Reader {
 }
 
 /// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
-pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen> {
+pub fn run_with_window(load: &MixedLoad, on_window: &mut dyn FnMut(bool)) -> io::Result<Measurement> {
     let epoll = Epoll::new()?;
     let (topic, batch) = &load.small;
     let mut small = (0..topic.partitions)
@@ -219,36 +220,38 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
             readers.push(Reader::new(load, all, partition, &epoll, fill_token + 1 + partition as usize)?);
         }
     }
-    let _stuck = stuck(load)?;
+    let _stuck = connect_stuck_clients(load)?;
 
-    let mut seen =
-        Seen { small: Outcome { target_rate: Some(load.rate), ..Outcome::default() }, ..Seen::default() };
+    let mut result = Measurement {
+        small: Outcome { target_rate: Some(load.rate), ..Outcome::default() },
+        ..Measurement::default()
+    };
     let mut ready = vec![Ready::NONE; fill_token + 1 + readers.len()];
     let begin = clock::now();
     let (from, end) = (begin + load.time.0, begin + load.time.0 + load.time.1);
     let read_pace = Pace { begin, rate: load.readers.as_ref().and_then(|readers| readers.pace) };
     let fill_pace = Pace { begin: from, rate: load.filler.as_ref().and_then(|filler| filler.1) };
-    let watch = Watch::start(&[SERVER_CPU, GENERATOR_CPU]);
+    let probe = PauseProbe::start(&[SERVER_CPU, GENERATOR_CPU]);
     let mut small_times: Vec<Range<u64>> = Vec::new();
     let (mut due, mut sent) = (0_u64, 0_i32);
-    let (mut asked, mut filled) = (0_u64, 0_u64);
+    let (mut requested, mut filled) = (0_u64, 0_u64);
     let (mut read_counted, mut fill_counted) = (0_u64, 0_u64);
     let mut is_counting = false;
-    let mut is_read_out = false;
+    let mut is_at_log_end = false;
     loop {
         let now = clock::now();
         if !is_counting && now >= from {
-            edge(false);
+            on_window(false);
             is_counting = true;
         }
-        if now >= end || is_read_out {
+        if now >= end || is_at_log_end {
             break;
         }
         let mut at = begin + (due as f64 * SECOND as f64 / load.rate) as u64;
         while at <= now {
-            let lane = due as usize % small.len();
-            late[lane].push_back(at);
-            send_due(&mut small[lane], &mut late[lane], &mut sent, &epoll)?;
+            let index = due as usize % small.len();
+            late[index].push_back(at);
+            send_due(&mut small[index], &mut late[index], &mut sent, &epoll)?;
             due += 1;
             at = begin + (due as f64 * SECOND as f64 / load.rate) as u64;
         }
@@ -264,25 +267,25 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
             pipe.flush(&epoll)?;
         }
         for reader in readers.iter_mut().filter(|reader| reader.is_idle()) {
-            if read_pace.allows(now, asked) {
-                asked += ANSWER_SIZE as u64;
-                reader.ask()?;
+            if read_pace.allows(now, requested) {
+                requested += FETCH_SIZE as u64;
+                reader.send_fetch()?;
             }
         }
-        let asleep = at.saturating_sub(clock::now() + AWAKE_NS);
-        for event in epoll.wait_ns(&mut ready, asleep)? {
+        let timeout_ns = at.saturating_sub(clock::now() + SPIN_NS);
+        for event in epoll.wait_ns(&mut ready, timeout_ns)? {
             let token = event.token();
             if let Some(pipe) = small.get_mut(token) {
                 if event.is_readable() {
-                    pipe.receive(|slot, answer| {
-                        produce::check(answer, slot.frame.bytes())?;
+                    pipe.receive(|slot, response| {
+                        produce::check(response, slot.frame.bytes())?;
                         if is_counting {
                             let now = clock::now();
                             let latency = now.saturating_sub(slot.since);
                             small_times.push(slot.since..now);
-                            seen.send_delays.count(0, 0, slot.mark.saturating_sub(slot.since));
+                            result.send_delays.count(0, 0, slot.mark.saturating_sub(slot.since));
                             let (records, bytes) = (slot.frame.record_count(), slot.frame.batch_size());
-                            seen.small.count(u64::from(records), bytes as u64, latency);
+                            result.small.count(u64::from(records), bytes as u64, latency);
                         }
                         Ok(())
                     })?;
@@ -292,9 +295,9 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
                 && let Some(pipe) = &mut filler
             {
                 if event.is_readable() {
-                    pipe.receive(|slot, answer| {
+                    pipe.receive(|slot, response| {
                         fill_counted += if is_counting { slot.frame.batch_size() as u64 } else { 0 };
-                        produce::check(answer, slot.frame.bytes())
+                        produce::check(response, slot.frame.bytes())
                     })?;
                 }
             } else if let (Some(reader), Some(all)) = (readers.get_mut(token - fill_token - 1), &load.readers)
@@ -302,7 +305,7 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
             {
                 read_counted += if is_counting { size as u64 } else { 0 };
                 reader.next += (size / COLD_BATCH_SIZE) as i64 * i64::from(all.records);
-                is_read_out |= size == 0 || reader.next >= all.end;
+                is_at_log_end |= size == 0 || reader.next >= all.end;
             }
         }
     }
@@ -310,27 +313,27 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
         return Err(io::Error::other("there is too little to read for this time"));
     }
     let now = clock::now();
-    seen.small.elapsed = now - from;
-    edge(true);
+    result.small.elapsed = now - from;
+    on_window(true);
     for (pipe, late) in small.iter().zip(&late) {
-        seen.small.note_waiting(now, pipe.waiting().chain(late.iter().copied()));
+        result.small.record_pending(now, pipe.waiting().chain(late.iter().copied()));
         small_times.extend(pipe.waiting().chain(late.iter().copied()).map(|since| since..now));
     }
-    let watched = watch.end().ok();
-    seen.probe_p99_us = watched.as_ref().map(|watched| watched.late_p99_us);
-    let absences = watched.unwrap_or_default().absences;
+    let probed = probe.end().ok();
+    result.probe_p99_us = probed.as_ref().map(|probed| probed.late_p99_us);
+    let pauses = probed.unwrap_or_default().pauses;
     let (disturbed, others): (Vec<_>, Vec<_>) =
-        small_times.into_iter().partition(|time| absence::met(&absences, time));
+        small_times.into_iter().partition(|time| pauses::overlaps(&pauses, time));
     for time in others {
         let latency = time.end.saturating_sub(time.start);
-        seen.undisturbed.count(0, 0, latency);
+        result.undisturbed.count(0, 0, latency);
         if !disturbed.iter().any(|earlier| earlier.contains(&time.start)) {
-            seen.unqueued.count(0, 0, latency);
+            result.unqueued.count(0, 0, latency);
         }
     }
-    seen.read_rate = seen.small.per_second(read_counted);
-    seen.fill_rate = seen.small.per_second(fill_counted);
-    Ok(seen)
+    result.read_rate = result.small.per_second(read_counted);
+    result.fill_rate = result.small.per_second(fill_counted);
+    Ok(result)
 }
 
 /// Sends the small produces that are due, up to the in-flight limit.
@@ -352,18 +355,18 @@ fn send_due(
 
 /// Connects the clients that never read their response. They fetch from the last quarter of each partition,
 /// which no reader reaches.
-fn stuck(load: &Beside) -> io::Result<Vec<TcpStream>> {
+fn connect_stuck_clients(load: &MixedLoad) -> io::Result<Vec<TcpStream>> {
     let Some(readers) = &load.readers else { return Ok(Vec::new()) };
     let wanted: Vec<(i32, i64)> = (0..readers.topic.partitions)
         .map(|partition| {
             (partition, readers.end / 4 * 3 / i64::from(readers.records) * i64::from(readers.records))
         })
         .collect();
-    let frame = template::fetch_frame(&readers.topic, &wanted, STUCK_ANSWER_SIZE, 0);
-    let ask = |_| {
+    let frame = template::fetch_frame(&readers.topic, &wanted, STUCK_FETCH_SIZE, 0);
+    let send_fetch = |_| {
         let mut stream = TcpStream::connect_timeout(&load.at, Duration::from_secs(5))?;
         stream.write_all(&frame)?;
         Ok(stream)
     };
-    (0..load.stuck_count).map(ask).collect()
+    (0..load.stuck_count).map(send_fetch).collect()
 }

@@ -17,17 +17,17 @@ use protocol::compress::Codec;
 use serde_json::{Value, json};
 
 use crate::baseline::{Baseline, WarmUp, Warmed};
-use crate::beside::load::{Beside, COLD_BATCH_SIZE, Readers, Seen};
+use crate::beside::load::{COLD_BATCH_SIZE, Measurement, MixedLoad, Readers};
 use crate::clock::SECOND;
 use crate::machine::{self, CpuTime, PageCache};
-use crate::produce::{self, Producing, Until};
-use crate::report::{self, Frame};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, measured};
-use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Running, Server};
+use crate::produce::{self, ProduceLoad, Until};
+use crate::report::{self, RunInfo};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, with_cpu_time};
+use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, RunningServer, Server};
 use crate::sys::{self, Cpus};
 use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
-use crate::work::{connect, create_topic, wait_for_end, wait_until_removed};
+use crate::workload::{connect, create_topic, wait_for_end, wait_until_removed};
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -84,7 +84,7 @@ pub struct Sample {
     pub case: Case,
     /// Whether the readers and the filling producer were limited to Kafka's rates.
     pub is_paced: bool,
-    pub seen: Seen,
+    pub result: Measurement,
     pub cpu: CpuTime,
     /// The peak resident memory above that of the idle server.
     pub memory_kib: u64,
@@ -92,7 +92,7 @@ pub struct Sample {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
     samples: Vec<Sample>,
     warm_up: Option<WarmUp>,
@@ -115,26 +115,27 @@ const MEMORY_KIB_MAX: u64 = 128 << 10;
 /// Runs all cases on all servers.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    let frame = setup.begin()?;
-    let mut report = Report { frame, run: run.clone(), samples: Vec::new(), warm_up: None };
+    let info = setup.begin()?;
+    let mut report = Report { info, run: run.clone(), samples: Vec::new(), warm_up: None };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     let servers =
         [Server::Kafka, Server::Corelog].into_iter().filter(|server| setup.servers.contains(server));
-    let mut servers = servers.map(|server| Subject::start(run, server)).collect::<io::Result<Vec<_>>>()?;
+    let mut servers =
+        servers.map(|server| TestedBroker::start(run, server)).collect::<io::Result<Vec<_>>>()?;
     for round in 1..=run.rounds {
         for &case in &run.cases {
             let mut pace = run.pace;
             for subject in &mut servers {
                 // The filling producer is always limited, or it would slow the readers more than on Kafka.
-                let mut ways = vec![Pace { read: None, ..pace }];
+                let mut limits = vec![Pace { read: None, ..pace }];
                 if subject.running.server() == Server::Corelog && case.reads && pace.read.is_some() {
-                    ways.push(pace);
+                    limits.push(pace);
                 }
-                for way in ways {
-                    let sample = subject.sample(run, round, case, way, cache.as_mut())?;
+                for limit in limits {
+                    let sample = subject.sample(run, round, case, limit, cache.as_mut())?;
                     println!("{}", sample.line());
-                    pace = Pace { read: Some(sample.seen.read_rate), fill: Some(sample.seen.fill_rate) };
+                    pace = Pace { read: Some(sample.result.read_rate), fill: Some(sample.result.fill_rate) };
                     report.samples.push(sample);
                 }
             }
@@ -145,14 +146,14 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 }
 
 /// A running broker and its cold topic.
-struct Subject {
-    running: Running,
+struct TestedBroker {
+    running: RunningServer,
     warmed: Warmed,
     readers: Readers,
     idle_kib: u64,
 }
 
-impl Subject {
+impl TestedBroker {
     fn start(run: &Run, server: Server) -> io::Result<Self> {
         let mut plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;
         run.baseline.tune(&mut plan);
@@ -161,9 +162,9 @@ impl Subject {
         let idle_kib = machine::resident_kib(running.pid);
         let readers = cold(&running, run.cold_mib)?;
         let warmed = run.baseline.warm_on(&[&running], || {
-            let seconds = run.baseline.work_seconds(run.cases.len()).min(run.seconds);
+            let seconds = run.baseline.workload_seconds(run.cases.len()).min(run.seconds);
             let run_case = |case: &Case| {
-                one_case(&running, *case, &readers, Pace::default(), seconds, None, &mut |_| {})
+                measure_case(&running, *case, &readers, Pace::default(), seconds, None, &mut |_| {})
             };
             run.cases.iter().try_for_each(|case| run_case(case).map(drop))
         })?;
@@ -178,25 +179,25 @@ impl Subject {
         pace: Pace,
         cache: Option<&mut PageCache>,
     ) -> io::Result<Sample> {
-        machine::forget_peak(self.running.pid)?;
-        let mut edge = |_| {};
-        let (seen, cpu) = one_case(
+        machine::reset_peak(self.running.pid)?;
+        let mut on_window = |_| {};
+        let (result, cpu) = measure_case(
             &self.running,
             case,
             &self.readers,
             pace,
             run.seconds,
             cache,
-            &mut self.warmed.along_with(&mut edge),
+            &mut self.warmed.wrap(&mut on_window),
         )?;
         let memory_kib = machine::peak_kib(self.running.pid).saturating_sub(self.idle_kib);
         let (server, is_paced) = (self.running.server(), pace.read.is_some());
-        Ok(Sample { round, server, case, is_paced, seen, cpu, memory_kib })
+        Ok(Sample { round, server, case, is_paced, result, cpu, memory_kib })
     }
 }
 
 /// Creates and fills the topic of the cold readers.
-pub(crate) fn cold(running: &Running, mib: usize) -> io::Result<Readers> {
+pub(crate) fn cold(running: &RunningServer, mib: usize) -> io::Result<Readers> {
     let mut connection = connect(running.at)?;
     let topic = create_topic(&mut connection, "cold", PARTITIONS)?;
     let batch = Batch::of_size(COLD_BATCH_SIZE);
@@ -208,8 +209,8 @@ pub(crate) fn cold(running: &Running, mib: usize) -> io::Result<Readers> {
 }
 
 /// Appends `batches` batches to every partition.
-fn fill(running: &Running, topic: &Topic, batch: &Batch, batches: usize) -> io::Result<()> {
-    let load = Producing {
+fn fill(running: &RunningServer, topic: &Topic, batch: &Batch, batches: usize) -> io::Result<()> {
+    let load = ProduceLoad {
         at: running.at.into(),
         topic: topic.clone(),
         batch: batch.clone(),
@@ -222,15 +223,15 @@ fn fill(running: &Running, topic: &Topic, batch: &Batch, batches: usize) -> io::
     produce::run(&load).map(drop)
 }
 
-pub(crate) fn one_case(
-    running: &Running,
+pub(crate) fn measure_case(
+    running: &RunningServer,
     case: Case,
     readers: &Readers,
     pace: Pace,
     seconds: f64,
     cache: Option<&mut PageCache>,
-    edge: &mut dyn FnMut(bool),
-) -> io::Result<(Seen, CpuTime)> {
+    on_window: &mut dyn FnMut(bool),
+) -> io::Result<(Measurement, CpuTime)> {
     let mut connection = connect(running.at)?;
     let small = create_topic(&mut connection, "small", PARTITIONS)?;
     let batch =
@@ -247,7 +248,7 @@ pub(crate) fn one_case(
     // Otherwise the host reclaims the freed pages, and reads pay for faulting them back in.
     cache.map_or(Ok(()), PageCache::fill)?;
     let counted = (seconds * SECOND as f64) as u64;
-    let load = Beside {
+    let load = MixedLoad {
         at: running.at,
         small: (small, batch),
         rate: RATE,
@@ -256,10 +257,10 @@ pub(crate) fn one_case(
         stuck_count: case.stuck_count,
         time: (counted / 4, counted),
     };
-    let outcome = measured(running, |cpu_edge| {
-        load::run_between(&load, &mut |is_end| {
-            cpu_edge(is_end);
-            edge(is_end);
+    let outcome = with_cpu_time(running, |on_cpu_window| {
+        load::run_with_window(&load, &mut |is_end| {
+            on_cpu_window(is_end);
+            on_window(is_end);
         })
     });
     if let Some((topic, _)) = &load.filler {
@@ -310,9 +311,9 @@ impl Sample {
             self.server.name(),
             self.case.title,
             if self.is_paced { " at Kafka's rate" } else { "" },
-            self.seen.small.line(),
-            self.seen.read_rate / 1e6,
-            self.seen.fill_rate / 1e6,
+            self.result.small.line(),
+            self.result.read_rate / 1e6,
+            self.result.fill_rate / 1e6,
             self.memory_kib as f64 / 1024.0,
             100.0 * self.cpu.steal_share(),
         )
@@ -322,16 +323,16 @@ impl Sample {
 impl Report {
     /// Returns the medians of a case over all rounds.
     fn find(&self, server: Server, case: Case, is_paced: bool) -> Option<Medians> {
-        let is_it = |s: &&Sample| s.server == server && s.case == case && s.is_paced == is_paced;
-        let samples: Vec<&Sample> = self.samples.iter().filter(is_it).collect();
+        let is_match = |s: &&Sample| s.server == server && s.case == case && s.is_paced == is_paced;
+        let samples: Vec<&Sample> = self.samples.iter().filter(is_match).collect();
         let median = |of: fn(&Sample) -> f64| {
             let mut values: Vec<f64> = samples.iter().map(|sample| of(sample)).collect();
             values.sort_by(f64::total_cmp);
             values.get(values.len() / 2).copied()
         };
         Some(Medians {
-            p99: median(|sample| sample.seen.undisturbed.quantile(0.99) as f64)?,
-            read_rate: median(|sample| sample.seen.read_rate)?,
+            p99: median(|sample| sample.result.undisturbed.quantile(0.99) as f64)?,
+            read_rate: median(|sample| sample.result.read_rate)?,
             memory_kib: samples.iter().map(|sample| sample.memory_kib).max()?,
         })
     }
@@ -385,8 +386,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Small produces beside other work";
     const FILE_STEM: &'static str = "beside";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
@@ -395,7 +396,7 @@ impl report::Report for Report {
             "{RATE:.0} produces a second over {PARTITIONS} connections, medians of {} rounds of {} s; four readers of cold segments in \
              answers of 1 MiB. A segment that rolls is of 1 GiB, of which all but 4 MiB are on the disk when the time begins. Server on CPU 0, generator on CPU 1. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, \
              `{KAFKA_OPTIONS}`, warmed up) goes first in each case; Corelog's filler is held to Kafka's rate, and so are its readers \
-             where latencies are taken; their speed is that when nobody holds them. Of both servers, produces that were under way while the host \
+             where latencies are taken; their speed is that without a limit. Of both servers, produces that were in flight while the host \
              had taken a CPU away for 3 ms and more are left out of this table; in the one below they are counted.\n",
             self.run.rounds, self.run.seconds
         )?;
@@ -442,7 +443,7 @@ impl report::Report for Report {
             ],
         );
         for sample in &self.samples {
-            let small = &sample.seen.small;
+            let small = &sample.result.small;
             table.push(cells![
                 sample.round,
                 sample.server.name(),
@@ -456,11 +457,11 @@ impl report::Report for Report {
                     small.latencies.max(),
                     if small.held_rate() { "" } else { ", rate not held" }
                 ),
-                format!("{:.1} %", 100.0 * sample.seen.disturbed_share()),
-                sample.seen.undisturbed.quantile(0.99),
-                sample.seen.unqueued.quantile(0.99),
-                format!("{:.0}", sample.seen.read_rate / 1e6),
-                format!("{:.0}", sample.seen.fill_rate / 1e6),
+                format!("{:.1} %", 100.0 * sample.result.disturbed_share()),
+                sample.result.undisturbed.quantile(0.99),
+                sample.result.unqueued.quantile(0.99),
+                format!("{:.0}", sample.result.read_rate / 1e6),
+                format!("{:.0}", sample.result.fill_rate / 1e6),
                 format!("{:.0}", sample.memory_kib as f64 / 1024.0),
                 format!("{:.1} %", 100.0 * sample.cpu.steal_share())
             ]);
@@ -470,15 +471,15 @@ impl report::Report for Report {
 
     fn figures(&self) -> Option<Value> {
         let samples = self.samples.iter().map(|sample| {
-            let mut figures = report::figures(&sample.seen.small, &sample.cpu);
+            let mut figures = report::figures(&sample.result.small, &sample.cpu);
             figures["round"] = json!(sample.round);
             figures["server"] = json!(sample.server.name());
             figures["beside"] = json!(sample.case.title);
             figures["paced"] = json!(sample.is_paced);
-            figures["disturbed_share"] = json!(sample.seen.disturbed_share());
-            figures["undisturbed_p99_us"] = json!(sample.seen.undisturbed.quantile(0.99));
-            figures["read_bytes_per_s"] = json!(sample.seen.read_rate);
-            figures["filled_bytes_per_s"] = json!(sample.seen.fill_rate);
+            figures["disturbed_share"] = json!(sample.result.disturbed_share());
+            figures["undisturbed_p99_us"] = json!(sample.result.undisturbed.quantile(0.99));
+            figures["read_bytes_per_s"] = json!(sample.result.read_rate);
+            figures["filled_bytes_per_s"] = json!(sample.result.fill_rate);
             figures["memory_above_idle_kib"] = json!(sample.memory_kib);
             figures
         });

@@ -9,22 +9,22 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::played::Played;
+use super::fake_broker::FakeBroker;
 use super::{Cluster, NODES_COUNT, until};
 use crate::clock::{self, seconds_since};
 use crate::machine;
-use crate::report::{self, Frame};
+use crate::report::{self, RunInfo};
 use crate::rig::Setup;
 use crate::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
 use crate::table::{Table, cells};
-use crate::work::connect;
+use crate::workload::connect;
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     topics: usize,
     /// A figure for each of [`ROWS`].
-    seen: Vec<(Server, [f64; ROWS.len()])>,
+    results: Vec<(Server, [f64; ROWS.len()])>,
 }
 
 /// Partitions per topic.
@@ -43,19 +43,19 @@ const ROWS: [(&str, Option<f64>); 6] = [
 
 /// Measures each selected broker with `topics` topics.
 pub fn compare(setup: &Setup, topics: usize) -> io::Result<Report> {
-    let mut report = Report { frame: setup.begin()?, topics, seen: Vec::new() };
+    let mut report = Report { info: setup.begin()?, topics, results: Vec::new() };
     for server in setup.brokers() {
         let figures = measure(&mut Cluster::start(setup, server, false)?, topics)?;
         println!("{:<8}{figures:.2?}", server.name());
-        report.seen.push((server, figures));
+        report.results.push((server, figures));
     }
     Ok(report)
 }
 
 fn measure(cluster: &mut Cluster, topics: usize) -> io::Result<[f64; ROWS.len()]> {
     let controllers = cluster.controllers();
-    let play = |id| Played::start(id, controllers.clone());
-    let (crashing, leaving, _staying) = (play(11)?, play(12)?, play(13)?);
+    let start_broker = |id| FakeBroker::start(id, controllers.clone());
+    let (crashing, leaving, _staying) = (start_broker(11)?, start_broker(12)?, start_broker(13)?);
     let peak_kib =
         |cluster: &Cluster| cluster.running().map(|node| machine::peak_kib(node.pid)).fold(0, u64::max);
 
@@ -64,36 +64,40 @@ fn measure(cluster: &mut Cluster, topics: usize) -> io::Result<[f64; ROWS.len()]
     for number in 0..topics {
         connection.create_topic(&format!("many-{number}"), PARTITIONS, 3, &[]).map_err(io::Error::other)?;
     }
-    let made = seconds_since(begin);
+    let created = seconds_since(begin);
 
     std::thread::sleep(PAUSE);
-    let (peak_making, (active, _)) = (peak_kib(cluster), cluster.quorum()?);
+    let (peak_creating, (active, _)) = (peak_kib(cluster), cluster.quorum()?);
     let begin = clock::now();
     cluster.kill(active)?;
     commit_a_change(&controllers)?;
     let failover = seconds_since(begin);
 
-    let peak_before = peak_making.max(peak_kib(cluster));
+    let peak_before = peak_creating.max(peak_kib(cluster));
     (0..NODES_COUNT).try_for_each(|id| cluster.kill(id))?;
-    cluster.revive(|_| commit_a_change(&controllers))?;
+    cluster.start_stopped(|_| commit_a_change(&controllers))?;
     let start = cluster.running().map(|node| node.first_use).fold(u64::MAX, u64::min) as f64 / 1e9;
 
     let partitions = topics as i64 * i64::from(PARTITIONS);
-    let crashed = sweep(cluster, partitions, || crashing.crash())?;
-    let fenced = sweep(cluster, partitions, || leaving.fence())?;
+    let crashed = time_broker_loss(cluster, partitions, || crashing.crash())?;
+    let fenced = time_broker_loss(cluster, partitions, || leaving.fence())?;
     let peak = peak_before.max(peak_kib(cluster)) as f64 / f64::from(1 << 20);
-    Ok([made, failover, start, crashed, fenced, peak])
+    Ok([created, failover, start, crashed, fenced, peak])
 }
 
 /// Creates a small topic on the active controller.
 fn commit_a_change(controllers: &[SocketAddr]) -> io::Result<()> {
-    let make =
+    let create =
         |at: &SocketAddr| connect(*at).ok()?.create_topic(&format!("one-{}", clock::now()), 1, 1, &[]).ok();
-    until("a change is committed", || controllers.iter().find_map(make)).map(drop)
+    until("a change is committed", || controllers.iter().find_map(create)).map(drop)
 }
 
 /// Seconds from the loss of a broker until a record for every partition is committed.
-fn sweep(cluster: &Cluster, partitions: i64, lose: impl FnOnce() -> io::Result<()>) -> io::Result<f64> {
+fn time_broker_loss(
+    cluster: &Cluster,
+    partitions: i64,
+    lose: impl FnOnce() -> io::Result<()>,
+) -> io::Result<f64> {
     std::thread::sleep(PAUSE);
     let (_, before) = cluster.quorum()?;
     let begin = clock::now();
@@ -110,8 +114,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Controllers of many partitions";
     const FILE_STEM: &'static str = "controllers";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
@@ -119,16 +123,17 @@ impl report::Report for Report {
             out,
             "{} topics of {PARTITIONS} partitions with three replicas. Three controllers with default timeouts share all CPUs; three \
              played brokers register and send heartbeats, and fetch no metadata. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP} each) learns \
-             of a crash by the end of the session, 9 s; nobody waits for that where the broker asks. Each step once, on \
+             of a crash by the end of the session, 9 s; a fencing request does not wait for that. Each step once, on \
              JVMs that have just started and are not warmed.\n",
             self.topics
         )?;
         let mut table = Table::begin(out, cells!["", "Corelog", "Kafka", "goal", "met?"]);
         for (row, (title, goal)) in ROWS.into_iter().enumerate() {
-            let of = |server| self.seen.iter().find(|(of, _)| *of == server).map(|(_, figures)| figures[row]);
+            let of =
+                |server| self.results.iter().find(|(of, _)| *of == server).map(|(_, figures)| figures[row]);
             let [corelog, kafka, bound] = [of(Server::Corelog), of(Server::Kafka), goal]
                 .map(|cell| cell.map_or(String::new(), |it| format!("{it:.2}")));
-            let met = of(Server::Corelog).zip(goal).map_or("", |(seen, goal)| report::met(seen <= goal));
+            let met = of(Server::Corelog).zip(goal).map_or("", |(result, goal)| report::met(result <= goal));
             table.push(cells![title, corelog, kafka, bound, met]);
         }
         Ok(())

@@ -11,13 +11,13 @@ use client::ProduceOptions;
 
 use super::{Cluster, NODES_COUNT, leaders, until};
 use crate::clock;
-use crate::report::{self, Frame, range, sorted};
+use crate::report::{self, RunInfo, range, sorted};
 use crate::rig::Setup;
 use crate::servers::{KAFKA_VERSION, Server};
 use crate::sys;
 use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
-use crate::work::connect;
+use crate::workload::connect;
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -31,7 +31,7 @@ pub struct Run {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     /// Each fault with its failover time in milliseconds.
     samples: Vec<(Fault, f64)>,
 }
@@ -50,20 +50,20 @@ const FREEZE_MS_MAX: f64 = 9500.0;
 
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
-    let mut report = Report { frame: run.setup.begin()?, samples: Vec::new() };
+    let mut report = Report { info: run.setup.begin()?, samples: Vec::new() };
     for server in run.setup.brokers() {
         let mut cluster = Cluster::start(&run.setup, server, true)?;
         let (kills, freezes) =
             if server == Server::Kafka { (run.kafka_kills, 0) } else { (run.kills, run.freezes) };
         let mut before = None;
         for number in 0..kills + freezes {
-            cluster.revive(|_| Ok(()))?;
+            cluster.start_stopped(|_| Ok(()))?;
             // With a new topic, the restarted node leads its share of the partitions.
             let (topic, _) = cluster.topic(PARTITIONS)?;
             before.replace(topic.clone()).map_or(Ok(()), |topic| cluster.delete(&topic))?;
             let signal = if number < kills { libc::SIGKILL } else { libc::SIGSTOP };
             let fault = Fault { server, signal, hits_controller: number % 2 == 1 };
-            let ms = fault.inflict(&mut cluster, &topic)?;
+            let ms = fault.inject(&mut cluster, &topic)?;
             println!("{fault:?}: {ms:.0} ms");
             report.samples.push((fault, ms));
         }
@@ -73,7 +73,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 
 impl Fault {
     /// Returns the milliseconds until the other nodes have taken over. The victim is dead afterwards.
-    fn inflict(self, cluster: &mut Cluster, topic: &Topic) -> io::Result<f64> {
+    fn inject(self, cluster: &mut Cluster, topic: &Topic) -> io::Result<f64> {
         let led_by = produce_to_all(cluster, topic, None)?;
         let victim = (cluster.quorum()?.0 + usize::from(!self.hits_controller)) % NODES_COUNT;
         let node = cluster.nodes[victim].as_ref().filter(|_| led_by.contains(&victim));
@@ -104,8 +104,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Fail-over";
     const FILE_STEM: &'static str = "failover";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {

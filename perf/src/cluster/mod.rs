@@ -3,7 +3,7 @@
 
 pub mod controllers;
 pub mod failover;
-mod played;
+mod fake_broker;
 pub mod replicated;
 pub(crate) mod steady;
 
@@ -16,20 +16,20 @@ use protocol::client::describe_quorum::{DescribeQuorumRequest, RequestPartitionD
 
 use crate::clock::{self, SECOND};
 use crate::rig::Setup;
-use crate::servers::{Plan, Running, Server};
+use crate::servers::{Plan, RunningServer, Server};
 use crate::template::Topic;
-use crate::work::{self, connect};
+use crate::workload::{self, connect};
 
 /// Three voters of a static quorum. A node's id is its index.
 pub(crate) struct Cluster {
     server: Server,
     plans: Vec<Plan>,
     /// `None` for a node that was killed.
-    nodes: Vec<Option<Running>>,
+    nodes: Vec<Option<RunningServer>>,
 }
 
 const NODES_COUNT: usize = 3;
-const PATIENCE: u64 = 60 * SECOND;
+const TIMEOUT: u64 = 60 * SECOND;
 const RETRY: Duration = Duration::from_millis(5);
 
 impl Cluster {
@@ -49,12 +49,12 @@ impl Cluster {
             plan.settings.push(("min.insync.replicas", "2".to_owned()));
         }
         let mut cluster = Self { server, plans, nodes: (0..NODES_COUNT).map(|_| None).collect() };
-        cluster.revive(|_| Ok(()))?;
+        cluster.start_stopped(|_| Ok(()))?;
         Ok(cluster)
     }
 
     /// Starts all stopped nodes concurrently, because no node serves without a quorum.
-    fn revive(&mut self, first_use: impl Fn(SocketAddr) -> io::Result<()> + Sync) -> io::Result<()> {
+    fn start_stopped(&mut self, first_use: impl Fn(SocketAddr) -> io::Result<()> + Sync) -> io::Result<()> {
         let (server, first_use) = (self.server, &first_use);
         std::thread::scope(|scope| {
             let down = self.nodes.iter_mut().zip(&self.plans).filter(|(node, _)| node.is_none());
@@ -69,10 +69,10 @@ impl Cluster {
     }
 
     fn kill(&mut self, id: usize) -> io::Result<()> {
-        self.nodes[id].take().map_or(Ok(()), Running::kill)
+        self.nodes[id].take().map_or(Ok(()), RunningServer::kill)
     }
 
-    pub(crate) fn running(&self) -> impl Iterator<Item = &Running> {
+    pub(crate) fn running(&self) -> impl Iterator<Item = &RunningServer> {
         self.nodes.iter().flatten()
     }
 
@@ -86,13 +86,13 @@ impl Cluster {
         let request = DescribeQuorumRequest {
             topics: vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions }],
         };
-        let ask = |at| {
+        let describe = |at| {
             let mut connection = connect(at).ok()?;
-            let answer = connection.call_highest(&request).ok()?;
-            let row = answer.topics.first()?.partitions.first()?;
-            (row.error_code == 0).then_some((row.leader_id as usize, row.high_watermark))
+            let response = connection.call_highest(&request).ok()?;
+            let entry = response.topics.first()?.partitions.first()?;
+            (entry.error_code == 0).then_some((entry.leader_id as usize, entry.high_watermark))
         };
-        until("the quorum has a leader", || self.controllers().into_iter().find_map(ask))
+        until("the quorum has a leader", || self.controllers().into_iter().find_map(describe))
     }
 
     /// Creates a topic and waits until all replicas are in sync. Also returns the leader of each partition.
@@ -123,8 +123,8 @@ impl Cluster {
     /// Deletes all topics, and waits until their files are gone.
     pub(crate) fn clear(&self) -> io::Result<()> {
         let Some(first) = self.running().next() else { return Ok(()) };
-        for topic in work::delete_topics(first)? {
-            self.running().try_for_each(|node| work::wait_until_removed(node, &topic))?;
+        for topic in workload::delete_topics(first)? {
+            self.running().try_for_each(|node| workload::wait_until_removed(node, &topic))?;
         }
         Ok(())
     }
@@ -148,18 +148,19 @@ impl Drop for Cluster {
 pub(crate) fn leaders(at: SocketAddr, topic: &Topic, isr_min: usize) -> Option<Vec<usize>> {
     let mut connection = connect(at).ok()?;
     let metadata = connection.metadata(Some(&[&topic.name])).ok()?;
-    let rows = &metadata.topics.first()?.partitions;
+    let entries = &metadata.topics.first()?.partitions;
     let leader = |partition| {
-        let row =
-            rows.iter().find(|row| row.partition_index == partition && row.isr_nodes.len() >= isr_min)?;
-        usize::try_from(row.leader_id).ok()
+        let entry = entries
+            .iter()
+            .find(|entry| entry.partition_index == partition && entry.isr_nodes.len() >= isr_min)?;
+        usize::try_from(entry.leader_id).ok()
     };
     (0..topic.partitions).map(leader).collect()
 }
 
 /// Retries `attempt` until it returns a value or `TIMEOUT` has passed.
 pub(crate) fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> io::Result<T> {
-    let deadline = clock::now() + PATIENCE;
+    let deadline = clock::now() + TIMEOUT;
     while clock::now() < deadline {
         if let Some(found) = attempt() {
             return Ok(found);

@@ -10,9 +10,9 @@ use crate::baseline::{Baseline, WarmUp};
 use crate::clock::SECOND;
 use crate::machine::{CpuTime, PageCache};
 use crate::outcome::Outcome;
-use crate::produce::{self, Producing, Until};
-use crate::report::{self, Frame, median, range, sorted};
-use crate::rig::{Setup, measured};
+use crate::produce::{self, ProduceLoad, Until};
+use crate::report::{self, RunInfo, median, range, sorted};
+use crate::rig::{Setup, with_cpu_time};
 use crate::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
 use crate::table::{Table, cells};
 use crate::template::Batch;
@@ -28,7 +28,7 @@ pub struct Run {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
     samples: Vec<(Server, Load, Outcome, CpuTime)>,
     warm_up: Option<WarmUp>,
@@ -70,12 +70,13 @@ const STEADY_TIMES: f64 = 3.0;
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new(), warm_up: None };
+    let mut report = Report { info: setup.begin()?, run: run.clone(), samples: Vec::new(), warm_up: None };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     for server in setup.brokers() {
         let cluster = Cluster::start_with(setup, server, |plan| run.baseline.tune(plan))?;
         let mut warmed = run.baseline.warm_on(&cluster.running().collect::<Vec<_>>(), || {
-            let results = [LARGE, SMALL, STEADY].map(|load| load.run(&cluster, run.baseline.work_seconds(3)));
+            let results =
+                [LARGE, SMALL, STEADY].map(|load| load.run(&cluster, run.baseline.workload_seconds(3)));
             cluster.clear()?;
             results.into_iter().try_for_each(|result| result.map(drop))
         })?;
@@ -104,7 +105,7 @@ impl Load {
         let (topic, led_by) = cluster.topic(PARTITIONS)?;
         let addresses: Vec<_> = led_by.iter().map(|id| cluster.plans[*id].address()).collect();
         let counted = (seconds * SECOND as f64) as u64;
-        let load = Producing {
+        let load = ProduceLoad {
             at: addresses[0].into(),
             topic,
             batch: Batch::new(self.records, self.value_size),
@@ -115,13 +116,13 @@ impl Load {
             until: Until::Time { warm: counted / 4, counted },
         };
         // Followers may take a while to find a new partition.
-        produce::run_on(&Producing { until: Until::Count(1), ..load.clone() }, &addresses, &mut |_| {})?;
-        let first = cluster.running().next().expect("none was killed");
-        let seen = measured(first, |edge| produce::run_on(&load, &addresses, edge))?;
+        produce::run_on(&ProduceLoad { until: Until::Count(1), ..load.clone() }, &addresses, &mut |_| {})?;
+        let first = cluster.running().next().expect("no node was killed");
+        let result = with_cpu_time(first, |on_window| produce::run_on(&load, &addresses, on_window))?;
         if leaders(addresses[0], &load.topic, NODES_COUNT) != Some(led_by) {
             return Err(io::Error::other("a replica fell out of sync, or a leader changed"));
         }
-        Ok(seen)
+        Ok(result)
     }
 }
 
@@ -129,8 +130,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Three replicas";
     const FILE_STEM: &'static str = "replicated";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {

@@ -9,18 +9,18 @@ use std::net::SocketAddr;
 
 use super::replicated::PARTITIONS;
 use super::{Cluster, NODES_COUNT, leaders, until};
-use crate::absence::Watch;
 use crate::clock::SECOND;
 use crate::machine::CpuTime;
 use crate::outcome::Outcome;
-use crate::produce::{self, Producing, Until};
+use crate::pauses::PauseProbe;
+use crate::produce::{self, ProduceLoad, Until};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU};
 use crate::sys;
 use crate::template::Batch;
 
 pub(crate) struct Steady<'a> {
     cluster: &'a Cluster,
-    load: Producing,
+    load: ProduceLoad,
 }
 
 pub(crate) struct Window {
@@ -50,7 +50,7 @@ impl<'a> Steady<'a> {
         let configs = [("segment.bytes", segment_size.as_str()), ("retention.bytes", segment_size.as_str())];
         let (topic, _) = cluster.topic_with(PARTITIONS, &configs)?;
         let counted = (seconds * SECOND as f64) as u64;
-        let load = Producing {
+        let load = ProduceLoad {
             at: cluster.plans[0].address().into(),
             topic,
             batch: Batch::of_size(BATCH_SIZE),
@@ -64,25 +64,25 @@ impl<'a> Steady<'a> {
         let addresses = steady.leaders()?;
         // Followers may take a while to find a new partition.
         for until in [Until::Count(1), Until::Time { warm: 0, counted: LEAD_NS_MAX.min(counted / 4) }] {
-            produce::run_on(&Producing { until, ..steady.load.clone() }, &addresses, &mut |_| {})?;
+            produce::run_on(&ProduceLoad { until, ..steady.load.clone() }, &addresses, &mut |_| {})?;
         }
         Ok(steady)
     }
 
     pub(crate) fn window(&self) -> io::Result<Window> {
         let (addresses, segment) = (self.leaders()?, self.active_segment()?);
-        let watch = Watch::start(&[SERVER_CPU, GENERATOR_CPU]);
-        let mut edges = [CpuTime::default(); 2];
+        let probe = PauseProbe::start(&[SERVER_CPU, GENERATOR_CPU]);
+        let mut cpu_times = [CpuTime::default(); 2];
         let outcome = produce::run_on(&self.load, &addresses, &mut |is_end| {
             let server = self.cluster.running().flat_map(|node| sys::cpu_seconds(node.pid)).sum();
-            edges[usize::from(is_end)] = CpuTime { server, ..CpuTime::now(std::process::id()) };
+            cpu_times[usize::from(is_end)] = CpuTime { server, ..CpuTime::now(std::process::id()) };
         })?;
-        let probe_p99_us = watch.end().ok().map(|watched| watched.late_p99_us);
+        let probe_p99_us = probe.end().ok().map(|probed| probed.late_p99_us);
         if leaders(addresses[0], &self.load.topic, NODES_COUNT).is_none() {
             return Err(io::Error::other("a replica fell out of sync"));
         }
         let has_rolled = self.active_segment()? != segment;
-        Ok(Window { outcome, cpu: edges[1].since(&edges[0]), probe_p99_us, has_rolled })
+        Ok(Window { outcome, cpu: cpu_times[1].since(&cpu_times[0]), probe_p99_us, has_rolled })
     }
 
     fn leaders(&self) -> io::Result<Vec<SocketAddr>> {

@@ -21,7 +21,7 @@ use protocol::{ErrorCode, Reader, Request};
 use crate::clock::{self, SECOND};
 use crate::sys::{Epoll, Ready};
 use crate::template::Topic;
-use crate::work::connect;
+use crate::workload::connect;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
@@ -31,7 +31,7 @@ pub enum Protocol {
     Consumer,
 }
 
-enum Word {
+enum GroupRequest {
     Join,
     /// The leader's SyncGroup carries the assignment of each member id.
     Sync(Vec<(String, Vec<u8>)>),
@@ -46,9 +46,9 @@ struct Member {
     epoch: i32,
     partitions: Vec<i32>,
     /// Whether the owned partitions have changed since the last heartbeat (KIP-848).
-    has_news: bool,
+    has_new_assignment: bool,
     /// `None` while the member is in no group.
-    asked: Option<Word>,
+    in_flight: Option<GroupRequest>,
     is_leaving: bool,
 }
 
@@ -64,7 +64,7 @@ const SESSION_TIMEOUT_MS: i32 = 45_000;
 const REBALANCE_TIMEOUT_MS: i32 = 60_000;
 /// The consumer protocol version, which prefixes each subscription and assignment.
 const EMBEDDED_VERSION: i16 = 3;
-const PATIENCE: u64 = 60 * SECOND;
+const TIMEOUT: u64 = 60 * SECOND;
 
 impl Members {
     /// Connects `count` members that will subscribe to `topic`. They are in no group yet.
@@ -80,8 +80,8 @@ impl Members {
                 id: String::new(),
                 epoch: 0,
                 partitions: Vec::new(),
-                has_news: false,
-                asked: None,
+                has_new_assignment: false,
+                in_flight: None,
                 is_leaving: false,
             })
         };
@@ -101,7 +101,7 @@ impl Members {
             };
             (member.epoch, member.is_leaving) = (0, false);
             member.partitions.clear();
-            self.say(number, Word::Join)?;
+            self.send_request(number, GroupRequest::Join)?;
         }
         self.run_until(Self::is_stable)?;
         let end = clock::now();
@@ -113,7 +113,7 @@ impl Members {
     pub fn lose_one(&mut self) -> io::Result<u64> {
         let last = self.members.len() - 1;
         self.members[last].is_leaving = true;
-        self.run_until(|all| matches!(all.members[last].asked, Some(Word::Leave)))?;
+        self.run_until(|all| matches!(all.members[last].in_flight, Some(GroupRequest::Leave)))?;
         let begin = clock::now();
         self.run_until(Self::is_stable)?;
         let end = clock::now();
@@ -123,22 +123,22 @@ impl Members {
 
     /// Each member of a stable group reads its last heartbeat response and sends the next heartbeat.
     pub fn heartbeat(&mut self) -> io::Result<()> {
-        (0..self.members.len()).try_for_each(|number| self.answered(number))?;
+        (0..self.members.len()).try_for_each(|number| self.on_response(number))?;
         self.is_stable().then_some(()).ok_or_else(|| io::Error::other(format!("{} rebalances", self.group)))
     }
 
     pub fn leave(&mut self) -> io::Result<()> {
         self.members.iter_mut().for_each(|member| member.is_leaving = true);
-        self.run_until(|all| all.members.iter().all(|member| member.asked.is_none()))
+        self.run_until(|all| all.members.iter().all(|member| member.in_flight.is_none()))
     }
 
     fn run_until(&mut self, is_over: impl Fn(&Self) -> bool) -> io::Result<()> {
         let mut ready = vec![Ready::NONE; self.members.len()];
-        let deadline = clock::now() + PATIENCE;
+        let deadline = clock::now() + TIMEOUT;
         while !is_over(self) {
             let numbers: Vec<usize> = self.epoll.wait(&mut ready, 100)?.iter().map(Ready::token).collect();
             for number in numbers {
-                self.answered(number)?;
+                self.on_response(number)?;
             }
             if clock::now() > deadline {
                 let epochs: Vec<i32> = self.members.iter().map(|member| member.epoch).collect();
@@ -169,15 +169,15 @@ impl Members {
         Err(io::Error::other(format!("a partition of {} is owned twice", self.group)))
     }
 
-    fn say(&mut self, number: usize, word: Word) -> io::Result<()> {
+    fn send_request(&mut self, number: usize, kind: GroupRequest) -> io::Result<()> {
         let Self { protocol, topic, group, members, .. } = self;
         let member = &mut members[number];
         let id = member.id.as_str();
-        match (*protocol, &word) {
+        match (*protocol, &kind) {
             (Protocol::Consumer, _) => {
-                let (epoch, is_full) = match word {
-                    Word::Leave => (-1, false),
-                    _ => (member.epoch, member.epoch == 0 || member.has_news),
+                let (epoch, is_full) = match kind {
+                    GroupRequest::Leave => (-1, false),
+                    _ => (member.epoch, member.epoch == 0 || member.has_new_assignment),
                 };
                 let owned = TopicPartitions { topic_id: topic.id, partitions: member.partitions.clone() };
                 let owned = if owned.partitions.is_empty() { vec![] } else { vec![owned] };
@@ -190,18 +190,18 @@ impl Members {
                     topic_partitions: is_full.then_some(owned),
                     ..ConsumerGroupHeartbeatRequest::default()
                 };
-                member.has_news = false;
+                member.has_new_assignment = false;
                 send(&mut member.connection, &request)?;
             }
-            (Protocol::Classic, Word::Join) => {
+            (Protocol::Classic, GroupRequest::Join) => {
                 // An eager rebalance revokes all partitions before JoinGroup.
                 member.partitions.clear();
-                let wanted = ConsumerProtocolSubscription {
+                let subscription = ConsumerProtocolSubscription {
                     topics: vec![topic.name.as_str().into()],
                     ..Default::default()
                 };
                 let mut metadata = EMBEDDED_VERSION.to_be_bytes().to_vec();
-                wanted.encode(&mut metadata, EMBEDDED_VERSION).map_err(io::Error::other)?;
+                subscription.encode(&mut metadata, EMBEDDED_VERSION).map_err(io::Error::other)?;
                 let request = JoinGroupRequest {
                     group_id: group.as_str().into(),
                     session_timeout_ms: SESSION_TIMEOUT_MS,
@@ -216,7 +216,7 @@ impl Members {
                 };
                 send(&mut member.connection, &request)?;
             }
-            (Protocol::Classic, Word::Sync(shares)) => {
+            (Protocol::Classic, GroupRequest::Sync(shares)) => {
                 let assignments = shares.iter().map(|(id, share)| SyncGroupRequestAssignment {
                     member_id: id.as_str().into(),
                     assignment: share.as_slice().into(),
@@ -232,7 +232,7 @@ impl Members {
                 };
                 send(&mut member.connection, &request)?;
             }
-            (Protocol::Classic, Word::Heartbeat) => {
+            (Protocol::Classic, GroupRequest::Heartbeat) => {
                 let request = HeartbeatRequest {
                     group_id: group.as_str().into(),
                     generation_id: member.epoch,
@@ -241,7 +241,7 @@ impl Members {
                 };
                 send(&mut member.connection, &request)?;
             }
-            (Protocol::Classic, Word::Leave) => {
+            (Protocol::Classic, GroupRequest::Leave) => {
                 let leaver = MemberIdentity { member_id: id.into(), ..MemberIdentity::default() };
                 let request = LeaveGroupRequest {
                     group_id: group.as_str().into(),
@@ -251,63 +251,67 @@ impl Members {
                 send(&mut member.connection, &request)?;
             }
         }
-        member.asked = Some(word);
+        member.in_flight = Some(kind);
         Ok(())
     }
 
     /// Handles a member's response and sends its next request.
-    fn answered(&mut self, number: usize) -> io::Result<()> {
+    fn on_response(&mut self, number: usize) -> io::Result<()> {
         let member = &mut self.members[number];
-        let asked = member.asked.take().ok_or_else(|| io::Error::other("an answer to no request"))?;
-        let next = match (self.protocol, asked) {
-            (Protocol::Consumer, Word::Leave) => {
+        let in_flight = member.in_flight.take().ok_or_else(|| io::Error::other("an answer to no request"))?;
+        let next = match (self.protocol, in_flight) {
+            (Protocol::Consumer, GroupRequest::Leave) => {
                 receive::<ConsumerGroupHeartbeatRequest<'_>>(&mut member.connection)?;
                 return Ok(());
             }
-            (Protocol::Classic, Word::Leave) => {
+            (Protocol::Classic, GroupRequest::Leave) => {
                 receive::<LeaveGroupRequest<'_>>(&mut member.connection)?;
                 return Ok(());
             }
             (Protocol::Consumer, _) => member.reconcile()?,
-            (Protocol::Classic, Word::Join) => member.joined(&self.topic)?,
-            (Protocol::Classic, Word::Sync(_)) => member.synchronised()?,
-            (Protocol::Classic, Word::Heartbeat) => {
-                let answer = receive::<HeartbeatRequest<'_>>(&mut member.connection)?;
-                if is_in_step(answer.error_code)? { Word::Heartbeat } else { Word::Join }
+            (Protocol::Classic, GroupRequest::Join) => member.on_join_response(&self.topic)?,
+            (Protocol::Classic, GroupRequest::Sync(_)) => member.on_sync_response()?,
+            (Protocol::Classic, GroupRequest::Heartbeat) => {
+                let response = receive::<HeartbeatRequest<'_>>(&mut member.connection)?;
+                if is_generation_current(response.error_code)? {
+                    GroupRequest::Heartbeat
+                } else {
+                    GroupRequest::Join
+                }
             }
         };
-        let next = if member.is_leaving { Word::Leave } else { next };
-        self.say(number, next)
+        let next = if member.is_leaving { GroupRequest::Leave } else { next };
+        self.send_request(number, next)
     }
 }
 
 impl Member {
-    fn reconcile(&mut self) -> io::Result<Word> {
-        let answer = receive::<ConsumerGroupHeartbeatRequest<'_>>(&mut self.connection)?;
-        if answer.error_code != 0 {
-            return Err(refused(answer.error_code));
+    fn reconcile(&mut self) -> io::Result<GroupRequest> {
+        let response = receive::<ConsumerGroupHeartbeatRequest<'_>>(&mut self.connection)?;
+        if response.error_code != 0 {
+            return Err(error_of(response.error_code));
         }
-        self.epoch = answer.member_epoch;
-        if let Some(assignment) = answer.assignment {
+        self.epoch = response.member_epoch;
+        if let Some(assignment) = response.assignment {
             let topics = assignment.topic_partitions.into_iter();
             let partitions: Vec<i32> = topics.flat_map(|topic| topic.partitions).collect();
-            self.has_news = partitions != self.partitions;
+            self.has_new_assignment = partitions != self.partitions;
             self.partitions = partitions;
         }
-        Ok(Word::Heartbeat)
+        Ok(GroupRequest::Heartbeat)
     }
 
-    fn joined(&mut self, topic: &Topic) -> io::Result<Word> {
-        let answer = receive::<JoinGroupRequest<'_>>(&mut self.connection)?;
-        if answer.error_code == ErrorCode::MemberIdRequired.code() {
-            self.id = answer.member_id.into_owned();
-            return Ok(Word::Join);
+    fn on_join_response(&mut self, topic: &Topic) -> io::Result<GroupRequest> {
+        let response = receive::<JoinGroupRequest<'_>>(&mut self.connection)?;
+        if response.error_code == ErrorCode::MemberIdRequired.code() {
+            self.id = response.member_id.into_owned();
+            return Ok(GroupRequest::Join);
         }
-        if !is_in_step(answer.error_code)? {
-            return Ok(Word::Join);
+        if !is_generation_current(response.error_code)? {
+            return Ok(GroupRequest::Join);
         }
-        self.epoch = answer.generation_id;
-        let count = answer.members.len() as i32;
+        self.epoch = response.generation_id;
+        let count = response.members.len() as i32;
         let share = |(number, id): (i32, String)| {
             // As with the range assignor, the first members get one extra partition each if there is a
             // remainder.
@@ -320,33 +324,33 @@ impl Member {
             share.encode(&mut bytes, EMBEDDED_VERSION).map_err(io::Error::other)?;
             Ok((id, bytes))
         };
-        let ids = answer.members.into_iter().map(|member| member.member_id.into_owned());
-        Ok(Word::Sync((0..).zip(ids).map(share).collect::<io::Result<_>>()?))
+        let ids = response.members.into_iter().map(|member| member.member_id.into_owned());
+        Ok(GroupRequest::Sync((0..).zip(ids).map(share).collect::<io::Result<_>>()?))
     }
 
-    fn synchronised(&mut self) -> io::Result<Word> {
-        let answer = receive::<SyncGroupRequest<'_>>(&mut self.connection)?;
-        if !is_in_step(answer.error_code)? {
-            return Ok(Word::Join);
+    fn on_sync_response(&mut self) -> io::Result<GroupRequest> {
+        let response = receive::<SyncGroupRequest<'_>>(&mut self.connection)?;
+        if !is_generation_current(response.error_code)? {
+            return Ok(GroupRequest::Join);
         }
-        let bytes = answer.assignment.get(2..).unwrap_or_default();
+        let bytes = response.assignment.get(2..).unwrap_or_default();
         let share = ConsumerProtocolAssignment::decode(&mut Reader::new(bytes), EMBEDDED_VERSION)
             .map_err(io::Error::other)?;
         self.partitions = share.assigned_partitions.into_iter().flat_map(|topic| topic.partitions).collect();
-        Ok(Word::Heartbeat)
+        Ok(GroupRequest::Heartbeat)
     }
 }
 
 /// Returns false if the error code requires a classic member to rejoin.
-fn is_in_step(code: i16) -> io::Result<bool> {
+fn is_generation_current(code: i16) -> io::Result<bool> {
     match ErrorCode::try_from(code) {
         Ok(ErrorCode::None) => Ok(true),
         Ok(ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration) => Ok(false),
-        _ => Err(refused(code)),
+        _ => Err(error_of(code)),
     }
 }
 
-fn refused(code: i16) -> io::Error {
+fn error_of(code: i16) -> io::Error {
     io::Error::other(format!("a member was answered with error {code}"))
 }
 

@@ -18,13 +18,13 @@ use crate::clock::{self, SECOND};
 use crate::groups::members::{Members, Protocol};
 use crate::machine::CpuTime;
 use crate::outcome::Outcome;
-use crate::report::{self, Frame, median, range, sorted};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, measured};
-use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Plan, Running, Server};
+use crate::report::{self, RunInfo, median, range, sorted};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, with_cpu_time};
+use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Plan, RunningServer, Server};
 use crate::sys::Cpus;
 use crate::table::{Table, cells};
 use crate::template::Topic;
-use crate::work::{connect, create_topic};
+use crate::workload::{connect, create_topic};
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -39,14 +39,14 @@ pub struct Run {
     /// How long commits are measured.
     pub seconds: f64,
     /// The number of groups that have offsets for every partition when the coordinator loads.
-    pub held_groups: usize,
+    pub stored_groups: usize,
     /// The number of restarts in which the coordinator's load is timed.
     pub starts: usize,
 }
 
 /// The results of one server. Times are in milliseconds.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct Measurement {
     pub server: Server,
     /// The coordinator's load time, from the server's log.
     pub load: Vec<f64>,
@@ -62,16 +62,16 @@ pub struct Seen {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
-    seen: Vec<Seen>,
+    results: Vec<Measurement>,
 }
 
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    let frame = setup.begin()?;
-    let mut report = Report { frame, run: run.clone(), seen: Vec::new() };
+    let info = setup.begin()?;
+    let mut report = Report { info, run: run.clone(), results: Vec::new() };
     Cpus::one(GENERATOR_CPU).enter()?;
     for server in setup.brokers() {
         let mut plan = setup.plan(server.name(), Some(SERVER_CPU))?;
@@ -83,46 +83,46 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         ];
         plan.settings = settings.map(|(key, value)| (key, value.to_owned())).to_vec();
         run.baseline.tune(&mut plan);
-        let seen = one_server(run, server, &plan);
+        let result = measure_server(run, server, &plan);
         fs::remove_dir_all(&plan.dir)?;
-        let seen = seen?;
-        println!("{}", seen.line());
-        report.seen.push(seen);
+        let result = result?;
+        println!("{}", result.line());
+        report.results.push(result);
     }
     Ok(report)
 }
 
-fn one_server(run: &Run, server: Server, plan: &Plan) -> io::Result<Seen> {
+fn measure_server(run: &Run, server: Server, plan: &Plan) -> io::Result<Measurement> {
     let mut running = server.start(plan)?;
     let mut connection = connect(running.at)?;
     let topic = create_topic(&mut connection, "groups", run.partitions)?;
     offsets::find_coordinator(&mut connection)?;
-    offsets::wait_for_offsets(running.at, "nobody", 0)?;
-    offsets::commit_all(&mut connection, &topic, run.held_groups)?;
+    offsets::wait_for_offsets(running.at, "unused", 0)?;
+    offsets::commit_all(&mut connection, &topic, run.stored_groups)?;
     drop(connection);
     let (mut load, mut start) = (Vec::new(), Vec::new());
     for _ in 0..run.starts {
         running.stop()?;
         running = server.start_until(plan, |at| {
-            offsets::wait_for_offsets(at, &offsets::held(0), topic.partitions as usize)
+            offsets::wait_for_offsets(at, &offsets::group_id(0), topic.partitions as usize)
         })?;
         start.push(running.first_use as f64 / 1e6);
-        load.push(load_said(&running)?);
+        load.push(logged_load_ms(&running)?);
     }
 
     let mut warmed = run.baseline.warm_on(&[&running], || {
         rebalances(run, &running, &topic, Protocol::Classic)?;
         rebalances(run, &running, &topic, Protocol::Consumer)?;
-        let counted = (run.baseline.work_seconds(3) * SECOND as f64) as u64;
+        let counted = (run.baseline.workload_seconds(3) * SECOND as f64) as u64;
         offsets::commit(running.at, &topic, (0, counted), &mut |_| {}).map(drop)
     })?;
     let classic = warmed.during(|| rebalances(run, &running, &topic, Protocol::Classic))?;
     let consumer = warmed.during(|| rebalances(run, &running, &topic, Protocol::Consumer))?;
     let counted = (run.seconds * SECOND as f64) as u64;
-    let (commits, cpu) = measured(&running, |edge| {
-        offsets::commit(running.at, &topic, (counted / 4, counted), &mut warmed.along_with(edge))
+    let (commits, cpu) = with_cpu_time(&running, |on_window| {
+        offsets::commit(running.at, &topic, (counted / 4, counted), &mut warmed.wrap(on_window))
     })?;
-    Ok(Seen {
+    Ok(Measurement {
         server,
         load: sorted(load),
         start: sorted(start),
@@ -137,7 +137,7 @@ fn one_server(run: &Run, server: Server, plan: &Plan) -> io::Result<Seen> {
 /// Returns the rebalance times in milliseconds: when all members join, and when one member leaves.
 fn rebalances(
     run: &Run,
-    running: &Running,
+    running: &RunningServer,
     topic: &Topic,
     protocol: Protocol,
 ) -> io::Result<(Vec<f64>, Vec<f64>)> {
@@ -156,7 +156,7 @@ fn rebalances(
 }
 
 /// Reads the coordinator's load time in milliseconds from the server's log.
-fn load_said(running: &Running) -> io::Result<f64> {
+fn logged_load_ms(running: &RunningServer) -> io::Result<f64> {
     let (line, before) = match running.server() {
         Server::Kafka => ("Finished loading of metadata from __consumer_offsets-0 ", " in "),
         Server::Bare | Server::Corelog => ("loaded coordinator\" of=groups", " ms="),
@@ -165,12 +165,12 @@ fn load_said(running: &Running) -> io::Result<f64> {
 }
 
 /// The goals for Corelog's time divided by Kafka's.
-const REBALANCE_PART_MAX: f64 = 1.0 / 3.0;
-const LOAD_PART_MAX: f64 = 0.1;
+const REBALANCE_RATIO_MAX: f64 = 1.0 / 3.0;
+const LOAD_RATIO_MAX: f64 = 0.1;
 /// Offsets a second on one core.
 const COMMITS_MIN: f64 = 100_000.0;
 
-impl Seen {
+impl Measurement {
     fn offsets_per_second(&self) -> f64 {
         self.commits.per_second(self.commits.records)
     }
@@ -202,8 +202,8 @@ impl Report {
         self.find(Server::Kafka)?.warm_up
     }
 
-    fn find(&self, server: Server) -> Option<&Seen> {
-        self.seen.iter().find(|seen| seen.server == server)
+    fn find(&self, server: Server) -> Option<&Measurement> {
+        self.results.iter().find(|result| result.server == server)
     }
 
     /// Adds a row with a time of both servers, their ratio, and whether it meets the goal.
@@ -211,14 +211,14 @@ impl Report {
         &self,
         table: &mut Table<'_>,
         title: &str,
-        part_max: Option<f64>,
-        time: fn(&Seen) -> &Vec<f64>,
+        ratio_max: Option<f64>,
+        time: fn(&Measurement) -> &Vec<f64>,
     ) {
         let [corelog, kafka] = [Server::Corelog, Server::Kafka].map(|server| self.find(server).map(time));
-        let part = corelog.zip(kafka).and_then(|(of, to)| Some(median(of)? / median(to)?));
+        let ratio = corelog.zip(kafka).and_then(|(of, to)| Some(median(of)? / median(to)?));
         let show = |times: Option<&Vec<f64>>| times.map_or(String::new(), |times| range(times));
-        let met = match part.zip(part_max) {
-            Some((part, max)) if part <= max => "yes",
+        let met = match ratio.zip(ratio_max) {
+            Some((ratio, max)) if ratio <= max => "yes",
             Some(_) => "no",
             None => "",
         };
@@ -226,8 +226,8 @@ impl Report {
             format!("{title}, ms"),
             show(corelog),
             show(kafka),
-            part.map_or(String::new(), |part| format!("{part:.3}")),
-            part_max.map_or(String::new(), |max| format!("at most {max:.2}")),
+            ratio.map_or(String::new(), |ratio| format!("{ratio:.3}")),
+            ratio_max.map_or(String::new(), |max| format!("at most {max:.2}")),
             met
         ]);
     }
@@ -237,12 +237,12 @@ impl report::Report for Report {
     const TITLE: &'static str = "Groups";
     const FILE_STEM: &'static str = "groups";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        let Run { members, partitions, rounds, seconds, held_groups, starts, .. } = &self.run;
+        let Run { members, partitions, rounds, seconds, stored_groups, starts, .. } = &self.run;
         writeln!(
             out,
             "{members} members over {partitions} partitions, each on a connection of its own, who say the next thing as soon as \
@@ -252,22 +252,28 @@ impl report::Report for Report {
              all but the {starts} starts, which a new JVM makes. A coordinator's load is what its server's log says of it.\n",
         )?;
         let mut table = Table::begin(out, cells!["", "Corelog", "Kafka", "of Kafka's", "wanted", "met?"]);
-        self.put_time(&mut table, "classic: all join", Some(REBALANCE_PART_MAX), |seen| &seen.classic.0);
-        self.put_time(&mut table, "classic: one leaves", Some(REBALANCE_PART_MAX), |seen| &seen.classic.1);
-        self.put_time(&mut table, "KIP-848: all join", Some(REBALANCE_PART_MAX), |seen| &seen.consumer.0);
-        self.put_time(&mut table, "KIP-848: one leaves", Some(REBALANCE_PART_MAX), |seen| &seen.consumer.1);
-        let held = held_groups * *partitions as usize;
+        self.put_time(&mut table, "classic: all join", Some(REBALANCE_RATIO_MAX), |result| &result.classic.0);
+        self.put_time(&mut table, "classic: one leaves", Some(REBALANCE_RATIO_MAX), |result| {
+            &result.classic.1
+        });
+        self.put_time(&mut table, "KIP-848: all join", Some(REBALANCE_RATIO_MAX), |result| {
+            &result.consumer.0
+        });
+        self.put_time(&mut table, "KIP-848: one leaves", Some(REBALANCE_RATIO_MAX), |result| {
+            &result.consumer.1
+        });
+        let held = stored_groups * *partitions as usize;
         self.put_time(
             &mut table,
             &format!("a coordinator of {held} offsets is read"),
-            Some(LOAD_PART_MAX),
-            |seen| &seen.load,
+            Some(LOAD_RATIO_MAX),
+            |result| &result.load,
         );
-        self.put_time(&mut table, "from the start of the process until they are answered", None, |seen| {
-            &seen.start
+        self.put_time(&mut table, "from the start of the process until they are answered", None, |result| {
+            &result.start
         });
-        let [corelog, kafka] =
-            [Server::Corelog, Server::Kafka].map(|server| self.find(server).map(Seen::offsets_per_second));
+        let [corelog, kafka] = [Server::Corelog, Server::Kafka]
+            .map(|server| self.find(server).map(Measurement::offsets_per_second));
         let show = |rate: Option<f64>| rate.map_or(String::new(), |rate| format!("{rate:.0}"));
         table.push(cells![
             format!("offsets committed a second, {} a request, {seconds} s", offsets::COMMITTED_COUNT),
@@ -282,35 +288,35 @@ impl report::Report for Report {
             out,
             cells!["commits", "p50, us", "p99, us", "server, of a CPU", "generator", "steal"],
         );
-        for seen in &self.seen {
-            let share = |seconds: f64| 100.0 * seconds * 1e9 / seen.commits.elapsed.max(1) as f64;
+        for result in &self.results {
+            let share = |seconds: f64| 100.0 * seconds * 1e9 / result.commits.elapsed.max(1) as f64;
             table.push(cells![
-                seen.server.name(),
-                seen.commits.quantile(0.5),
-                seen.commits.quantile(0.99),
-                format!("{:.0} %", share(seen.cpu.server)),
-                format!("{:.0} %", share(seen.cpu.generator)),
-                format!("{:.1} %", 100.0 * seen.cpu.steal_share())
+                result.server.name(),
+                result.commits.quantile(0.5),
+                result.commits.quantile(0.99),
+                format!("{:.0} %", share(result.cpu.server)),
+                format!("{:.0} %", share(result.cpu.generator)),
+                format!("{:.1} %", 100.0 * result.cpu.steal_share())
             ]);
         }
         self.run.baseline.put_section(out, self.warm_up().as_slice())
     }
 
     fn figures(&self) -> Option<Value> {
-        let seen = self.seen.iter().map(|seen| {
+        let results = self.results.iter().map(|result| {
             json!({
-                "server": seen.server.name(),
-                "load_ms": seen.load,
-                "start_ms": seen.start,
-                "classic_joins_ms": seen.classic.0,
-                "classic_leaver_ms": seen.classic.1,
-                "consumer_joins_ms": seen.consumer.0,
-                "consumer_leaver_ms": seen.consumer.1,
-                "commits": report::figures(&seen.commits, &seen.cpu),
+                "server": result.server.name(),
+                "load_ms": result.load,
+                "start_ms": result.start,
+                "classic_joins_ms": result.classic.0,
+                "classic_leaver_ms": result.classic.1,
+                "consumer_joins_ms": result.consumer.0,
+                "consumer_leaver_ms": result.consumer.1,
+                "commits": report::figures(&result.commits, &result.cpu),
             })
         });
         Some(
-            json!({ "seen": seen.collect::<Vec<_>>(), "baseline": self.run.baseline.figures(self.warm_up().as_slice()) }),
+            json!({ "seen": results.collect::<Vec<_>>(), "baseline": self.run.baseline.figures(self.warm_up().as_slice()) }),
         )
     }
 }

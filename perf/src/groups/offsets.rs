@@ -18,7 +18,7 @@ use crate::outcome::Outcome;
 use crate::pipe::Pipe;
 use crate::sys::{Epoll, Ready};
 use crate::template::{self, Topic};
-use crate::work::connect;
+use crate::workload::connect;
 
 /// How many partitions a request commits.
 pub const COMMITTED_COUNT: i32 = 100;
@@ -27,7 +27,7 @@ const COMMIT_VERSION: i16 = 9;
 const FETCH_VERSION: i16 = 9;
 const CONNECTION_COUNT: usize = 8;
 const IN_FLIGHT: usize = 5;
-const PATIENCE: u64 = 60 * SECOND;
+const TIMEOUT: u64 = 60 * SECOND;
 
 /// Commits in a closed loop, with one group per connection. The outcome counts offsets as records. Calls
 /// `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
@@ -35,7 +35,7 @@ pub fn commit(
     at: SocketAddr,
     topic: &Topic,
     (warm, counted): (u64, u64),
-    edge: &mut dyn FnMut(bool),
+    on_window: &mut dyn FnMut(bool),
 ) -> io::Result<Outcome> {
     let epoll = Epoll::new()?;
     let connect = |number| Pipe::connect(at, &epoll, number, vec![Vec::new(); IN_FLIGHT]);
@@ -64,7 +64,7 @@ pub fn commit(
     loop {
         let now = clock::now();
         if !is_counting && now >= from {
-            edge(false);
+            on_window(false);
             is_counting = true;
         }
         if now >= end {
@@ -73,8 +73,8 @@ pub fn commit(
         for event in epoll.wait(&mut ready, 100)? {
             let pipe = &mut pipes[event.token()];
             if event.is_readable() {
-                pipe.receive(|slot, answer| {
-                    let mut reader = Reader::new(answer);
+                pipe.receive(|slot, response| {
+                    let mut reader = Reader::new(response);
                     let id = read_response_header(&mut reader, ApiKey::OffsetCommit, COMMIT_VERSION)
                         .map_err(io::Error::other)?;
                     if id != template::correlation_id(&slot.frame) {
@@ -95,17 +95,17 @@ pub fn commit(
         }
     }
     outcome.elapsed = clock::now() - from;
-    edge(true);
+    on_window(true);
     Ok(outcome)
 }
 
 /// Sends FindCoordinator, which creates `__consumer_offsets` if needed, until a coordinator is available.
 pub fn find_coordinator(connection: &mut Connection) -> io::Result<()> {
-    let request = FindCoordinatorRequest { coordinator_keys: vec!["nobody".into()], ..Default::default() };
-    let deadline = clock::now() + PATIENCE;
+    let request = FindCoordinatorRequest { coordinator_keys: vec!["unused".into()], ..Default::default() };
+    let deadline = clock::now() + TIMEOUT;
     loop {
-        let answer = connection.call_highest(&request).map_err(io::Error::other)?;
-        match answer.coordinators.first().map(|found| found.error_code) {
+        let response = connection.call_highest(&request).map_err(io::Error::other)?;
+        match response.coordinators.first().map(|found| found.error_code) {
             Some(0) => return Ok(()),
             other if clock::now() > deadline => {
                 return Err(io::Error::other(format!("there is no coordinator: {other:?}")));
@@ -117,7 +117,7 @@ pub fn find_coordinator(connection: &mut Connection) -> io::Result<()> {
 
 /// Commits every partition of a topic for `groups` groups.
 pub fn commit_all(connection: &mut Connection, topic: &Topic, groups: usize) -> io::Result<()> {
-    (0..groups).try_for_each(|number| commit_topic(connection, &held(number), topic, number as i64))
+    (0..groups).try_for_each(|number| commit_topic(connection, &group_id(number), topic, number as i64))
 }
 
 /// Commits one offset for every partition of a topic.
@@ -137,10 +137,10 @@ pub fn wait_for_offsets(at: SocketAddr, group: &str, count: usize) -> io::Result
         ..Default::default()
     };
     let request = OffsetFetchRequest { groups: vec![group], ..OffsetFetchRequest::default() };
-    let deadline = clock::now() + PATIENCE;
+    let deadline = clock::now() + TIMEOUT;
     loop {
-        let answer = connection.call(&request, FETCH_VERSION).map_err(io::Error::other)?;
-        let group = answer.groups.first().ok_or_else(|| io::Error::other("an answer of no group"))?;
+        let response = connection.call(&request, FETCH_VERSION).map_err(io::Error::other)?;
+        let group = response.groups.first().ok_or_else(|| io::Error::other("an answer of no group"))?;
         let found: usize = group.topics.iter().map(|topic| topic.partitions.len()).sum();
         match ErrorCode::try_from(group.error_code) {
             Ok(ErrorCode::None) if found == count => return Ok(()),
@@ -157,7 +157,7 @@ pub fn wait_for_offsets(at: SocketAddr, group: &str, count: usize) -> io::Result
 
 /// The id of a group that [`commit_all`] creates.
 #[must_use]
-pub fn held(number: usize) -> String {
+pub fn group_id(number: usize) -> String {
     format!("held-{number}")
 }
 
@@ -185,10 +185,12 @@ fn request<'a>(
     }
 }
 
-fn check(answer: &OffsetCommitResponse<'_>) -> io::Result<()> {
-    let mut rows = answer.topics.iter().flat_map(|topic| &topic.partitions);
-    match rows.find(|row| row.error_code != 0) {
-        Some(row) => Err(io::Error::other(format!("a commit was answered with error {}", row.error_code))),
+fn check(response: &OffsetCommitResponse<'_>) -> io::Result<()> {
+    let mut entries = response.topics.iter().flat_map(|topic| &topic.partitions);
+    match entries.find(|entry| entry.error_code != 0) {
+        Some(entry) => {
+            Err(io::Error::other(format!("a commit was answered with error {}", entry.error_code)))
+        }
         None => Ok(()),
     }
 }

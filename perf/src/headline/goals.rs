@@ -34,7 +34,7 @@ pub(super) enum Bound {
 }
 
 /// A goal with the figures of a result.
-pub(super) struct Standing {
+pub(super) struct GoalResult {
     pub goal: Goal,
     own: Option<f64>,
     other: Option<f64>,
@@ -118,7 +118,7 @@ pub(super) const GOALS: [Goal; 24] = [
 pub(super) const FETCH: Goal = goal("One core, hot fetch", Row::Fetch, BYTES, Kafka, AtLeast(f64::NAN));
 
 impl Goal {
-    pub(super) fn standing(self, results: &Results) -> Standing {
+    pub(super) fn evaluate(self, results: &Results) -> GoalResult {
         let own = (self.row, format!("corelog.{}", self.quantity));
         let other = match self.reference {
             Kafka => (self.row, format!("kafka.{}", self.quantity)),
@@ -128,7 +128,7 @@ impl Goal {
         };
         let compiler =
             results.median(other.0, "kafka.compiler_percent").filter(|_| other.1.starts_with("kafka."));
-        Standing {
+        GoalResult {
             goal: self,
             own: results.median(own.0, &own.1),
             other: results.median(other.0, &other.1),
@@ -157,7 +157,7 @@ impl Goal {
     }
 }
 
-impl Standing {
+impl GoalResult {
     pub(super) fn ratio(&self) -> Option<f64> {
         Some(self.own? / self.other?).filter(|ratio| ratio.is_finite() && *ratio > 0.0)
     }

@@ -23,7 +23,7 @@ use kafka_client::signals;
 use crate::clock::{self, SECOND};
 use crate::groups::members::Protocol;
 use crate::idle::{self, Windows};
-use crate::machine::{self, PageCache, Ran};
+use crate::machine::{self, CpuUsage, PageCache};
 use crate::rig::Setup;
 use crate::servers::{DELETE_DELAY, Plan, Server};
 use crate::sys;
@@ -185,7 +185,7 @@ pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<R
     signals::watch();
     let mut cache = run.setup.preheat.then(|| PageCache::new(&run.setup.dir)).transpose()?;
     let (mut failed, mut available_min) = (Vec::new(), available);
-    for (index, (stage, patience)) in STAGES.into_iter().enumerate() {
+    for (index, (stage, timeout)) in STAGES.into_iter().enumerate() {
         let rows = run.rows_of(stage);
         if rows.is_empty() || signals::is_stopped() {
             continue;
@@ -202,7 +202,7 @@ pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<R
         command.args(std::env::args_os().skip(1)).env(STAGE_VARIABLE, format!("{index} {warm_seconds_max}"));
         let mut child = command.spawn()?;
         let scale = (run.rounds as f64 / 3.0).max(1.0) * (run.seconds / 1.25).max(1.0);
-        let deadline = clock::now() + ((patience * scale + warm_seconds_max) * SECOND as f64) as u64;
+        let deadline = clock::now() + ((timeout * scale + warm_seconds_max) * SECOND as f64) as u64;
         let reason = loop {
             available_min = available_min.min(sys::available_size(&disk).unwrap_or(available));
             match child.try_wait() {
@@ -262,7 +262,7 @@ fn measure_idle(run: &Run, recorder: &mut Recorder) {
     const SHARDS: usize = 2;
     let warm = if run.is_quick { SECOND / 4 } else { idle::WARM };
     let windows = Windows { count: run.rounds, seconds: 2.0 * run.seconds, warm };
-    let percents = |ran: Vec<Ran>| ran.into_iter().map(|ran| ran.percent_of(windows.seconds));
+    let percents = |usage: Vec<CpuUsage>| usage.into_iter().map(|usage| usage.percent_of(windows.seconds));
     let mut measure = || {
         let unloaded = Windows { warm: warm / 2, ..windows };
         let (bare, empty) = std::thread::scope(|scope| {

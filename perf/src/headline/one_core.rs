@@ -19,11 +19,11 @@ use crate::clock;
 use crate::compaction;
 use crate::groups::offsets;
 use crate::machine::PageCache;
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, measured};
-use crate::servers::{self, Running, Server};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time};
+use crate::servers::{self, RunningServer, Server};
 use crate::sys::{self, Cpus};
 use crate::transactions;
-use crate::work::{self, Shape, Work, connect, create_topic};
+use crate::workload::{self, Shape, Workload, connect, create_topic};
 
 /// The amount of work in a round.
 #[derive(Clone, Copy)]
@@ -54,7 +54,7 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
     Cpus::one(GENERATOR_CPU).enter()?;
 
     let mut kafka_rows: Vec<Row> =
-        rows.iter().copied().filter(|row| takes(run, *row, Server::Kafka)).collect();
+        rows.iter().copied().filter(|row| is_measured(run, *row, Server::Kafka)).collect();
     let kafka = match kafka_rows.is_empty() {
         true => None,
         false => start(run, Server::Kafka, &baseline_of(Row::Large), None)
@@ -65,27 +65,29 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
 
     for row in rows {
         let mut servers: Vec<Server> =
-            SERVERS.into_iter().filter(|server| takes(run, row, *server)).collect();
-        let mut stand = Stand { run, row, baseline: baseline_of(row), kafka: None };
+            SERVERS.into_iter().filter(|server| is_measured(run, row, *server)).collect();
+        let mut row_servers = RowServers { run, row, baseline: baseline_of(row), kafka: None };
         if let Some(kafka) = kafka.as_ref().filter(|_| kafka_rows.contains(&row)) {
             kafka_rows.retain(|other| *other != row);
             let reserved = WARM_SECONDS_RESERVED * kafka_rows.len() as f64;
             let share = warm_seconds_left / (kafka_rows.len() + 1) as f64;
-            stand.baseline.warm_seconds_max = (warm_seconds_left - reserved).max(share).max(0.0);
-            match warm(kafka, row, &stand.baseline, size, std::mem::take(&mut is_new)) {
+            row_servers.baseline.warm_seconds_max = (warm_seconds_left - reserved).max(share).max(0.0);
+            match warm(kafka, row, &row_servers.baseline, size, std::mem::take(&mut is_new)) {
                 Ok(warmed) => {
                     warm_seconds_left -= warmed.warm_up().map_or(0.0, |warm_up| warm_up.seconds);
-                    recorder.baseline(row, &stand.baseline, &warmed);
-                    stand.kafka = Some(kafka);
+                    recorder.baseline(row, &row_servers.baseline, &warmed);
+                    row_servers.kafka = Some(kafka);
                 }
                 Err(error) => recorder.fail(row, Server::Kafka, &error),
             }
         }
-        servers.retain(|server| *server != Server::Kafka || stand.kafka.is_some());
+        servers.retain(|server| *server != Server::Kafka || row_servers.kafka.is_some());
         if row == Row::Cold {
             for server in servers {
-                let rounds = |running: &Running| cold_rounds(&stand, running, size, cache.as_mut(), recorder);
-                if let Err(error) = stand.with(server, rounds) {
+                let rounds = |running: &RunningServer| {
+                    cold_rounds(&row_servers, running, size, cache.as_mut(), recorder)
+                };
+                if let Err(error) = row_servers.with(server, rounds) {
                     recorder.fail(row, server, &error);
                 }
             }
@@ -99,8 +101,8 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
                         if !std::mem::replace(&mut is_filled, !writes_much) {
                             cache.as_mut().map_or(Ok(()), PageCache::fill)?;
                         }
-                        stand.with(server, |running| {
-                            with_compiler(running, |edge| round(row, running, size, edge))
+                        row_servers.with(server, |running| {
+                            with_compiler(running, |on_window| round(row, running, size, on_window))
                         })
                     });
                 }
@@ -109,10 +111,10 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
         }
         recorder.end(row);
     }
-    kafka.map_or(Ok(()), Running::kill)
+    kafka.map_or(Ok(()), RunningServer::kill)
 }
 
-fn takes(run: &Run, row: Row, server: Server) -> bool {
+fn is_measured(run: &Run, row: Row, server: Server) -> bool {
     run.has(server)
         && match server {
             Server::Bare => matches!(row, Row::Large | Row::Small | Row::Fetch),
@@ -123,16 +125,20 @@ fn takes(run: &Run, row: Row, server: Server) -> bool {
 }
 
 /// The servers of one row.
-struct Stand<'a> {
+struct RowServers<'a> {
     run: &'a Run,
     row: Row,
     baseline: Baseline,
-    kafka: Option<&'a Running>,
+    kafka: Option<&'a RunningServer>,
 }
 
-impl Stand<'_> {
+impl RowServers<'_> {
     /// Runs `measure` on a server without topics, and removes what it wrote.
-    fn with<T>(&self, server: Server, measure: impl FnOnce(&Running) -> io::Result<T>) -> io::Result<T> {
+    fn with<T>(
+        &self,
+        server: Server,
+        measure: impl FnOnce(&RunningServer) -> io::Result<T>,
+    ) -> io::Result<T> {
         if let Some(kafka) = self.kafka.filter(|_| server == Server::Kafka) {
             let result = measure(kafka);
             let cleared = clear(kafka);
@@ -152,7 +158,7 @@ fn start(
     server: Server,
     baseline: &Baseline,
     extra: Option<(&'static str, &str)>,
-) -> io::Result<Running> {
+) -> io::Result<RunningServer> {
     let mut plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;
     baseline.tune(&mut plan);
     super::hasten_deletion(&mut plan);
@@ -165,20 +171,26 @@ fn start(
     server.start(&plan)
 }
 
-fn clear(kafka: &Running) -> io::Result<()> {
-    work::delete_topics(kafka)?.iter().try_for_each(|topic| work::wait_until_removed(kafka, topic))
+fn clear(kafka: &RunningServer) -> io::Result<()> {
+    workload::delete_topics(kafka)?.iter().try_for_each(|topic| workload::wait_until_removed(kafka, topic))
 }
 
 /// Warms Kafka on the workload of `row`. Most of the request path stays compiled from the rows before; if it
 /// `is_new`, small produces and hot fetches are added, which call that path most often.
-fn warm(kafka: &Running, row: Row, baseline: &Baseline, size: Size, is_new: bool) -> io::Result<Warmed> {
+fn warm(
+    kafka: &RunningServer,
+    row: Row,
+    baseline: &Baseline,
+    size: Size,
+    is_new: bool,
+) -> io::Result<Warmed> {
     const COLD_MIB: usize = 512;
     let compacted_mib = size.compacted_mib.min(compaction::WARM_MIB);
     // The compiler works in bursts, and a shorter pass could fall between two.
     let size = Size { seconds: 3.0 * size.seconds, compacted_mib, ..size };
     let cold = || {
         let pace = Pace { read: Some((COLD_MIB << 20) as f64 / (1.5 * size.seconds)), fill: None };
-        beside::one_case(
+        beside::measure_case(
             kafka,
             CASES[2],
             &beside::cold(kafka, COLD_MIB)?,
@@ -203,20 +215,26 @@ fn warm(kafka: &Running, row: Row, baseline: &Baseline, size: Size, is_new: bool
 
 /// Adds the CPU share of Kafka's JIT compiler in the measurement window to the figures.
 fn with_compiler(
-    running: &Running,
+    running: &RunningServer,
     measure: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<Figures>,
 ) -> io::Result<Figures> {
     let mut compiler = Compiler::of(&[running.pid]);
-    let mut figures = measure(&mut |is_end| compiler.on_edge(is_end))?;
+    let mut figures = measure(&mut |is_end| compiler.on_window(is_end))?;
     figures.extend((running.server() == Server::Kafka).then(|| ("compiler_percent", compiler.percent())));
     Ok(figures)
 }
 
-fn round(row: Row, running: &Running, size: Size, edge: &mut dyn FnMut(bool)) -> io::Result<Figures> {
-    let (work, codec) = match row {
-        Row::Java => return java(running, size.java_records, edge),
+fn round(
+    row: Row,
+    running: &RunningServer,
+    size: Size,
+    on_window: &mut dyn FnMut(bool),
+) -> io::Result<Figures> {
+    let (workload, codec) = match row {
+        Row::Java => return java(running, size.java_records, on_window),
         Row::Compaction => {
-            let log = compaction::fill_and_compact(running, compaction::INPUTS[0], size.compacted_mib, edge)?;
+            let log =
+                compaction::fill_and_compact(running, compaction::INPUTS[0], size.compacted_mib, on_window)?;
             return Ok(vec![("mb_per_cpu_s", log.rate()), ("mb_per_s", log.before as f64 / 1e6 / log.took)]);
         }
         Row::Transactions => {
@@ -227,16 +245,16 @@ fn round(row: Row, running: &Running, size: Size, edge: &mut dyn FnMut(bool)) ->
             };
             return Ok(vec![("one_producer_per_s", rate(1)?), ("producers_64_per_s", rate(64)?)]);
         }
-        Row::Small => (Work::Small, None),
-        Row::Fetch => (Work::Fetch, None),
-        Row::Lz4 => (Work::Large, Some(Codec::Lz4)),
-        Row::Zstd => (Work::Large, Some(Codec::Zstd)),
-        _ => (Work::Large, None),
+        Row::Small => (Workload::Small, None),
+        Row::Fetch => (Workload::Fetch, None),
+        Row::Lz4 => (Workload::Large, Some(Codec::Lz4)),
+        Row::Zstd => (Workload::Large, Some(Codec::Zstd)),
+        _ => (Workload::Large, None),
     };
-    let (outcome, cpu) = measured(running, |cpu_edge| {
-        work.run(running.at, size.seconds, &Shape { codec, ..Shape::default() }, &mut |is_end| {
-            cpu_edge(is_end);
-            edge(is_end);
+    let (outcome, cpu) = with_cpu_time(running, |on_cpu_window| {
+        workload.run(running.at, size.seconds, &Shape { codec, ..Shape::default() }, &mut |is_end| {
+            on_cpu_window(is_end);
+            on_window(is_end);
         })
     })?;
     let bytes = if codec.is_some() { outcome.records * VALUE_SIZE as u64 } else { outcome.bytes };
@@ -252,7 +270,7 @@ fn round(row: Row, running: &Running, size: Size, edge: &mut dyn FnMut(bool)) ->
 }
 
 /// Kafka's own producer writes `records`, and then its consumer reads them; both with their default configs.
-fn java(running: &Running, records: u64, edge: &mut dyn FnMut(bool)) -> io::Result<Figures> {
+fn java(running: &RunningServer, records: u64, on_window: &mut dyn FnMut(bool)) -> io::Result<Figures> {
     let mut connection = connect(running.at)?;
     let topic = create_topic(&mut connection, "java", 4)?;
     offsets::find_coordinator(&mut connection)?;
@@ -268,10 +286,10 @@ fn java(running: &Running, records: u64, edge: &mut dyn FnMut(bool)) -> io::Resu
         let cpu = sys::cpu_seconds(running.pid)? - before - idle * clock::seconds_since(begin);
         io::Result::Ok((output, cpu * 1e9 / (records * VALUE_SIZE as u64) as f64))
     };
-    edge(false);
+    on_window(false);
     let (_, producer) = tool("producer-perf-test", &format!("--record-size {VALUE_SIZE} --throughput -1"))?;
     let (output, consumer) = tool("consumer-perf-test", &format!("--group {}", topic.name))?;
-    edge(true);
+    on_window(true);
     // Both tools exit with 0 after errors. The fifth column is the number of records consumed.
     let consumed = output.lines().find_map(|line| line.split(", ").nth(4)?.parse::<u64>().ok());
     if consumed.is_none_or(|consumed| consumed < records) {
@@ -285,7 +303,7 @@ fn java(running: &Running, records: u64, edge: &mut dyn FnMut(bool)) -> io::Resu
 }
 
 /// Measures the share of a CPU that the idle server uses.
-fn idle_share(running: &Running) -> io::Result<f64> {
+fn idle_share(running: &RunningServer) -> io::Result<f64> {
     let (begin, before) = (clock::now(), sys::cpu_seconds(running.pid)?);
     std::thread::sleep(Duration::from_millis(250));
     Ok((sys::cpu_seconds(running.pid)? - before) / clock::seconds_since(begin))
@@ -293,8 +311,8 @@ fn idle_share(running: &Running) -> io::Result<f64> {
 
 /// All rounds of one server, on the same topic, which is evicted before each.
 fn cold_rounds(
-    stand: &Stand<'_>,
-    running: &Running,
+    row_servers: &RowServers<'_>,
+    running: &RunningServer,
     size: Size,
     mut cache: Option<&mut PageCache>,
     recorder: &mut Recorder,
@@ -302,23 +320,23 @@ fn cold_rounds(
     let server = running.server();
     let readers = beside::cold(running, size.cold_mib)?;
     let kafka_rate = recorder.median(Row::Cold, "kafka.read_mb_per_s").map(|rate| rate * 1e6);
-    let mut case = |case, read, edge: &mut dyn FnMut(bool)| {
+    let mut case = |case, read, on_window: &mut dyn FnMut(bool)| {
         let pace = Pace { read, fill: None };
-        beside::one_case(running, case, &readers, pace, size.seconds, cache.as_deref_mut(), edge)
+        beside::measure_case(running, case, &readers, pace, size.seconds, cache.as_deref_mut(), on_window)
     };
-    for _ in 0..stand.run.rounds {
+    for _ in 0..row_servers.run.rounds {
         recorder.round(Row::Cold, server, || {
-            with_compiler(running, |edge| {
-                let (mut beside, cpu) = case(CASES[2], None, edge)?;
+            with_compiler(running, |on_window| {
+                let (mut beside, cpu) = case(CASES[2], None, on_window)?;
                 let busy_share = 1e9 * cpu.server / beside.small.elapsed as f64;
                 let mut figures =
                     vec![("read_mb_per_s", beside.read_rate / 1e6), ("server_percent", 100.0 * busy_share)];
                 if server == Server::Corelog {
-                    let (quiet, _) = case(CASES[0], None, edge)?;
+                    let (quiet, _) = case(CASES[0], None, on_window)?;
                     figures.push(("quiet_p99_ms", quiet.small.quantile(0.99) as f64 / 1e3));
                     if kafka_rate.is_some() {
                         figures.push(("unpaced_p99_ms", beside.small.quantile(0.99) as f64 / 1e3));
-                        (beside, _) = case(CASES[2], kafka_rate, edge)?;
+                        (beside, _) = case(CASES[2], kafka_rate, on_window)?;
                         figures.push(("paced_read_mb_per_s", beside.read_rate / 1e6));
                     }
                 }
@@ -336,7 +354,7 @@ fn cold_rounds(
 
 /// Grows the pools from [`baseline::ONE_CORE`] to `tuning`, without a restart that would lose the warm-up.
 /// Kafka lets a pool at most double at once, and rejects a step until it has applied the previous step.
-fn grow_thread_pools(kafka: &Running, tuning: Tuning) -> io::Result<()> {
+fn grow_thread_pools(kafka: &RunningServer, tuning: Tuning) -> io::Result<()> {
     let mut connection = connect(kafka.at)?;
     let count = |tuning: Tuning, key| tuning.iter().find(|(name, _)| *name == key)?.1.parse::<u32>().ok();
     for key in ["num.network.threads", "num.io.threads"] {
@@ -347,7 +365,7 @@ fn grow_thread_pools(kafka: &Running, tuning: Tuning) -> io::Result<()> {
             threads = wanted.min(2 * threads);
             let mut set = || {
                 std::thread::sleep(Duration::from_millis(100));
-                work::set_config(&mut connection, (work::BROKER, "1"), key, &threads.to_string())
+                workload::set_config(&mut connection, (workload::BROKER, "1"), key, &threads.to_string())
             };
             (0..50).fold(set(), |result, _| result.or_else(|_| set()))?;
         }

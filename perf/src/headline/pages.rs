@@ -10,7 +10,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::goals::{self, Bound, FETCH, GOALS, Reference, Standing, number};
+use super::goals::{self, Bound, FETCH, GOALS, GoalResult, Reference, number};
 use super::results::Results;
 use super::{ROWS, Row, plot};
 use crate::baseline::COMPILER_PERCENT_MAX;
@@ -66,19 +66,19 @@ fn quoted(text: &str) -> String {
     format!("`{}`", text.replace('`', "'").replace(['\n', '\r'], " "))
 }
 
-fn against_kafka(results: &Results) -> Vec<Standing> {
+fn against_kafka(results: &Results) -> Vec<GoalResult> {
     let goals = GOALS.into_iter().map(|goal| if goal.row == Row::Fetch { FETCH } else { goal });
-    goals.filter(|goal| goal.reference == Reference::Kafka).map(|goal| goal.standing(results)).collect()
+    goals.filter(|goal| goal.reference == Reference::Kafka).map(|goal| goal.evaluate(results)).collect()
 }
 
-fn ratio_of(standing: &Standing) -> String {
-    standing
+fn ratio_of(result: &GoalResult) -> String {
+    result
         .ratio()
-        .map_or(String::new(), |ratio| goals::ratio(ratio) + if standing.is_kafka_cold { " †" } else { "" })
+        .map_or(String::new(), |ratio| goals::ratio(ratio) + if result.is_kafka_cold { " †" } else { "" })
 }
 
-fn put_cold_note(out: &mut String, standings: &[Standing]) -> fmt::Result {
-    if standings.iter().any(|standing| standing.is_kafka_cold && standing.ratio().is_some()) {
+fn put_cold_note(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
+    if goal_results.iter().any(|result| result.is_kafka_cold && result.ratio().is_some()) {
         writeln!(
             out,
             "\n† Kafka's JIT compiler used {COMPILER_PERCENT_MAX} % of a core or more in these rounds, which favours Corelog."
@@ -91,34 +91,34 @@ fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
     let goals = GOALS
         .into_iter()
         .flat_map(|goal| (goal.row == Row::Fetch).then_some(FETCH).into_iter().chain([goal]));
-    let standings: Vec<Standing> = goals.map(|goal| goal.standing(results)).collect();
+    let goal_results: Vec<GoalResult> = goals.map(|goal| goal.evaluate(results)).collect();
     // Large produces need to meet only one of their two goals.
-    let is_large_met = standings.iter().any(|it| it.goal.row == Row::Large && it.is_met() == Some(true));
+    let is_large_met = goal_results.iter().any(|it| it.goal.row == Row::Large && it.is_met() == Some(true));
     let mut table =
         Table::begin(out, cells!["Workload", "Corelog", "Compared with", "Ratio", "Goal", "Result"]);
     let mut title = "";
-    for standing in &standings {
-        let (goal, [own, other]) = (standing.goal, standing.figures());
-        let mut verdict = match standing.is_met() {
+    for result in &goal_results {
+        let (goal, [own, other]) = (result.goal, result.figures());
+        let mut verdict = match result.is_met() {
             Some(true) => "met",
             Some(false) if goal.row == Row::Large && is_large_met => "missed; one of the two is enough",
             Some(false) => "**missed**",
-            None if standing.ratio().is_some() => "",
+            None if result.ratio().is_some() => "",
             None if results.row(goal.row)["state"] == "skipped" => "skipped",
             None => "not measured",
         }
         .to_owned();
-        if standing.is_met().is_some() && standing.rounds < ROUNDS_MIN {
-            write!(verdict, " ({} of {ROUNDS_MIN} rounds)", standing.rounds)?;
+        if result.is_met().is_some() && result.rounds < ROUNDS_MIN {
+            write!(verdict, " ({} of {ROUNDS_MIN} rounds)", result.rounds)?;
         }
         let bound = if matches!(goal.bound, Bound::AtLeast(_)) { "≥" } else { "≤" };
         let limit = goal.limit().map_or(String::new(), |limit| format!("{bound} {}", goals::ratio(limit)));
         let is_repeated = std::mem::replace(&mut title, goal.title) == goal.title;
         let (title, own) = if is_repeated { ("", "") } else { (goal.title, own.as_str()) };
         let other = format!("{}{}{other}", goal.reference_name(), if other.is_empty() { "" } else { ": " });
-        table.push(cells![title, own, other, ratio_of(standing), limit, verdict]);
+        table.push(cells![title, own, other, ratio_of(result), limit, verdict]);
     }
-    put_cold_note(out, &standings)?;
+    put_cold_note(out, &goal_results)?;
     put_probe(out, results)?;
     put_conditions(out, results)
 }
@@ -221,13 +221,13 @@ fn put_readme(out: &mut String, results: &Results) -> fmt::Result {
         "![How many times better than Kafka Corelog is in each workload](perf/results/headline.svg)\n"
     )?;
     let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Ratio"]);
-    let mut standings = against_kafka(results);
-    standings.retain(|standing| README_ROWS.contains(&standing.goal.row) && standing.ratio().is_some());
-    for standing in &standings {
-        let [own, other] = standing.figures();
-        table.push(cells![standing.goal.title, own, other, ratio_of(standing)]);
+    let mut goal_results = against_kafka(results);
+    goal_results.retain(|result| README_ROWS.contains(&result.goal.row) && result.ratio().is_some());
+    for result in &goal_results {
+        let [own, other] = result.figures();
+        table.push(cells![result.goal.title, own, other, ratio_of(result)]);
     }
-    put_cold_note(out, &standings)
+    put_cold_note(out, &goal_results)
 }
 
 fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn table_gives_each_goal_with_its_verdict_and_what_limits_it() {
+    fn goals_table_has_each_verdict_and_its_caveats() {
         let text = figures(&results());
         for expected in [
             "| Three replicas, 16 MB/s for 5 minutes: p99 | 3 ms | Kafka: 600 ms | 1/200 | ≤ 1/100 | met |\n\

@@ -3,7 +3,7 @@
 
 use std::fmt::{self, Write};
 
-use super::goals::{Standing, number};
+use super::goals::{GoalResult, number};
 
 const WIDTH: usize = 820;
 const TOP: usize = 58;
@@ -14,11 +14,11 @@ const AXIS_LENGTH: f64 = 420.0;
 const TICKS: [f64; 13] = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1000.0];
 
 /// Results without a ratio are left out.
-pub(super) fn put_svg(out: &mut String, standings: &[Standing]) -> fmt::Result {
+pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     let bars: Vec<_> =
-        standings.iter().filter_map(|it| Some((it, it.goal.times_better(it.ratio()?)))).collect();
-    let goal_of = |standing: &Standing| standing.goal.limit().map(|limit| standing.goal.times_better(limit));
-    let values = bars.iter().flat_map(|(standing, times)| [Some(*times), goal_of(standing)]).flatten();
+        goal_results.iter().filter_map(|it| Some((it, it.goal.times_better(it.ratio()?)))).collect();
+    let goal_of = |result: &GoalResult| result.goal.limit().map(|limit| result.goal.times_better(limit));
+    let values = bars.iter().flat_map(|(result, times)| [Some(*times), goal_of(result)]).flatten();
     let (low, high) = values.fold((1.0_f64, 2.0_f64), |(low, high), value| (low.min(value), high.max(value)));
     let x = |value: f64| LEFT + AXIS_LENGTH * (value / low).ln() / (high / low).ln();
     let bottom = TOP + LINE_HEIGHT * bars.len();
@@ -40,7 +40,7 @@ pub(super) fn put_svg(out: &mut String, standings: &[Standing]) -> fmt::Result {
             bottom + 16
         )?;
     }
-    for (line, (standing, times)) in bars.iter().enumerate() {
+    for (line, (result, times)) in bars.iter().enumerate() {
         let y = TOP + LINE_HEIGHT * line + 5;
         let (from, to) = (x(times.min(1.0)), x(times.max(1.0)));
         let colour = if *times < 1.0 { "#d1600f" } else { "#2f7ed8" };
@@ -49,17 +49,17 @@ pub(super) fn put_svg(out: &mut String, standings: &[Standing]) -> fmt::Result {
             r#"<text x="{}" y="{}" text-anchor="end">{}</text>"#,
             LEFT - 10.0,
             y + 13,
-            standing.goal.title
+            result.goal.title
         )?;
         writeln!(
             out,
             r#"<rect x="{from:.1}" y="{y}" width="{:.1}" height="16" fill="{colour}"/>"#,
             to - from
         )?;
-        if let Some(goal) = goal_of(standing) {
+        if let Some(goal) = goal_of(result) {
             writeln!(out, r##"<path d="M{:.1} {}v22" stroke="#1f2328" stroke-width="2"/>"##, x(goal), y - 3)?;
         }
-        let label = number(*times) + if standing.is_kafka_cold { " †" } else { "" };
+        let label = number(*times) + if result.is_kafka_cold { " †" } else { "" };
         writeln!(
             out,
             r#"<text x="{}" y="{}" font-weight="bold">{label}</text>"#,
@@ -67,7 +67,7 @@ pub(super) fn put_svg(out: &mut String, standings: &[Standing]) -> fmt::Result {
             y + 13
         )?;
     }
-    let is_any_cold = bars.iter().any(|(standing, _)| standing.is_kafka_cold);
+    let is_any_cold = bars.iter().any(|(result, _)| result.is_kafka_cold);
     let cold = if is_any_cold { " † Kafka was still compiling, which favours Corelog." } else { "" };
     writeln!(
         out,

@@ -6,13 +6,13 @@ use std::io;
 use super::loop_device::LoopDevice;
 use super::results::{Figures, Recorder};
 use super::{Row, Run, Stage};
-use crate::absence::Watch;
 use crate::baseline::{self, Baseline, Compiler};
 use crate::cluster::Cluster;
 use crate::cluster::replicated::{LARGE, SMALL};
 use crate::cluster::steady::{Steady, Window};
 use crate::machine::PageCache;
 use crate::outcome::Outcome;
+use crate::pauses::PauseProbe;
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::servers::Server;
 use crate::sys;
@@ -108,7 +108,7 @@ fn start(setup: &Setup, server: Server, baseline: &Baseline) -> io::Result<Clust
 
 /// The small requests are not measured. They make the request path hot enough for the JIT compiler.
 fn warm_pass(cluster: &Cluster, baseline: &Baseline) -> io::Result<()> {
-    let seconds = baseline.work_seconds(3);
+    let seconds = baseline.workload_seconds(3);
     let results = [
         SMALL.run(cluster, seconds).map(drop),
         LARGE.run(cluster, seconds).map(drop),
@@ -125,9 +125,9 @@ fn warm_pass(cluster: &Cluster, baseline: &Baseline) -> io::Result<()> {
 
 fn saturated(cluster: &Cluster, seconds: f64) -> io::Result<Figures> {
     with_compiler(cluster, || {
-        let watch = Watch::start(&[SERVER_CPU, GENERATOR_CPU]);
+        let probe = PauseProbe::start(&[SERVER_CPU, GENERATOR_CPU]);
         let (outcome, cpu) = LARGE.run(cluster, seconds)?;
-        let mut figures = latencies(&outcome, watch.end().ok().map(|watched| watched.late_p99_us));
+        let mut figures = latencies(&outcome, probe.end().ok().map(|probed| probed.late_p99_us));
         figures.extend([
             ("mb_per_s", outcome.megabytes_per_second()),
             ("steal_percent", 100.0 * cpu.steal_share()),

@@ -21,13 +21,13 @@ use crate::baseline::{Baseline, REMOVAL, WarmUp, Warmed};
 use crate::endpoint::Endpoint;
 use crate::machine::{self, PageCache};
 use crate::produce;
-use crate::report::Frame;
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port, measured};
-use crate::servers::{self, Running, Server};
+use crate::report::RunInfo;
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port, with_cpu_time};
+use crate::servers::{self, RunningServer, Server};
 use crate::side_by_side::Sample;
 use crate::sys::Cpus;
 use crate::template::{Batch, ProduceFrame};
-use crate::work::{self, Shape, Work, create_topic};
+use crate::workload::{self, Shape, Workload, create_topic};
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -43,7 +43,7 @@ pub struct Run {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
     /// `None` without Corelog.
     idle: Option<IdleMemory>,
@@ -61,15 +61,15 @@ struct IdleMemory {
 }
 
 /// A broker with a TLS listener.
-struct Subject {
-    running: Running,
+struct TestedBroker {
+    running: RunningServer,
     warmed: Warmed,
     address: String,
     /// The client's properties.
     props: Props,
 }
 
-const WORKS: [Work; 2] = [Work::Large, Work::Fetch];
+const WORKLOADS: [Workload; 2] = [Workload::Large, Workload::Fetch];
 const PROTOCOL: &str = "TLSv1.3";
 /// The first choice of both brokers.
 const CIPHER_SUITE: &str = "TLS_AES_256_GCM_SHA384";
@@ -80,28 +80,22 @@ const IDLE_WARMING_COUNT: usize = 100;
 
 pub fn measure(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    let frame = setup.begin()?;
-    let mut report = Report {
-        frame,
-        run: run.clone(),
-        idle: None,
-        storms: Vec::new(),
-        warm_up: None,
-        samples: Vec::new(),
-    };
+    let info = setup.begin()?;
+    let mut report =
+        Report { info, run: run.clone(), idle: None, storms: Vec::new(), warm_up: None, samples: Vec::new() };
     let certificate = make_key_store(&setup.dir)?;
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;
 
     let mut subjects = Vec::new();
     if setup.servers.contains(&Server::Corelog) {
-        let corelog = Subject::start(run, Server::Corelog, &certificate)?;
+        let corelog = TestedBroker::start(run, Server::Corelog, &certificate)?;
         report.idle = Some(idle_memory(&corelog, run.idle_count)?);
         report.storms = storm::measure(run, &corelog)?;
         subjects.push(corelog);
     }
     if setup.servers.contains(&Server::Kafka) {
-        subjects.push(Subject::start(run, Server::Kafka, &certificate)?);
+        subjects.push(TestedBroker::start(run, Server::Kafka, &certificate)?);
     }
 
     for round in 0..run.rounds {
@@ -109,20 +103,20 @@ pub fn measure(run: &Run) -> io::Result<Report> {
             let (running, at) = (&subject.running, subject.endpoint()?);
             let server = running.server();
             cache.as_mut().map_or(Ok(()), PageCache::fill)?;
-            for work in WORKS {
-                let (outcome, cpu) = measured(running, |edge| {
-                    work.run(&at, run.seconds, &Shape::default(), &mut subject.warmed.along_with(edge))
+            for workload in WORKLOADS {
+                let (outcome, cpu) = with_cpu_time(running, |on_window| {
+                    workload.run(&at, run.seconds, &Shape::default(), &mut subject.warmed.wrap(on_window))
                 })?;
-                let sample = Sample { server, work, round, outcome, cpu };
+                let sample = Sample { server, workload, round, outcome, cpu };
                 println!("{}", sample.line());
                 report.samples.push(sample);
             }
-            work::delete_topics(running)?;
+            workload::delete_topics(running)?;
             std::thread::sleep(REMOVAL);
         }
         subjects.reverse();
     }
-    for Subject { running, warmed, .. } in subjects {
+    for TestedBroker { running, warmed, .. } in subjects {
         report.warm_up = report.warm_up.or(warmed.warm_up());
         running.kill()?;
     }
@@ -141,7 +135,7 @@ fn make_key_store(dir: &Path) -> io::Result<String> {
     Ok(certificate)
 }
 
-impl Subject {
+impl TestedBroker {
     fn start(run: &Run, server: Server, certificate: &str) -> io::Result<Self> {
         let mut plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;
         let port = free_port()?;
@@ -159,7 +153,7 @@ impl Subject {
         let running = server.start(&plan)?;
         let address = format!("127.0.0.1:{port}");
         let props: Props = props.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-        let warmed = run.baseline.warm(&running, &Endpoint::new(&address, &props)?, &WORKS)?;
+        let warmed = run.baseline.warm(&running, &Endpoint::new(&address, &props)?, &WORKLOADS)?;
         Ok(Self { running, warmed, address, props })
     }
 
@@ -169,7 +163,7 @@ impl Subject {
     }
 }
 
-fn idle_memory(subject: &Subject, count: usize) -> io::Result<IdleMemory> {
+fn idle_memory(subject: &TestedBroker, count: usize) -> io::Result<IdleMemory> {
     bench::raise_open_files_limit();
     let topic = create_topic(&mut subject.endpoint()?.connect()?, "idle", 1)?;
     let request = ProduceFrame::new(&topic, 0, &Batch::of_size(IDLE_PRODUCE_SIZE));

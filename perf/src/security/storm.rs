@@ -8,15 +8,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
-use super::{Run, Subject};
+use super::{Run, TestedBroker};
 use crate::clock::{self, SECOND};
 use crate::machine::CpuTime;
 use crate::outcome::Outcome;
-use crate::produce::{self, Producing, Until};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, measured};
+use crate::produce::{self, ProduceLoad, Until};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time};
 use crate::sys::{self, Cpus};
 use crate::template::Batch;
-use crate::work::create_topic;
+use crate::workload::create_topic;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Case {
@@ -56,10 +56,10 @@ impl Case {
 }
 
 /// Leaves the whole node on the server's CPU.
-pub(super) fn measure(run: &Run, subject: &Subject) -> io::Result<Vec<Sample>> {
+pub(super) fn measure(run: &Run, subject: &TestedBroker) -> io::Result<Vec<Sample>> {
     let at = subject.endpoint()?;
     let counted = (run.seconds * SECOND as f64) as u64;
-    let load = Producing {
+    let load = ProduceLoad {
         topic: create_topic(&mut at.connect()?, "probe", 4)?,
         at,
         batch: Batch::new(1, 100),
@@ -83,7 +83,7 @@ pub(super) fn measure(run: &Run, subject: &Subject) -> io::Result<Vec<Sample>> {
     Ok(samples)
 }
 
-fn sample(case: Case, subject: &Subject, load: &Producing, rate: f64) -> io::Result<Sample> {
+fn sample(case: Case, subject: &TestedBroker, load: &ProduceLoad, rate: f64) -> io::Result<Sample> {
     let clients_count = if case == Case::Quiet { 0 } else { CLIENTS_COUNT };
     let (begin, is_over) = (clock::now(), &AtomicBool::new(false));
     let client = move |first: usize| {
@@ -102,8 +102,11 @@ fn sample(case: Case, subject: &Subject, load: &Producing, rate: f64) -> io::Res
     std::thread::scope(|scope| {
         let clients: Vec<_> = (0..clients_count).map(|first| scope.spawn(move || client(first))).collect();
         let probed = join(scope.spawn(|| {
-            let has_priority = sys::go_first().is_ok();
-            Ok((has_priority, measured(&subject.running, |edge| produce::run_sleeping(load, edge))?))
+            let has_priority = sys::set_realtime_priority().is_ok();
+            Ok((
+                has_priority,
+                with_cpu_time(&subject.running, |on_window| produce::run_sleeping(load, on_window))?,
+            ))
         }));
         is_over.store(true, Ordering::Relaxed);
         let target_rate = (clients_count > 0).then_some(rate);

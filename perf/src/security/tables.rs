@@ -5,13 +5,13 @@ use std::fmt::{self, Write};
 use serde_json::{Value, json};
 
 use super::storm::{self, CASES, Case, PROBE_CONNECTIONS, PROBE_RATE};
-use super::{CIPHER_SUITE, IDLE_PRODUCE_SIZE, IDLE_WARMING_COUNT, PROTOCOL, Report, WORKS};
+use super::{CIPHER_SUITE, IDLE_PRODUCE_SIZE, IDLE_WARMING_COUNT, PROTOCOL, Report, WORKLOADS};
 use crate::clock::SECOND;
-use crate::report::{self, Frame, median, met, range, sorted};
+use crate::report::{self, RunInfo, median, met, range, sorted};
 use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Server};
 use crate::side_by_side::Sample;
 use crate::table::{Table, cells};
-use crate::work::Work;
+use crate::workload::Workload;
 
 const THROUGHPUT_RATIO_MIN: f64 = 3.0;
 const P99_RATIO_MAX: f64 = 2.0;
@@ -28,8 +28,14 @@ fn broker_percent(sample: &Sample) -> f64 {
 }
 
 impl Report {
-    fn values(&self, server: Server, work: Work, value: impl Fn(&Sample) -> f64) -> Vec<f64> {
-        sorted(self.samples.iter().filter(|it| it.server == server && it.work == work).map(value).collect())
+    fn values(&self, server: Server, workload: Workload, value: impl Fn(&Sample) -> f64) -> Vec<f64> {
+        sorted(
+            self.samples
+                .iter()
+                .filter(|it| it.server == server && it.workload == workload)
+                .map(value)
+                .collect(),
+        )
     }
 
     fn put_throughput(&self, out: &mut String) -> fmt::Result {
@@ -52,12 +58,12 @@ impl Report {
             ],
         );
         let raw = |sample: &Sample| sample.outcome.megabytes_per_second();
-        for work in WORKS {
+        for workload in WORKLOADS {
             for server in [Server::Corelog, Server::Kafka] {
                 let percents = [
-                    self.values(server, work, broker_percent),
-                    self.values(server, work, |sample| 100.0 * sample.generator_share()),
-                    self.values(server, work, |sample| 100.0 * sample.cpu.steal_share()),
+                    self.values(server, workload, broker_percent),
+                    self.values(server, workload, |sample| 100.0 * sample.generator_share()),
+                    self.values(server, workload, |sample| 100.0 * sample.cpu.steal_share()),
                 ];
                 let [Some(broker), Some(generator), Some(steal)] = percents.map(|it| median(&it)) else {
                     continue;
@@ -69,10 +75,10 @@ impl Report {
                     (false, false) => "neither CPU was full",
                 };
                 table.push(cells![
-                    work.title(),
+                    workload.title(),
                     server.name(),
-                    range(&self.values(server, work, raw)),
-                    range(&self.values(server, work, megabytes_per_cpu_second)),
+                    range(&self.values(server, workload, raw)),
+                    range(&self.values(server, workload, megabytes_per_cpu_second)),
                     format!("{broker:.0} %"),
                     format!("{generator:.0} %"),
                     format!("{steal:.1} %"),
@@ -80,11 +86,12 @@ impl Report {
                 ]);
             }
         }
-        let ratio = |work, value: fn(&Sample) -> f64| {
-            let [corelog, kafka] = [Server::Corelog, Server::Kafka].map(|it| self.values(it, work, value));
+        let ratio = |workload, value: fn(&Sample) -> f64| {
+            let [corelog, kafka] =
+                [Server::Corelog, Server::Kafka].map(|it| self.values(it, workload, value));
             Some(median(&corelog)? / median(&kafka)?)
         };
-        let (Some(warm_up), Some(_)) = (self.warm_up, ratio(WORKS[0], raw)) else { return Ok(()) };
+        let (Some(warm_up), Some(_)) = (self.warm_up, ratio(WORKLOADS[0], raw)) else { return Ok(()) };
         writeln!(out)?;
         let mut table = Table::begin(
             out,
@@ -95,12 +102,14 @@ impl Report {
                 "met?"
             ],
         );
-        for work in WORKS {
-            if let (Some(raw), Some(per_core)) = (ratio(work, raw), ratio(work, megabytes_per_cpu_second)) {
+        for workload in WORKLOADS {
+            if let (Some(raw), Some(per_core)) =
+                (ratio(workload, raw), ratio(workload, megabytes_per_cpu_second))
+            {
                 let is_met = per_core >= THROUGHPUT_RATIO_MIN;
                 let verdict =
                     if is_met && !warm_up.is_complete() { "Kafka was not fully warmed" } else { met(is_met) };
-                table.push(cells![work.title(), format!("{raw:.2}"), format!("{per_core:.2}"), verdict]);
+                table.push(cells![workload.title(), format!("{raw:.2}"), format!("{per_core:.2}"), verdict]);
             }
         }
         Ok(())
@@ -164,8 +173,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "TLS";
     const FILE_STEM: &'static str = "security";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> fmt::Result {
@@ -234,7 +243,7 @@ mod tests {
     fn throughput(server: Server, megabytes: u64, broker: f64, generator: f64) -> Sample {
         let outcome = Outcome { elapsed: SECOND, bytes: megabytes * 1_000_000, ..Outcome::default() };
         let cpu = CpuTime { server: broker, generator, ..CpuTime::default() };
-        Sample { server, work: Work::Large, round: 0, outcome, cpu }
+        Sample { server, workload: Workload::Large, round: 0, outcome, cpu }
     }
 
     fn storm(case: Case, p99_us: u64, handshakes: u64) -> storm::Sample {
@@ -259,7 +268,7 @@ mod tests {
         let warm_up =
             WarmUp { seconds: 60.0, passes: 6, compiler_percent: 3.0, measured_compiler_percent: 1.0 };
         let mut report = Report {
-            frame: Frame::new(Path::new("."), ""),
+            info: RunInfo::new(Path::new("."), ""),
             run: Run { setup, baseline, rounds: 1, seconds: 1.0, handshake_rate: 500.0, idle_count: 10 },
             idle: Some(IdleMemory { after_handshake: 9.0, after_produce: 17.0 }),
             storms: vec![

@@ -67,10 +67,10 @@ impl Shape {
 
 /// Makes `request` the next one of its session, which accepts the records of `response`. Returns their count.
 pub fn accept(request: &mut ShareFetchRequest<'_>, response: &ShareFetchResponse<'_>) -> io::Result<u64> {
-    let rows = response.responses.iter().flat_map(|topic| &topic.partitions);
-    let mut codes = rows
+    let entries = response.responses.iter().flat_map(|topic| &topic.partitions);
+    let mut codes = entries
         .clone()
-        .flat_map(|row| [row.error_code, row.acknowledge_error_code])
+        .flat_map(|entry| [entry.error_code, entry.acknowledge_error_code])
         .chain([response.error_code]);
     if let Some(code) = codes.find(|code| *code != 0) {
         return Err(io::Error::other(format!("a ShareFetch failed with error {code}")));
@@ -78,15 +78,15 @@ pub fn accept(request: &mut ShareFetchRequest<'_>, response: &ShareFetchResponse
     request.share_session_epoch += 1;
     let (partitions, mut count) = (&mut request.topics[0].partitions, 0);
     partitions.iter_mut().for_each(|partition| partition.acknowledgement_batches.clear());
-    for row in rows {
-        for range in &row.acquired_records {
+    for entry in entries {
+        for range in &entry.acquired_records {
             let (first_offset, last_offset) = (range.first_offset, range.last_offset);
             if range.delivery_count != 1 {
                 return Err(io::Error::other(format!("offset {first_offset} was delivered again")));
             }
             count += (last_offset - first_offset + 1) as u64;
             let batch = AcknowledgementBatch { first_offset, last_offset, acknowledge_types: vec![ACCEPT] };
-            partitions[row.partition_index as usize].acknowledgement_batches.push(batch);
+            partitions[entry.partition_index as usize].acknowledgement_batches.push(batch);
         }
     }
     Ok(count)
@@ -192,7 +192,7 @@ impl Consumers {
                 .responses
                 .iter()
                 .flat_map(|topic| &topic.partitions)
-                .for_each(|row| on_records(&row.records));
+                .for_each(|entry| on_records(&entry.records));
             count = accept(request, &response)?;
             Ok(())
         })?;

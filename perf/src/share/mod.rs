@@ -19,15 +19,15 @@ use serde_json::{Value, json};
 use crate::baseline::{Baseline, WarmUp};
 use crate::clock::{self, SECOND};
 use crate::machine;
-use crate::produce::{self, Producing, Until};
-use crate::report::{self, Frame};
+use crate::produce::{self, ProduceLoad, Until};
+use crate::report::{self, RunInfo};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
-use crate::servers::{Running, Server};
+use crate::servers::{RunningServer, Server};
 use crate::sys::{self, Cpus};
 use crate::table::{Table, cells};
 use crate::template::{Batch, Topic};
-use crate::transactions::{of_code, persist};
-use crate::work::{connect, create_topic};
+use crate::transactions::{check_code, retry};
+use crate::workload::{connect, create_topic};
 use consumers::{Consumers, Shape};
 
 #[derive(Clone, Debug)]
@@ -44,7 +44,7 @@ pub struct Run {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
     samples: Vec<Sample>,
     idle_bytes: Option<f64>,
@@ -81,9 +81,9 @@ const DRAINS: [(&str, Shape); 3] = [
 ];
 
 pub fn compare(run: &Run) -> io::Result<Report> {
-    let frame = run.setup.begin()?;
+    let info = run.setup.begin()?;
     let mut report =
-        Report { frame, run: run.clone(), samples: Vec::new(), idle_bytes: None, warm_ups: Vec::new() };
+        Report { info, run: run.clone(), samples: Vec::new(), idle_bytes: None, warm_ups: Vec::new() };
     Cpus::one(GENERATOR_CPU).enter()?;
     for server in run.setup.brokers() {
         let running = start(run, server)?;
@@ -97,7 +97,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         // first pass.
         round(run, &running, &backlog, 0.1)?;
         let mut warmed = run.baseline.warm_on(&[&running], || {
-            round(run, &running, &backlog, run.baseline.work_seconds(DRAINS.len() + 1).min(run.seconds))
+            round(run, &running, &backlog, run.baseline.workload_seconds(DRAINS.len() + 1).min(run.seconds))
                 .map(drop)
         })?;
         for _ in 0..run.rounds {
@@ -118,7 +118,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     Ok(report)
 }
 
-fn start(run: &Run, server: Server) -> io::Result<Running> {
+fn start(run: &Run, server: Server) -> io::Result<RunningServer> {
     let mut plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;
     run.baseline.tune(&mut plan);
     let keys = ["share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"];
@@ -126,47 +126,47 @@ fn start(run: &Run, server: Server) -> io::Result<Running> {
     server.start(&plan)
 }
 
-fn discard(running: Running) -> io::Result<()> {
+fn discard(running: RunningServer) -> io::Result<()> {
     let dir = running.plan().dir.clone();
     running.kill()?;
     fs::remove_dir_all(dir)
 }
 
 /// Creates a topic with `batches_count` batches in each partition.
-fn fill(running: &Running, partitions: i32, batch: Batch, batches_count: u64) -> io::Result<Topic> {
+fn fill(running: &RunningServer, partitions: i32, batch: Batch, batches_count: u64) -> io::Result<Topic> {
     let topic = create_topic(&mut connect(running.at)?, "share", partitions)?;
     let (at, connections, until) = (running.at.into(), partitions as usize, Until::Count(batches_count));
     let load =
-        Producing { at, topic, batch, connections, in_flight: 4, producers: Vec::new(), rate: None, until };
+        ProduceLoad { at, topic, batch, connections, in_flight: 4, producers: Vec::new(), rate: None, until };
     produce::run(&load)?;
     Ok(load.topic)
 }
 
 /// A new group that starts at the beginning of the topic.
-fn new_group(running: &Running, topic: &Topic) -> io::Result<String> {
+fn new_group(running: &RunningServer, topic: &Topic) -> io::Result<String> {
     let (group, mut connection) = (format!("perf-{}", clock::now()), connect(running.at)?);
     let find = FindCoordinatorRequest { coordinator_keys: vec![group.clone().into()], ..Default::default() };
-    persist(|| of_code(connection.call_highest(&find)?.coordinators[0].error_code))?;
+    retry(|| check_code(connection.call_highest(&find)?.coordinators[0].error_code))?;
     let partition =
         |partition_index| AlterShareGroupOffsetsRequestPartition { partition_index, start_offset: 0 };
     let partitions = (0..topic.partitions).map(partition).collect();
     let topics =
         vec![AlterShareGroupOffsetsRequestTopic { topic_name: topic.name.clone().into(), partitions }];
     let request = AlterShareGroupOffsetsRequest { group_id: group.clone().into(), topics };
-    persist(|| {
+    retry(|| {
         let response = connection.call(&request, 0)?;
-        of_code(response.error_code)?;
+        check_code(response.error_code)?;
         response
             .responses
             .iter()
             .flat_map(|topic| &topic.partitions)
-            .try_for_each(|row| of_code(row.error_code))
+            .try_for_each(|entry| check_code(entry.error_code))
     })?;
     Ok(group)
 }
 
 /// Runs every load once.
-fn round(run: &Run, running: &Running, backlog: &Topic, seconds: f64) -> io::Result<Vec<Sample>> {
+fn round(run: &Run, running: &RunningServer, backlog: &Topic, seconds: f64) -> io::Result<Vec<Sample>> {
     let (duration, mut samples) = ((seconds * SECOND as f64) as u64, Vec::new());
     let mut add = |name, value, goal| samples.push(Sample { server: running.server(), name, value, goal });
     for (name, shape) in DRAINS {
@@ -194,7 +194,7 @@ fn round(run: &Run, running: &Running, backlog: &Topic, seconds: f64) -> io::Res
 
 /// The growth of resident memory for each share-partition that has delivered a record, has had it accepted,
 /// and is still in a session.
-fn idle_bytes(running: &Running, groups_count: usize) -> io::Result<f64> {
+fn idle_bytes(running: &RunningServer, groups_count: usize) -> io::Result<f64> {
     let topic = fill(running, IDLE_PARTITIONS_COUNT, Batch::new(1, VALUE_SIZE), 1)?;
     let groups: Vec<String> =
         (0..=groups_count).map(|_| new_group(running, &topic)).collect::<io::Result<_>>()?;
@@ -238,8 +238,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Share groups";
     const FILE_STEM: &'static str = "share";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {

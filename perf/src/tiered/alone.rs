@@ -19,9 +19,9 @@ use super::load::{self, LATEST_TIERED, PARTITIONS_COUNT, Tiered};
 use super::{CACHE_MIB, Run, local_store, tiering};
 use crate::cluster::{Cluster, leaders, until};
 use crate::rig::SERVER_CPU;
-use crate::servers::{Running, Server};
+use crate::servers::{RunningServer, Server};
 use crate::template::{Batch, Topic};
-use crate::work::connect;
+use crate::workload::connect;
 use crate::{clock, machine};
 
 pub const LATENCY_MS: u64 = 50;
@@ -48,7 +48,7 @@ pub struct NewReplica {
 
 /// Starts the node again, so that nothing is cached, and waits until it knows the topic's remote segments up
 /// to `last`.
-fn restart(node: Running, topic: &Topic, last: i64) -> io::Result<Running> {
+fn restart(node: RunningServer, topic: &Topic, last: i64) -> io::Result<RunningServer> {
     let plan = node.plan().clone();
     node.stop()?;
     let node = Server::Corelog.start(&plan)?;
@@ -90,7 +90,7 @@ pub fn on_s3(run: &Run) -> io::Result<OnS3> {
 
     node = restart(node, &tiered.topic, tiered.remote_end - 1)?;
     let (at, idle_kib) = (node.at, machine::resident_kib(node.pid));
-    machine::forget_peak(node.pid)?;
+    machine::reset_peak(node.pid)?;
     load::start_copying(at, &backlog)?;
     // Each reader starts when the previous reader is more than the cache size ahead. So they share no chunks
     // and fill the cache.
@@ -165,7 +165,7 @@ pub fn new_replica(run: &Run) -> io::Result<NewReplica> {
         tiering(plan);
         local_store(plan, &run.setup.dir.join("store"));
     })?;
-    let nodes: Vec<&Running> = cluster.running().collect();
+    let nodes: Vec<&RunningServer> = cluster.running().collect();
     let at = nodes[0].at;
     until("all brokers serve", || {
         (connect(at).ok()?.metadata(Some(&[])).ok()?.brokers.len() == nodes.len()).then_some(())
@@ -186,7 +186,7 @@ pub fn new_replica(run: &Run) -> io::Result<NewReplica> {
     connect(at)?.call_highest(&request).map_err(io::Error::other)?;
     until("the new replica is in sync", || leaders(at, &topic, 2))?;
     let seconds = clock::seconds_since(began);
-    let log_bytes = |node: &Running| -> io::Result<u64> {
+    let log_bytes = |node: &RunningServer| -> io::Result<u64> {
         let files = fs::read_dir(node.data().join(format!("{}-0", topic.name)))?.flatten();
         let logs = files.filter(|file| file.file_name().to_string_lossy().ends_with(names::LOG));
         Ok(logs.flat_map(|file| file.metadata()).map(|file| file.len()).sum())

@@ -14,11 +14,11 @@ use super::Run;
 use crate::clock::{self, SECOND};
 use crate::cluster::until;
 use crate::outcome::Outcome;
-use crate::produce::{self, Producing, Until};
-use crate::servers::Running;
+use crate::produce::{self, ProduceLoad, Until};
+use crate::servers::RunningServer;
 use crate::sys;
 use crate::template::{Batch, FETCH_VERSION, Topic};
-use crate::work::{self, TOPIC, connect};
+use crate::workload::{self, TOPIC, connect};
 
 pub const PARTITIONS_COUNT: i32 = 4;
 pub const BATCH_SIZE: usize = 16 << 10;
@@ -42,7 +42,7 @@ pub struct Tiered {
 }
 
 /// Small produces on a quiet broker, and beside copies and a remote reader.
-pub struct Beside {
+pub struct ProduceLatencies {
     pub quiet: Outcome,
     pub busy: Outcome,
     /// Whether the producer had real-time priority.
@@ -63,9 +63,9 @@ pub fn create_topic(at: SocketAddr, partitions: i32, configs: &[(&str, &str)]) -
 
 /// Produces this many batches to each partition. Returns the end offset.
 pub fn fill(at: SocketAddr, topic: &Topic, batch: Batch, count: usize) -> io::Result<i64> {
-    work::wait_for_end(&mut connect(at)?, topic, 0)?;
+    workload::wait_for_end(&mut connect(at)?, topic, 0)?;
     let end = count as i64 * i64::from(batch.record_count());
-    produce::run(&Producing {
+    produce::run(&ProduceLoad {
         at: at.into(),
         topic: topic.clone(),
         batch,
@@ -75,7 +75,7 @@ pub fn fill(at: SocketAddr, topic: &Topic, batch: Batch, count: usize) -> io::Re
         rate: None,
         until: Until::Count(count as u64),
     })?;
-    work::wait_for_end(&mut connect(at)?, topic, end).map(|()| end)
+    workload::wait_for_end(&mut connect(at)?, topic, end).map(|()| end)
 }
 
 /// The result of ListOffsets for each partition.
@@ -124,8 +124,8 @@ impl Tiered {
         let (mut outcome, began) = (Outcome::default(), clock::now());
         let mut progressed_at = began;
         while next.iter().any(|offset| *offset < self.remote_end) && pace(outcome.bytes) {
-            let behind = (0..).zip(&next).filter(|(_, offset)| **offset < self.remote_end);
-            let partitions = behind.map(|(partition, &fetch_offset)| FetchPartition {
+            let lagging = (0..).zip(&next).filter(|(_, offset)| **offset < self.remote_end);
+            let partitions = lagging.map(|(partition, &fetch_offset)| FetchPartition {
                 partition,
                 fetch_offset,
                 partition_max_bytes: PARTITION_FETCH_BYTES,
@@ -145,15 +145,15 @@ impl Tiered {
             };
             let (sent_at, mut bytes) = (clock::now(), 0);
             let response = connection.call(&request, FETCH_VERSION).map_err(io::Error::other)?;
-            for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
-                if row.error_code != 0 {
+            for entry in response.responses.iter().flat_map(|topic| &topic.partitions) {
+                if entry.error_code != 0 {
                     return Err(io::Error::other(format!(
                         "a remote fetch failed with error {}",
-                        row.error_code
+                        entry.error_code
                     )));
                 }
                 let (next, mut records) =
-                    (&mut next[row.partition_index as usize], row.records.as_deref().unwrap_or_default());
+                    (&mut next[entry.partition_index as usize], entry.records.as_deref().unwrap_or_default());
                 while let Ok(place) = Place::parse(records)
                     && let Some(rest) = records.get(place.size as usize..)
                 {
@@ -193,15 +193,15 @@ impl Tiered {
         Ok(total as f64 / clock::seconds_since(began))
     }
 
-    pub fn beside(&self, run: &Run, broker: &Running, seconds: f64) -> io::Result<Beside> {
+    pub fn beside(&self, run: &Run, broker: &RunningServer, seconds: f64) -> io::Result<ProduceLatencies> {
         let at = broker.at;
         let backlog = backlog(run, at)?;
         sys::sync_filesystem(&File::open(broker.data())?)?;
         let counted = (seconds * SECOND as f64) as u64;
         let mut connection = connect(at)?;
-        let mut small = Producing {
+        let mut small = ProduceLoad {
             at: at.into(),
-            topic: work::create_topic(&mut connection, "small", PARTITIONS_COUNT)?,
+            topic: workload::create_topic(&mut connection, "small", PARTITIONS_COUNT)?,
             batch: Batch::new(1, 100),
             connections: PARTITIONS_COUNT as usize,
             in_flight: 5,
@@ -226,15 +226,21 @@ impl Tiered {
         for topic in [&backlog, &small.topic] {
             connection.delete_topic(&topic.name).map_err(io::Error::other)?;
         }
-        Ok(Beside { quiet, busy: busy?.0, has_priority, read_bytes_per_second: read?, copied_bytes })
+        Ok(ProduceLatencies {
+            quiet,
+            busy: busy?.0,
+            has_priority,
+            read_bytes_per_second: read?,
+            copied_bytes,
+        })
     }
 }
 
 /// The producer shares its CPU with the remote reader. It runs at real-time priority, or the reader's time
 /// slices would count as the broker's latency. Also returns whether that was permitted.
-fn probe(load: &Producing) -> io::Result<(Outcome, bool)> {
+fn probe(load: &ProduceLoad) -> io::Result<(Outcome, bool)> {
     let produce = || {
-        let has_priority = sys::go_first().is_ok();
+        let has_priority = sys::set_realtime_priority().is_ok();
         Ok((produce::run_sleeping(load, &mut |_| {})?, has_priority))
     };
     std::thread::scope(|scope| scope.spawn(produce).join().expect("the producer does not panic"))
@@ -247,7 +253,7 @@ pub fn backlog(run: &Run, at: SocketAddr) -> io::Result<Topic> {
 }
 
 pub fn start_copying(at: SocketAddr, backlog: &Topic) -> io::Result<()> {
-    work::set_config(&mut connect(at)?, (TOPIC, &backlog.name), "remote.storage.enable", "true")
+    workload::set_config(&mut connect(at)?, (TOPIC, &backlog.name), "remote.storage.enable", "true")
 }
 
 pub fn wait_until_copied(run: &Run, at: SocketAddr, backlog: &Topic) -> io::Result<()> {

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::baseline::{Baseline, WarmUp};
-use crate::report::{self, Frame, median, met, range, sorted};
+use crate::report::{self, RunInfo, median, met, range, sorted};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::servers::{self, KAFKA_VERSION, Plan, Server};
 use crate::sys::{self, Cpus};
@@ -53,7 +53,7 @@ struct Sample {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
     samples: Vec<Sample>,
     warm_ups: Vec<WarmUp>,
@@ -62,9 +62,9 @@ pub struct Report {
 }
 
 pub fn compare(run: &Run) -> io::Result<Report> {
-    let frame = run.setup.begin()?;
+    let info = run.setup.begin()?;
     let mut report =
-        Report { frame, run: run.clone(), samples: Vec::new(), warm_ups: Vec::new(), alone: None };
+        Report { info, run: run.clone(), samples: Vec::new(), warm_ups: Vec::new(), alone: None };
     let (own, store) = (Cpus::current()?, run.setup.dir.join("store"));
     let mut brokers = Vec::new();
     for server in run.setup.brokers() {
@@ -217,8 +217,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Tiered storage";
     const FILE_STEM: &'static str = "tiered";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {

@@ -14,11 +14,11 @@ use protocol::ErrorCode;
 use crate::baseline::{Baseline, WarmUp};
 use crate::clock::{self, SECOND};
 use crate::outcome::Outcome;
-use crate::report::{self, Frame};
+use crate::report::{self, RunInfo};
 use crate::rig::{SERVER_CPU, Setup};
 use crate::servers::Server;
 use crate::table::{Table, cells};
-use crate::work::{connect, create_topic};
+use crate::workload::{connect, create_topic};
 pub(crate) use producers::load;
 
 #[derive(Clone, Debug)]
@@ -34,7 +34,7 @@ pub struct Run {
 
 /// One load on one server.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct Measurement {
     server: Server,
     producers: usize,
     /// Latencies of commits, from the EndTxn request to its response.
@@ -45,9 +45,9 @@ pub struct Seen {
 
 #[derive(Clone, Debug)]
 pub struct Report {
-    frame: Frame,
+    info: RunInfo,
     run: Run,
-    seen: Vec<Seen>,
+    results: Vec<Measurement>,
     warm_ups: Vec<WarmUp>,
 }
 
@@ -60,7 +60,7 @@ const TIMEOUT: u64 = 60 * SECOND;
 /// Measures each selected broker, in rounds of alternating order.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let mut report =
-        Report { frame: run.setup.begin()?, run: run.clone(), seen: Vec::new(), warm_ups: Vec::new() };
+        Report { info: run.setup.begin()?, run: run.clone(), results: Vec::new(), warm_ups: Vec::new() };
     for round in 0..run.rounds {
         let mut servers: Vec<Server> = run.setup.brokers().collect();
         if round % 2 == 1 {
@@ -72,15 +72,15 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             let running = server.start(&plan)?;
             let topic = prepare(running.at)?;
             let mut warmed = run.baseline.warm_on(&[&running], || {
-                let seconds = run.baseline.work_seconds(run.producers.len());
+                let seconds = run.baseline.workload_seconds(run.producers.len());
                 run.producers.iter().try_for_each(|&count| load(running.at, &topic, count, seconds).map(drop))
             })?;
             for &producers in &run.producers {
                 let (commits, transactions) =
                     warmed.during(|| load(running.at, &topic, producers, run.seconds))?;
-                let seen = Seen { server, producers, commits, transactions };
-                println!("{}", seen.line());
-                report.seen.push(seen);
+                let result = Measurement { server, producers, commits, transactions };
+                println!("{}", result.line());
+                report.results.push(result);
             }
             report.warm_ups.extend(warmed.warm_up());
             running.stop()?;
@@ -97,36 +97,36 @@ pub(crate) fn prepare(at: SocketAddr) -> io::Result<String> {
     Ok(topic)
 }
 
-pub(crate) fn of_code(code: i16) -> Result<(), Error> {
+pub(crate) fn check_code(code: i16) -> Result<(), Error> {
     if code == 0 { Ok(()) } else { Err(Error::Kafka { code, message: None }) }
 }
 
 /// Whether an error code means that the request came too early.
 fn is_retriable(code: i16) -> bool {
-    const EARLY: [ErrorCode; 5] = [
+    const RETRIABLE: [ErrorCode; 5] = [
         ErrorCode::ConcurrentTransactions,
         ErrorCode::CoordinatorLoadInProgress,
         ErrorCode::CoordinatorNotAvailable,
         ErrorCode::NotCoordinator,
         ErrorCode::UnknownTopicOrPartition,
     ];
-    EARLY.iter().any(|early| early.code() == code)
+    RETRIABLE.iter().any(|error| error.code() == code)
 }
 
 /// Retries a request while it fails with a retriable error, for up to `TIMEOUT`.
-pub(crate) fn persist<T>(mut ask: impl FnMut() -> Result<T, Error>) -> io::Result<T> {
+pub(crate) fn retry<T>(mut send: impl FnMut() -> Result<T, Error>) -> io::Result<T> {
     let end = clock::now() + TIMEOUT;
     loop {
-        match ask() {
+        match send() {
             Err(Error::Kafka { code, .. }) if is_retriable(code) && clock::now() < end => {
                 std::thread::sleep(PAUSE);
             }
-            answer => return answer.map_err(io::Error::other),
+            result => return result.map_err(io::Error::other),
         }
     }
 }
 
-impl Seen {
+impl Measurement {
     #[must_use]
     pub fn line(&self) -> String {
         format!(
@@ -146,8 +146,8 @@ impl report::Report for Report {
     const TITLE: &'static str = "Small transactions";
     const FILE_STEM: &'static str = "transactions";
 
-    fn frame(&self) -> &Frame {
-        &self.frame
+    fn info(&self) -> &RunInfo {
+        &self.info
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
@@ -170,15 +170,15 @@ impl report::Report for Report {
                 "transaction p99"
             ],
         );
-        for seen in &self.seen {
+        for result in &self.results {
             table.push(cells![
-                seen.server.name(),
-                seen.producers,
-                format!("{:.0}", seen.transactions.requests_per_second()),
-                format!("{} us", seen.commits.quantile(0.5)),
-                format!("{} us", seen.commits.quantile(0.99)),
-                format!("{} us", seen.transactions.quantile(0.5)),
-                format!("{} us", seen.transactions.quantile(0.99))
+                result.server.name(),
+                result.producers,
+                format!("{:.0}", result.transactions.requests_per_second()),
+                format!("{} us", result.commits.quantile(0.5)),
+                format!("{} us", result.commits.quantile(0.99)),
+                format!("{} us", result.transactions.quantile(0.5)),
+                format!("{} us", result.transactions.quantile(0.99))
             ]);
         }
         self.run.baseline.put_section(out, &self.warm_ups)

@@ -20,14 +20,14 @@ use protocol::header::read_response_header;
 use protocol::records::BatchBuilder;
 use protocol::{Message, Offset, ProducerEpoch, ProducerId, Reader, Request, Timestamp};
 
-use super::{PARTITIONS, PAUSE, TIMEOUT, is_retriable, of_code, persist};
+use super::{PARTITIONS, PAUSE, TIMEOUT, check_code, is_retriable, retry};
 use crate::clock::{self, SECOND};
 use crate::outcome::Outcome;
 use crate::pipe::Pipe;
 use crate::rig::GENERATOR_CPU;
 use crate::sys::{Cpus, Epoll, Ready};
 use crate::template;
-use crate::work::connect;
+use crate::workload::connect;
 
 const PRODUCE_VERSION: i16 = 12;
 const END_TXN_VERSION: i16 = 5;
@@ -100,7 +100,7 @@ fn run(at: SocketAddr, topic: &str, count: usize, seconds: f64) -> io::Result<(O
                 retries.push_back((now + PAUSE.as_nanos() as u64, event.token()));
                 continue;
             }
-            of_code(code).map_err(io::Error::other)?;
+            check_code(code).map_err(io::Error::other)?;
             match producer.committing_since.take() {
                 None => producer.committing_since = Some(now),
                 Some(since) => {
@@ -140,10 +140,10 @@ impl<'a> Producer<'a> {
             producer_epoch: -1,
             ..Default::default()
         };
-        persist(|| of_code(connection.call_highest(&find)?.coordinators[0].error_code))?;
-        let identity = persist(|| {
+        retry(|| check_code(connection.call_highest(&find)?.coordinators[0].error_code))?;
+        let identity = retry(|| {
             let response = connection.call(&init, INIT_PRODUCER_ID_VERSION)?;
-            of_code(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
+            check_code(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
         })?;
         Ok(Self {
             topic,

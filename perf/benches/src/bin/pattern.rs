@@ -8,7 +8,7 @@
 use std::time::Instant;
 
 use benches::allocations::{self, Counting};
-use benches::stand::{self, Stand};
+use benches::harness::{self, Harness};
 use broker::report::SLICE_COUNT;
 use protocol::records::BatchView;
 
@@ -16,7 +16,7 @@ use protocol::records::BatchView;
 static ALLOCATOR: Counting = Counting;
 
 /// The number of requests in one receive buffer.
-const PIECE: usize = 64;
+const BUFFER_FRAMES_COUNT: usize = 64;
 const CONNECTIONS: u64 = 16;
 const PARTITIONS: i32 = 4;
 
@@ -25,20 +25,20 @@ fn main() {
     let count = args.get(1).and_then(|count| count.parse().ok()).unwrap_or(0);
     match args.first().map(String::as_str) {
         Some("produce") => {
-            let batch = stand::batch(1, 100);
-            produce(&mut Stand::new(PARTITIONS, CONNECTIONS), &batch, 8, count);
+            let batch = harness::batch(1, 100);
+            produce(&mut Harness::new(PARTITIONS, CONNECTIONS), &batch, 8, count);
         }
         Some("produce-acls") => {
-            let mut stand = Stand::with_acls(PARTITIONS, CONNECTIONS, 100_000);
-            produce(&mut stand, &stand::batch(1, 100), 8, count);
-            assert!(stand.seen.buffers >= count as u64, "every Produce is authorized");
+            let mut harness = Harness::with_acls(PARTITIONS, CONNECTIONS, 100_000);
+            produce(&mut harness, &harness::batch(1, 100), 8, count);
+            assert!(harness.counts.buffers >= count as u64, "every Produce is authorized");
         }
         Some("fetch") => {
             fetch(&mut filled(), 1, count);
         }
         Some("look") => {
-            let stand = Stand::new(SLICE_COUNT as i32, 1);
-            (0..count).for_each(|_| assert_eq!(stand.look(SLICE_COUNT as i32), SLICE_COUNT));
+            let harness = Harness::new(SLICE_COUNT as i32, 1);
+            (0..count).for_each(|_| assert_eq!(harness.report_partitions(SLICE_COUNT as i32), SLICE_COUNT));
         }
         _ => table(),
     }
@@ -47,17 +47,17 @@ fn main() {
 fn table() {
     println!("{:<24} {:>8} {:>10} {:>10} {:>12}", "work", "a turn", "ns", "of it crc", "allocations");
     for (records, size) in [(1, 100), (60, 1024)] {
-        let batch = stand::batch(records, size);
+        let batch = harness::batch(records, size);
         let crc = checksum_nanos(&batch);
-        for per_turn in [1, 8, PIECE] {
+        for per_turn in [1, 8, BUFFER_FRAMES_COUNT] {
             let count = if records == 1 { 100_000 } else { 10_000 };
-            let cost = produce(&mut Stand::new(PARTITIONS, CONNECTIONS), &batch, per_turn, count);
+            let cost = produce(&mut Harness::new(PARTITIONS, CONNECTIONS), &batch, per_turn, count);
             cost.print(&format!("produce {records} x {size} B"), per_turn, &format!("{crc:.0}"));
         }
     }
-    let mut stand = filled();
+    let mut harness = filled();
     for per_turn in [1, CONNECTIONS as usize] {
-        fetch(&mut stand, per_turn, 100_000).print("hot fetch, 64 KiB", per_turn, "");
+        fetch(&mut harness, per_turn, 100_000).print("hot fetch, 64 KiB", per_turn, "");
     }
 }
 
@@ -74,53 +74,53 @@ impl Cost {
     }
 }
 
-fn produce(stand: &mut Stand, batch: &[u8], per_turn: usize, count: usize) -> Cost {
-    let frames: Vec<Vec<u8>> = (0..PARTITIONS).map(|partition| stand::produce(partition, batch)).collect();
-    run(stand, &frames, per_turn, count)
+fn produce(harness: &mut Harness, batch: &[u8], per_turn: usize, count: usize) -> Cost {
+    let frames: Vec<Vec<u8>> = (0..PARTITIONS).map(|partition| harness::produce(partition, batch)).collect();
+    run(harness, &frames, per_turn, count)
 }
 
 /// Returns a harness whose partition has records to fetch.
-fn filled() -> Stand {
-    let mut stand = Stand::new(1, CONNECTIONS);
-    let frame = stand::produce(0, &stand::batch(15, 1024));
-    for frame in stand::received(&frame, PIECE) {
-        stand.arrive(0, frame);
-        stand.run();
+fn filled() -> Harness {
+    let mut harness = Harness::new(1, CONNECTIONS);
+    let frame = harness::produce(0, &harness::batch(15, 1024));
+    for frame in harness::receive_buffer(&frame, BUFFER_FRAMES_COUNT) {
+        harness.push_frame(0, frame);
+        harness.run();
     }
-    stand
+    harness
 }
 
-fn fetch(stand: &mut Stand, per_turn: usize, count: usize) -> Cost {
-    run(stand, &[stand::fetch(0, 30, 64 * 1024)], per_turn, count)
+fn fetch(harness: &mut Harness, per_turn: usize, count: usize) -> Cost {
+    run(harness, &[harness::fetch(0, 30, 64 * 1024)], per_turn, count)
 }
 
 /// Sends `per_turn` frames a turn, spread over all connections. Filling the receive buffers is not measured.
-fn run(stand: &mut Stand, frames: &[Vec<u8>], per_turn: usize, count: usize) -> Cost {
-    let piece_count = count.div_ceil(PIECE);
+fn run(harness: &mut Harness, frames: &[Vec<u8>], per_turn: usize, count: usize) -> Cost {
+    let piece_count = count.div_ceil(BUFFER_FRAMES_COUNT);
     let mut nanos = Vec::with_capacity(piece_count);
-    let mut pieces = Vec::with_capacity(PIECE);
+    let mut pieces = Vec::with_capacity(BUFFER_FRAMES_COUNT);
     let (mut allocated, mut connection) = (0, 0);
     for piece in 0..piece_count {
-        pieces.extend(stand::received(&frames[piece % frames.len()], PIECE));
-        let (before, begin) = (allocations::so_far().0, Instant::now());
+        pieces.extend(harness::receive_buffer(&frames[piece % frames.len()], BUFFER_FRAMES_COUNT));
+        let (before, begin) = (allocations::totals().0, Instant::now());
         let mut in_turn = 0;
         for frame in pieces.drain(..) {
-            stand.arrive(connection % CONNECTIONS, frame);
+            harness.push_frame(connection % CONNECTIONS, frame);
             connection += 1;
             in_turn += 1;
             if in_turn == per_turn {
-                stand.run();
+                harness.run();
                 in_turn = 0;
             }
         }
-        stand.run();
-        nanos.push(begin.elapsed().as_nanos() as f64 / PIECE as f64);
+        harness.run();
+        nanos.push(begin.elapsed().as_nanos() as f64 / BUFFER_FRAMES_COUNT as f64);
         if piece >= piece_count / 2 {
-            allocated += allocations::so_far().0 - before;
+            allocated += allocations::totals().0 - before;
         }
     }
     nanos.sort_by(f64::total_cmp);
-    let counted = (piece_count - piece_count / 2).max(1) * PIECE;
+    let counted = (piece_count - piece_count / 2).max(1) * BUFFER_FRAMES_COUNT;
     let nanos = nanos.get(piece_count / 2).copied().unwrap_or(0.0);
     Cost { nanos, allocations: allocated as f64 / counted as f64 }
 }
@@ -131,7 +131,7 @@ fn checksum_nanos(batch: &[u8]) -> f64 {
     let best = (0..20).map(|_| {
         let begin = Instant::now();
         for _ in 0..rounds {
-            std::hint::black_box(view).check_crc().expect("it is right");
+            std::hint::black_box(view).check_crc().expect("the CRC is valid");
         }
         begin.elapsed().as_nanos() as f64 / f64::from(rounds)
     });

@@ -49,7 +49,7 @@ const FETCH_VERSION: i16 = 17;
 
 /// Counts the shard's effects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Seen {
+pub struct EffectCounts {
     /// Response bytes, without file ranges.
     pub sent_bytes: u64,
     pub appends: u64,
@@ -61,7 +61,7 @@ pub struct Seen {
     pub turns: u64,
 }
 
-pub struct Stand {
+pub struct Harness {
     shard: Shard,
     replay: Replay,
     metadata_offset: Offset,
@@ -69,11 +69,11 @@ pub struct Stand {
     events: Vec<Event>,
     effects: Effects,
     list: Vec<Effect>,
-    pub seen: Seen,
+    pub counts: EffectCounts,
     dir: PathBuf,
 }
 
-impl Stand {
+impl Harness {
     /// Creates a shard that leads all partitions of one topic and has accepted `connections` connections.
     #[must_use]
     pub fn new(partitions: i32, connections: u64) -> Self {
@@ -89,7 +89,7 @@ impl Stand {
         let dir = std::env::temp_dir().join(format!("corelog-bench-{}-{number}", std::process::id()));
         std::fs::create_dir_all(&dir).expect("the temporary folder can be written");
         let now = Now { mono: Mono(1_000_000_000), wall: Timestamp(1_700_000_000_000) };
-        let mut stand = Self {
+        let mut harness = Self {
             shard: Shard::new(CoreId(0), Arc::new(identity(&dir, acls_count > 0)), Rng::new(1)),
             replay: Replay::new(Image::empty()),
             metadata_offset: Offset::ZERO,
@@ -97,16 +97,16 @@ impl Stand {
             events: Vec::with_capacity(1024),
             effects: Effects::default(),
             list: Vec::with_capacity(4096),
-            seen: Seen::default(),
+            counts: EffectCounts::default(),
             dir,
         };
-        stand.publish(partitions, acls_count);
+        harness.publish(partitions, acls_count);
         let address = SocketAddr::from(([127, 0, 0, 1], 50_000));
         for connection in 0..connections {
-            stand.push(Event::Accepted { conn: ConnId(connection), listener: ListenerId(0), address });
+            harness.push(Event::Accepted { conn: ConnId(connection), listener: ListenerId(0), address });
         }
-        stand.run();
-        stand
+        harness.run();
+        harness
     }
 
     fn publish(&mut self, partitions: i32, acls_count: u32) {
@@ -128,7 +128,7 @@ impl Stand {
     pub fn apply(&mut self, records: &[Record]) {
         let replay = &mut self.replay;
         for record in records {
-            replay.apply(record).expect("the records fit one another");
+            replay.apply(record).expect("the records are consistent");
         }
         let offset = self.metadata_offset.plus(records.len() as i64);
         self.metadata_offset = offset;
@@ -145,17 +145,17 @@ impl Stand {
     }
 
     /// Queues a request frame for the next turn.
-    pub fn arrive(&mut self, connection: u64, frame: BytesMut) {
+    pub fn push_frame(&mut self, connection: u64, frame: BytesMut) {
         self.events.push(Event::Frame { conn: ConnId(connection), frame });
     }
 
     /// Requests a report on `partitions` partitions, as the admin plane does. Returns how many it covers.
     #[must_use]
-    pub fn look(&self, partitions: i32) -> usize {
+    pub fn report_partitions(&self, partitions: i32) -> usize {
         let key = |index| PartitionKey { topic: TOPIC, partition: PartitionIndex(index) };
         let question = Question::Partitions((0..partitions).map(key).collect());
         match self.shard.look(&question) {
-            Some(Report::Partitions(told)) => told.len(),
+            Some(Report::Partitions(partitions)) => partitions.len(),
             _ => 0,
         }
     }
@@ -173,7 +173,7 @@ impl Stand {
     pub fn run(&mut self) {
         while !self.events.is_empty() {
             turn::run(&mut self.shard, self.now, &mut self.events, &mut self.effects);
-            self.seen.turns += 1;
+            self.counts.turns += 1;
             std::mem::swap(&mut self.list, &mut self.effects.list);
             let mut list = std::mem::take(&mut self.list);
             for effect in list.drain(..) {
@@ -186,29 +186,29 @@ impl Stand {
 
     fn perform(&mut self, effect: Effect) {
         match effect {
-            Effect::Send { len, .. } => self.seen.sent_bytes += u64::from(len),
-            Effect::SendFile { .. } => self.seen.ranges += 1,
+            Effect::Send { len, .. } => self.counts.sent_bytes += u64::from(len),
+            Effect::SendFile { .. } => self.counts.ranges += 1,
             Effect::Append { token, mut buffers, .. } => {
-                self.seen.appends += 1;
-                self.seen.buffers += buffers.len() as u64;
+                self.counts.appends += 1;
+                self.counts.buffers += buffers.len() as u64;
                 // The event loop also returns the buffer list empty.
                 buffers.clear();
                 self.events.push(Event::Appended { token, result: Ok(()), buffers });
             }
             Effect::Sync { token, .. } => self.events.push(Event::Synced { token, result: Ok(()) }),
             Effect::Job { job, .. } => {
-                self.seen.jobs += 1;
+                self.counts.jobs += 1;
                 self.events.push(Event::Job(job(&StdDisk, &mut Scratch::new())));
             }
             Effect::Drain { conn } => self.events.push(Event::Drained { conn }),
             Effect::Close { conn } => panic!("connection {conn:?} is closed"),
-            Effect::Fatal(why) => panic!("{why}"),
+            Effect::Fatal(reason) => panic!("{reason}"),
             _ => {}
         }
     }
 }
 
-impl Drop for Stand {
+impl Drop for Harness {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.dir);
     }
@@ -233,7 +233,8 @@ pub fn produce(partition: i32, batch: &[u8]) -> Vec<u8> {
         vec![TopicProduceData { topic_id: TOPIC, partition_data, ..TopicProduceData::default() }];
     let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 30_000, topic_data };
     let mut frame = Vec::new();
-    put_request_header(&mut frame, ApiKey::Produce, PRODUCE_VERSION, 1, Some("bench")).expect("it fits");
+    put_request_header(&mut frame, ApiKey::Produce, PRODUCE_VERSION, 1, Some("bench"))
+        .expect("the client id fits");
     request.encode(&mut frame, PRODUCE_VERSION).expect("the version has these fields");
     frame
 }
@@ -245,7 +246,7 @@ pub fn share_fetch(group: &str) -> Vec<u8> {
     let (group_id, member_id) = (Some(group.into()), Some("m".into()));
     let request = ShareFetchRequest { group_id, member_id, max_records: 1, topics, ..Default::default() };
     let mut frame = Vec::new();
-    put_request_header(&mut frame, ApiKey::ShareFetch, 2, 1, Some("bench")).expect("it fits");
+    put_request_header(&mut frame, ApiKey::ShareFetch, 2, 1, Some("bench")).expect("the client id fits");
     request.encode(&mut frame, 2).expect("the version has these fields");
     frame
 }
@@ -268,14 +269,15 @@ pub fn fetch(partition: i32, offset: i64, max_bytes: i32) -> Vec<u8> {
         ..FetchRequest::default()
     };
     let mut frame = Vec::new();
-    put_request_header(&mut frame, ApiKey::Fetch, FETCH_VERSION, 1, Some("bench")).expect("it fits");
+    put_request_header(&mut frame, ApiKey::Fetch, FETCH_VERSION, 1, Some("bench"))
+        .expect("the client id fits");
     request.encode(&mut frame, FETCH_VERSION).expect("the version has these fields");
     frame
 }
 
 /// Returns `count` copies of `frame` that share one allocation, as in a connection's receive buffer.
 #[must_use]
-pub fn received(frame: &[u8], count: usize) -> Vec<BytesMut> {
+pub fn receive_buffer(frame: &[u8], count: usize) -> Vec<BytesMut> {
     let mut buffer = BytesMut::with_capacity(frame.len() * count);
     for _ in 0..count {
         buffer.extend_from_slice(frame);
@@ -353,7 +355,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
     if has_authorizer {
         props.insert("authorizer.class.name".to_owned(), metadata::authorizer::CLASS.to_owned());
     }
-    let (config, _) = StaticConfig::load(props).expect("the settings hold");
+    let (config, _) = StaticConfig::load(props).expect("the configs are valid");
     let listener = |name: &str, kind, port| Listener {
         protocol: metadata::config::listener::SecurityProtocol::Plaintext,
         name: name.to_owned(),

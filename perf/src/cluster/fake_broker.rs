@@ -15,11 +15,11 @@ use protocol::client::broker_registration::{BrokerRegistrationRequest, Feature, 
 
 use super::until;
 use crate::servers::CLUSTER_ID;
-use crate::work::connect;
+use crate::workload::connect;
 
 /// Sends heartbeats from its own thread until it is dropped.
-pub(super) struct Played {
-    is_wanted: mpsc::Sender<()>,
+pub(super) struct FakeBroker {
+    stop_on_drop: mpsc::Sender<()>,
     thread: JoinHandle<Broker>,
 }
 
@@ -33,7 +33,7 @@ struct Broker {
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 
-impl Played {
+impl FakeBroker {
     /// Registers the broker and waits until it is unfenced.
     pub fn start(id: u8, controllers: Vec<SocketAddr>) -> io::Result<Self> {
         let listener = TcpListener::bind(("127.0.0.1", 0))?;
@@ -48,14 +48,14 @@ impl Played {
         };
         let mut broker = Broker { _listener: listener, controllers, connection: None, heartbeat };
         broker.heartbeat()?;
-        let (is_wanted, ended) = mpsc::channel();
+        let (stop_on_drop, ended) = mpsc::channel();
         let thread = std::thread::spawn(move || {
             while ended.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 (0..=broker.controllers.len()).find_map(|_| broker.try_heartbeat());
             }
             broker
         });
-        Ok(Self { is_wanted, thread })
+        Ok(Self { stop_on_drop, thread })
     }
 
     /// Sends heartbeats with `want_fence` until the broker is fenced.
@@ -71,7 +71,7 @@ impl Played {
     }
 
     fn end(self) -> Broker {
-        drop(self.is_wanted);
+        drop(self.stop_on_drop);
         self.thread.join().expect("heartbeats do not panic")
     }
 }
@@ -87,9 +87,9 @@ impl Broker {
             self.controllers.rotate_left(1);
             connect(self.controllers[0]).ok()
         })?;
-        let answer = connection.call_highest(&self.heartbeat).ok()?;
-        let is_granted = answer.error_code == 0 && answer.is_fenced == self.heartbeat.want_fence;
-        is_granted.then(|| self.connection = Some(connection))
+        let response = connection.call_highest(&self.heartbeat).ok()?;
+        let is_accepted = response.error_code == 0 && response.is_fenced == self.heartbeat.want_fence;
+        is_accepted.then(|| self.connection = Some(connection))
     }
 }
 
@@ -121,6 +121,6 @@ fn register(at: SocketAddr, id: u8, port: u16) -> Option<i64> {
         log_dirs: vec![Uuid([id; 16])],
         ..Default::default()
     };
-    let answer = connection.call_highest(&request).ok()?;
-    (answer.error_code == 0).then_some(answer.broker_epoch)
+    let response = connection.call_highest(&request).ok()?;
+    (response.error_code == 0).then_some(response.broker_epoch)
 }

@@ -17,14 +17,14 @@ use protocol::{ApiKey, Timestamp};
 use crate::clock::{self, SECOND};
 use crate::end_to_end::{self, EndToEnd};
 use crate::endpoint::Endpoint;
-use crate::fetch::{self, Fetching};
+use crate::fetch::{self, FetchLoad};
 use crate::outcome::Outcome;
-use crate::produce::{self, Producing, Until};
-use crate::servers::Running;
+use crate::produce::{self, ProduceLoad, Until};
+use crate::servers::RunningServer;
 use crate::template::{Batch, FETCH_VERSION, PRODUCE_VERSION, Topic};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Work {
+pub enum Workload {
     /// 60 records of 1 KiB a request.
     Large,
     /// One record of 100 bytes a request, over many connections.
@@ -38,7 +38,8 @@ pub enum Work {
 }
 
 /// The workloads in the order in which they run.
-pub const ALL: [Work; 5] = [Work::Large, Work::Fetch, Work::Small, Work::Single, Work::EndToEnd];
+pub const ALL: [Workload; 5] =
+    [Workload::Large, Workload::Fetch, Workload::Small, Workload::Single, Workload::EndToEnd];
 
 /// The workload settings that the command line can override. Zero keeps the default.
 #[derive(Clone, Copy, Debug, Default)]
@@ -58,7 +59,7 @@ pub struct Shape {
     pub codec: Option<Codec>,
 }
 
-impl Work {
+impl Workload {
     /// The name on the command line.
     #[must_use]
     pub fn name(self) -> &'static str {
@@ -73,7 +74,7 @@ impl Work {
 
     #[must_use]
     pub fn of_name(name: &str) -> Option<Self> {
-        ALL.into_iter().find(|work| work.name() == name)
+        ALL.into_iter().find(|workload| workload.name() == name)
     }
 
     /// The label in a report.
@@ -88,7 +89,7 @@ impl Work {
         }
     }
 
-    fn usual(self) -> Shape {
+    fn defaults(self) -> Shape {
         let shape = Shape { connections: 4, in_flight: 5, partitions: 4, records: 60, ..Shape::default() };
         match self {
             Self::Large => Shape { value_size: 1024, ..shape },
@@ -103,15 +104,15 @@ impl Work {
 
     /// Measures the workload for `seconds`, after a warm-up of a quarter of that.
     ///
-    /// `edge(false)` is called when the measured time begins and `edge(true)` when it ends.
+    /// `on_window(false)` is called when the measured time begins and `on_window(true)` when it ends.
     pub fn run(
         self,
         at: impl Into<Endpoint>,
         seconds: f64,
         changed: &Shape,
-        edge: &mut dyn FnMut(bool),
+        on_window: &mut dyn FnMut(bool),
     ) -> io::Result<Outcome> {
-        let shape = self.usual().with(changed);
+        let shape = self.defaults().with(changed);
         let at = at.into();
         let mut connection = at.connect()?;
         let topic = create_topic(&mut connection, self.name(), shape.partitions)?;
@@ -120,7 +121,7 @@ impl Work {
         match self {
             Self::Large | Self::Small | Self::Single => {
                 let producers = if shape.idempotent { shape.connections } else { 0 };
-                let load = Producing {
+                let load = ProduceLoad {
                     at,
                     topic,
                     batch: match shape.codec {
@@ -135,14 +136,14 @@ impl Work {
                     rate: (shape.rate > 0.0).then_some(shape.rate),
                     until,
                 };
-                let outcome = produce::run_between(&load, edge)?;
+                let outcome = produce::run_with_window(&load, on_window)?;
                 has_at_least(&mut connection, &load.topic, outcome.records)?;
                 Ok(outcome)
             }
             Self::Fetch => {
                 let (batch, batches) = (Batch::of_size(FETCH_BATCH_SIZE), FETCH_SIZE / FETCH_BATCH_SIZE);
-                let answers = FETCHED_SIZE / FETCH_SIZE;
-                let fill = Producing {
+                let responses_count = FETCHED_SIZE / FETCH_SIZE;
+                let fill = ProduceLoad {
                     at: at.clone(),
                     topic: topic.clone(),
                     batch: batch.clone(),
@@ -150,30 +151,30 @@ impl Work {
                     in_flight: 2,
                     producers: Vec::new(),
                     rate: None,
-                    until: Until::Count((answers * batches) as u64),
+                    until: Until::Count((responses_count * batches) as u64),
                 };
                 produce::run(&fill)?;
                 wait_for_end(
                     &mut connection,
                     &topic,
-                    (answers * batches) as i64 * i64::from(batch.record_count()),
+                    (responses_count * batches) as i64 * i64::from(batch.record_count()),
                 )?;
-                let load = Fetching {
+                let load = FetchLoad {
                     at,
                     topic,
                     connections: shape.connections,
                     in_flight: shape.in_flight,
                     max_bytes: FETCH_SIZE as i32,
                     records: batches as u64 * u64::from(batch.record_count()),
-                    answers: answers as u64,
+                    responses_count: responses_count as u64,
                     until,
                 };
-                fetch::run_between(&load, edge)
+                fetch::run_with_window(&load, on_window)
             }
             Self::EndToEnd => {
                 let batch = Batch::new(1, shape.value_size);
                 let load = EndToEnd { at, topic, batch, rate: shape.rate, warm: counted / 4, counted };
-                end_to_end::run_between(&load, edge)
+                end_to_end::run_with_window(&load, on_window)
             }
         }
     }
@@ -191,7 +192,7 @@ const FETCHED_SIZE: usize = 64 * 1024 * 1024;
 
 impl Shape {
     fn with(self, changed: &Self) -> Self {
-        let pick = |usual: usize, changed: usize| if changed == 0 { usual } else { changed };
+        let pick = |defaults: usize, changed: usize| if changed == 0 { defaults } else { changed };
         Self {
             connections: pick(self.connections, changed.connections),
             in_flight: pick(self.in_flight, changed.in_flight),
@@ -210,7 +211,7 @@ pub(crate) fn connect(at: SocketAddr) -> io::Result<Connection> {
 }
 
 /// Deletes all user topics of a broker that the rig has started, and returns their names.
-pub(crate) fn delete_topics(broker: &Running) -> io::Result<Vec<String>> {
+pub(crate) fn delete_topics(broker: &RunningServer) -> io::Result<Vec<String>> {
     let mut connection = connect(broker.at)?;
     let metadata = connection.metadata(None).map_err(io::Error::other)?;
     let topics = metadata.topics.iter().filter(|topic| !topic.is_internal);
@@ -220,7 +221,7 @@ pub(crate) fn delete_topics(broker: &Running) -> io::Result<Vec<String>> {
 }
 
 /// Waits until a broker has removed the files of a deleted topic.
-pub(crate) fn wait_until_removed(broker: &Running, topic: &str) -> io::Result<()> {
+pub(crate) fn wait_until_removed(broker: &RunningServer, topic: &str) -> io::Result<()> {
     for _ in 0..1200 {
         let mut entries = std::fs::read_dir(broker.data())?.flatten();
         if !entries.any(|entry| entry.file_name().to_string_lossy().starts_with(topic)) {
@@ -243,21 +244,21 @@ pub(crate) fn set_config(
     let resource = AlterConfigsResource { resource_type, resource_name: name.into(), configs: vec![config] };
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
     let response = connection.call_highest(&request).map_err(io::Error::other)?;
-    match response.responses.first().map(|row| (row.error_code, &row.error_message)) {
+    match response.responses.first().map(|entry| (entry.error_code, &entry.error_message)) {
         Some((0, _)) => Ok(()),
         other => Err(io::Error::other(format!("cannot set {key}={value} for {name}: {other:?}"))),
     }
 }
 
 /// Creates a topic with a unique name, and waits until its partitions have leaders.
-pub(crate) fn create_topic(connection: &mut Connection, word: &str, partitions: i32) -> io::Result<Topic> {
+pub(crate) fn create_topic(connection: &mut Connection, prefix: &str, partitions: i32) -> io::Result<Topic> {
     for (key, wanted) in [(ApiKey::Produce, PRODUCE_VERSION), (ApiKey::Fetch, FETCH_VERSION)] {
         let found = connection.version(key, wanted).map_err(io::Error::other)?;
         if found != wanted {
             return Err(io::Error::other(format!("the broker serves {key:?} up to version {found} only")));
         }
     }
-    let name = format!("{word}-{}-{}", clock::wall_ms(), clock::now() % 1000);
+    let name = format!("{prefix}-{}-{}", clock::wall_ms(), clock::now() % 1000);
     connection.create_topic(&name, partitions, 1, &[]).map_err(io::Error::other)?;
     let deadline = clock::now() + 30 * SECOND;
     loop {
@@ -277,7 +278,7 @@ pub(crate) fn create_topic(connection: &mut Connection, word: &str, partitions: 
             return wait_for_end(connection, &topic, 0).map(|()| topic);
         }
         if clock::now() > deadline {
-            return Err(io::Error::other(format!("nobody leads the partitions of {name}")));
+            return Err(io::Error::other(format!("no broker leads the partitions of {name}")));
         }
         std::thread::sleep(Duration::from_millis(20));
     }
@@ -290,9 +291,9 @@ pub(crate) fn wait_for_end(connection: &mut Connection, topic: &Topic, end: i64)
         loop {
             match connection.list_offset(&topic.name, partition, Timestamp(-1)) {
                 Ok((found, _)) if found.0 == end => break,
-                answered if clock::now() > deadline => {
+                result if clock::now() > deadline => {
                     return Err(io::Error::other(format!(
-                        "{}-{partition} does not end at {end}: {answered:?}",
+                        "{}-{partition} does not end at {end}: {result:?}",
                         topic.name
                     )));
                 }
@@ -307,15 +308,15 @@ pub(crate) fn wait_for_end(connection: &mut Connection, topic: &Topic, end: i64)
 /// Checks that the topic has at least the acknowledged records. It may have more, because the last requests
 /// were still in flight.
 fn has_at_least(connection: &mut Connection, topic: &Topic, acknowledged: u64) -> io::Result<()> {
-    let mut there = 0;
+    let mut stored = 0;
     for partition in 0..topic.partitions {
         let (end, _) =
             connection.list_offset(&topic.name, partition, Timestamp(-1)).map_err(io::Error::other)?;
-        there += end.0.max(0) as u64;
+        stored += end.0.max(0) as u64;
     }
-    if there < acknowledged {
+    if stored < acknowledged {
         return Err(io::Error::other(format!(
-            "{acknowledged} records were acknowledged and {there} are there"
+            "{acknowledged} records were acknowledged and {stored} are there"
         )));
     }
     Ok(())
@@ -327,9 +328,9 @@ pub(crate) fn producer_id(connection: &mut Connection) -> io::Result<(i64, i16)>
         transaction_timeout_ms: 60_000,
         ..Default::default()
     };
-    let answer = connection.call_highest(&request).map_err(io::Error::other)?;
-    match answer.error_code {
-        0 => Ok((answer.producer_id, answer.producer_epoch)),
+    let response = connection.call_highest(&request).map_err(io::Error::other)?;
+    match response.error_code {
+        0 => Ok((response.producer_id, response.producer_epoch)),
         code => Err(io::Error::other(format!("InitProducerId was answered with error {code}"))),
     }
 }

@@ -15,15 +15,15 @@ use crate::clock;
 use crate::outcome::Outcome;
 use crate::sys::{self, Cpus};
 
-pub struct Watch {
+pub struct PauseProbe {
     is_over: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<io::Result<Watched>>>,
+    threads: Vec<JoinHandle<io::Result<ProbeResult>>>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Watched {
+pub struct ProbeResult {
     /// The intervals in which a CPU was paused, in the time of [`clock::now`].
-    pub absences: Vec<Range<u64>>,
+    pub pauses: Vec<Range<u64>>,
     /// The p99 of the wake-up delay on the worst CPU. Wake-ups that were due during a pause count too, like
     /// the requests of an open loop.
     pub late_p99_us: u64,
@@ -33,57 +33,57 @@ const SLEEP: Duration = Duration::from_millis(1);
 /// A longer delay is not the kernel's own work: it processes packets for at most 2 ms at a time.
 const LATE_NS: u64 = 3_000_000;
 
-impl Watch {
+impl PauseProbe {
     /// Starts a probe thread on each of `cpus`.
     #[must_use]
     pub fn start(cpus: &[usize]) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
         let threads = cpus.iter().map(|&cpu| {
             let is_over = is_over.clone();
-            std::thread::spawn(move || watch(cpu, &is_over))
+            std::thread::spawn(move || probe_cpu(cpu, &is_over))
         });
         Self { threads: threads.collect(), is_over }
     }
 
     /// Stops the probe. Fails if real-time priority was denied.
-    pub fn end(mut self) -> io::Result<Watched> {
+    pub fn end(mut self) -> io::Result<ProbeResult> {
         self.is_over.store(true, Ordering::Relaxed);
-        let mut all = Watched::default();
+        let mut all = ProbeResult::default();
         for thread in std::mem::take(&mut self.threads) {
             let one = thread.join().map_err(|_| io::Error::other("a watching thread has ended"))??;
-            all.absences.extend(one.absences);
+            all.pauses.extend(one.pauses);
             all.late_p99_us = all.late_p99_us.max(one.late_p99_us);
         }
         Ok(all)
     }
 }
 
-impl Drop for Watch {
+impl Drop for PauseProbe {
     fn drop(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);
     }
 }
 
-fn watch(cpu: usize, is_over: &AtomicBool) -> io::Result<Watched> {
+fn probe_cpu(cpu: usize, is_over: &AtomicBool) -> io::Result<ProbeResult> {
     Cpus::one(cpu).enter()?;
-    sys::go_first()?;
-    let (mut absences, mut lateness) = (Vec::new(), Outcome::default());
+    sys::set_realtime_priority()?;
+    let (mut pauses, mut lateness) = (Vec::new(), Outcome::default());
     while !is_over.load(Ordering::Relaxed) {
         let due = clock::now() + SLEEP.as_nanos() as u64;
         std::thread::sleep(SLEEP);
         let woken = clock::now();
-        lateness.note_waiting(woken, (due..=woken.max(due)).step_by(SLEEP.as_nanos() as usize));
+        lateness.record_pending(woken, (due..=woken.max(due)).step_by(SLEEP.as_nanos() as usize));
         if woken > due + LATE_NS {
-            absences.push(due..woken);
+            pauses.push(due..woken);
         }
     }
-    Ok(Watched { absences, late_p99_us: lateness.quantile(0.99) })
+    Ok(ProbeResult { pauses, late_p99_us: lateness.quantile(0.99) })
 }
 
 /// Whether a request was in flight during a pause.
 #[must_use]
-pub fn met(absences: &[Range<u64>], under_way: &Range<u64>) -> bool {
-    absences.iter().any(|absence| absence.start < under_way.end && under_way.start < absence.end)
+pub fn overlaps(pauses: &[Range<u64>], in_flight: &Range<u64>) -> bool {
+    pauses.iter().any(|pause| pause.start < in_flight.end && in_flight.start < pause.end)
 }
 
 #[cfg(test)]
@@ -91,12 +91,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_touches_an_absence_has_met_it() {
-        let absences = [10..20, 50..60];
-        for (under_way, expected) in
+    fn request_is_disturbed_only_if_it_overlaps_a_pause() {
+        let pauses = [10..20, 50..60];
+        for (in_flight, expected) in
             [(0..10, false), (5..11, true), (12..13, true), (20..50, false), (0..99, true)]
         {
-            assert_eq!(met(&absences, &under_way), expected, "{under_way:?}");
+            assert_eq!(overlaps(&pauses, &in_flight), expected, "{in_flight:?}");
         }
     }
 }
