@@ -4,21 +4,21 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use perf::baseline::{self, Baseline, Tuning};
-use perf::beside::{self, Pace, Run};
-use perf::cluster::{controllers, failover, replicated};
-use perf::compaction;
-use perf::endpoint::Endpoint;
-use perf::groups;
-use perf::headline::{self, ROWS, pages, results::Results};
-use perf::many;
-use perf::report::Report;
-use perf::rig::{self, Comparison, Setup};
-use perf::servers::{self, Server};
+use perf::generator::endpoint::Endpoint;
+use perf::measurements::beside::{self, Pace, Run};
+use perf::measurements::cluster::{controllers, failover, replicated};
+use perf::measurements::headline::{self, ROWS, pages, results::Results};
+use perf::measurements::side_by_side::{self, Comparison};
+use perf::measurements::{
+    compaction, console, groups, growth, idle, many, recovery, runtimes, scrape, security, share, tiered,
+    transactions,
+};
+use perf::rig::baseline::{self, Baseline, Tuning};
+use perf::rig::report::Report;
+use perf::rig::servers::{self, Server};
+use perf::rig::workload::{self, Shape, Workload};
+use perf::rig::{self, Setup};
 use perf::sys::Cpus;
-use perf::transactions;
-use perf::workload::{self, Shape, Workload};
-use perf::{console, growth, idle, recovery, runtimes, scrape, security, share, tiered};
 
 const HELP: &str = "\
 perf headline [--quick] [--only ROW,...] [--render] [--servers bare,corelog,kafka] [--rounds N] [--seconds S]
@@ -106,7 +106,7 @@ fn main() -> ExitCode {
         Options::new(&args).and_then(|options| match options.command {
             "headline" => headline(&options),
             "side-by-side" => {
-                comparison(&options).and_then(|run| options.conclude(&run.setup, rig::compare(&run)))
+                comparison(&options).and_then(|run| options.conclude(&run.setup, side_by_side::compare(&run)))
             }
             "runtimes" => {
                 comparison(&options).and_then(|run| options.conclude(&run.setup, runtimes::compare(&run)))
@@ -482,7 +482,7 @@ fn bare(options: &Options<'_>) -> io::Result<()> {
     if let Some(cpu) = options.number("--cpu")? {
         Cpus::one(cpu).enter()?;
     }
-    perf::bare::serve(options.required("--port")?, options.required::<PathBuf>("--dir")?)
+    perf::rig::bare::serve(options.required("--port")?, options.required::<PathBuf>("--dir")?)
 }
 
 fn load(options: &Options<'_>) -> io::Result<()> {

@@ -1,0 +1,141 @@
+//! Measures controllers with 100,000 partitions, metadata only: three real controllers and three fake
+//! brokers.
+//!
+//! Every partition has a replica on every broker, so losing a broker changes all partitions and moves at
+//! least a third of the leaders.
+
+use std::fmt::Write;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::fake_broker::FakeBroker;
+use super::{Cluster, NODES_COUNT, until};
+use crate::clock::{self, seconds_since};
+use crate::rig::Setup;
+use crate::rig::machine;
+use crate::rig::report::{self, RunInfo};
+use crate::rig::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
+use crate::rig::table::{Table, cells};
+use crate::rig::workload::connect;
+
+#[derive(Clone, Debug)]
+pub struct Report {
+    info: RunInfo,
+    topics: usize,
+    /// A figure for each of [`ROWS`].
+    results: Vec<(Server, [f64; ROWS.len()])>,
+}
+
+/// Partitions per topic.
+const PARTITIONS: i32 = 1000;
+/// The pause between two steps, in which followers catch up and snapshots are written.
+const PAUSE: Duration = Duration::from_secs(2);
+/// The label and the goal of each figure.
+const ROWS: [(&str, Option<f64>); 6] = [
+    ("all topics made, s", None),
+    ("kill -9 of the active controller to the next committed change, s", Some(1.0)),
+    ("start of all three after kill -9 to the first committed change, s", Some(3.0)),
+    ("crash of a broker until the changes of all partitions are committed, s", Some(3.0)),
+    ("the same for a second one that asks to be fenced, s", Some(3.0)),
+    ("the most that a controller had resident, GiB", Some(1.0)),
+];
+
+/// Measures each selected broker with `topics` topics.
+pub fn compare(setup: &Setup, topics: usize) -> io::Result<Report> {
+    let mut report = Report { info: setup.begin()?, topics, results: Vec::new() };
+    for server in setup.brokers() {
+        let figures = measure(&mut Cluster::start(setup, server, false)?, topics)?;
+        println!("{:<8}{figures:.2?}", server.name());
+        report.results.push((server, figures));
+    }
+    Ok(report)
+}
+
+fn measure(cluster: &mut Cluster, topics: usize) -> io::Result<[f64; ROWS.len()]> {
+    let controllers = cluster.controllers();
+    let start_broker = |id| FakeBroker::start(id, controllers.clone());
+    let (crashing, leaving, _staying) = (start_broker(11)?, start_broker(12)?, start_broker(13)?);
+    let peak_kib =
+        |cluster: &Cluster| cluster.running().map(|node| machine::peak_kib(node.pid)).fold(0, u64::max);
+
+    let mut connection = connect(controllers[cluster.quorum()?.0])?;
+    let begin = clock::now();
+    for number in 0..topics {
+        connection.create_topic(&format!("many-{number}"), PARTITIONS, 3, &[]).map_err(io::Error::other)?;
+    }
+    let created = seconds_since(begin);
+
+    std::thread::sleep(PAUSE);
+    let (peak_creating, (active, _)) = (peak_kib(cluster), cluster.quorum()?);
+    let begin = clock::now();
+    cluster.kill(active)?;
+    commit_a_change(&controllers)?;
+    let failover = seconds_since(begin);
+
+    let peak_before = peak_creating.max(peak_kib(cluster));
+    (0..NODES_COUNT).try_for_each(|id| cluster.kill(id))?;
+    cluster.start_stopped(|_| commit_a_change(&controllers))?;
+    let start = cluster.running().map(|node| node.first_use).fold(u64::MAX, u64::min) as f64 / 1e9;
+
+    let partitions = topics as i64 * i64::from(PARTITIONS);
+    let crashed = time_broker_loss(cluster, partitions, || crashing.crash())?;
+    let fenced = time_broker_loss(cluster, partitions, || leaving.fence())?;
+    let peak = peak_before.max(peak_kib(cluster)) as f64 / f64::from(1 << 20);
+    Ok([created, failover, start, crashed, fenced, peak])
+}
+
+/// Creates a small topic on the active controller.
+fn commit_a_change(controllers: &[SocketAddr]) -> io::Result<()> {
+    let create =
+        |at: &SocketAddr| connect(*at).ok()?.create_topic(&format!("one-{}", clock::now()), 1, 1, &[]).ok();
+    until("a change is committed", || controllers.iter().find_map(create)).map(drop)
+}
+
+/// Seconds from the loss of a broker until a record for every partition is committed.
+fn time_broker_loss(
+    cluster: &Cluster,
+    partitions: i64,
+    lose: impl FnOnce() -> io::Result<()>,
+) -> io::Result<f64> {
+    std::thread::sleep(PAUSE);
+    let (_, before) = cluster.quorum()?;
+    let begin = clock::now();
+    lose()?;
+    until("all partitions are changed", || {
+        // Poll slowly, because DescribeQuorum costs the controllers CPU time too.
+        std::thread::sleep(Duration::from_millis(20));
+        cluster.quorum().ok().filter(|(_, committed)| *committed > before + partitions)
+    })?;
+    Ok(seconds_since(begin))
+}
+
+impl report::Report for Report {
+    const TITLE: &'static str = "Controllers of many partitions";
+    const FILE_STEM: &'static str = "controllers";
+
+    fn info(&self) -> &RunInfo {
+        &self.info
+    }
+
+    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
+        writeln!(
+            out,
+            "{} topics of {PARTITIONS} partitions with three replicas. Three controllers with default timeouts share all CPUs; three \
+             played brokers register and send heartbeats, and fetch no metadata. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP} each) learns \
+             of a crash by the end of the session, 9 s; a fencing request does not wait for that. Each step once, on \
+             JVMs that have just started and are not warmed.\n",
+            self.topics
+        )?;
+        let mut table = Table::begin(out, cells!["", "Corelog", "Kafka", "goal", "met?"]);
+        for (row, (title, goal)) in ROWS.into_iter().enumerate() {
+            let of =
+                |server| self.results.iter().find(|(of, _)| *of == server).map(|(_, figures)| figures[row]);
+            let [corelog, kafka, bound] = [of(Server::Corelog), of(Server::Kafka), goal]
+                .map(|cell| cell.map_or(String::new(), |it| format!("{it:.2}")));
+            let met = of(Server::Corelog).zip(goal).map_or("", |(result, goal)| report::met(result <= goal));
+            table.push(cells![title, corelog, kafka, bound, met]);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,508 @@
+//! Compares log compaction with Kafka's: fills a topic, then sets `cleanup.policy=compact`. Measures the
+//! bytes compacted per CPU second, and the latency of small produces meanwhile.
+//!
+//! A log counts as compacted when `cleaner-offset-checkpoint`, which both servers write, reaches the active
+//! segment. Invariant: every server gets byte-identical records.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::fs;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use client::Connection;
+use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::compress::{Codec, Compression};
+use protocol::records::BatchBuilder;
+use protocol::{Offset, Rng, Timestamp};
+use serde_json::{Value, json};
+
+use crate::clock::{self, SECOND};
+use crate::generator::template::{self, Batch, PRODUCE_VERSION, Topic};
+use crate::measurements::beside::load::{self, MixedLoad};
+use crate::rig::baseline::{Baseline, WarmUp};
+use crate::rig::machine::{CpuTime, PageCache};
+use crate::rig::report::{self, RunInfo};
+use crate::rig::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Plan, RunningServer, Server};
+use crate::rig::table::{Table, cells};
+use crate::rig::workload::{self, Shape, Workload, connect, create_topic, wait_for_end};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, with_cpu_time};
+use crate::sys::{self, Cpus};
+
+#[derive(Clone, Debug)]
+pub struct Run {
+    pub setup: Setup,
+    pub baseline: Baseline,
+    /// The size of each topic, before compression.
+    pub mib: usize,
+    /// How long small produces are measured.
+    pub seconds: f64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Input {
+    /// The label in the report.
+    pub title: &'static str,
+    value_size: usize,
+    codec: Codec,
+}
+
+pub const INPUTS: [Input; 3] = [
+    Input { title: "values of 100 B", value_size: 100, codec: Codec::None },
+    Input { title: "values of 1 KiB", value_size: 1024, codec: Codec::None },
+    Input { title: "values of 100 B, lz4", value_size: 100, codec: Codec::Lz4 },
+];
+
+/// The result of compacting one log.
+#[derive(Clone, Debug)]
+pub struct Compacted {
+    pub input: Input,
+    /// Bytes of the segments that can be compacted.
+    pub before: u64,
+    /// Bytes of those segments after compaction.
+    pub after: u64,
+    /// Seconds until the last cleaned segment was swapped in.
+    pub took: f64,
+    /// The server's CPU seconds above its idle usage.
+    pub cpu: f64,
+}
+
+#[derive(Clone, Debug)]
+pub struct Measurement {
+    pub server: Server,
+    pub compacted: Vec<Compacted>,
+    /// Small produces while nothing else happens, and while a log is compacted.
+    pub quiet: (load::Measurement, CpuTime),
+    pub beside: (load::Measurement, CpuTime),
+    /// The share of the `beside` measurement in which the cleaner was running.
+    pub covered: f64,
+    pub warm_up: Option<WarmUp>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Report {
+    info: RunInfo,
+    run: Run,
+    results: Vec<Measurement>,
+}
+
+/// The cleaner begins at once.
+pub(crate) const BACKOFF: (&str, &str) = ("log.cleaner.backoff.ms", "100");
+/// Corelog writes the cleaner checkpoint, which shows the end of a compaction, together with the high
+/// watermark checkpoint.
+pub(crate) const CHECKPOINTS: (&str, &str) = ("replica.high.watermark.checkpoint.interval.ms", "500");
+/// The size of each log in Kafka's warm-up.
+pub(crate) const WARM_MIB: usize = 64;
+/// Small produces a second.
+const RATE: f64 = 1000.0;
+/// Segments per log.
+const SEGMENT_COUNT: usize = 8;
+/// The log that is compacted beside small produces is this many times larger.
+const LONG_COUNT: usize = 4;
+/// The average number of records per key.
+const VERSION_COUNT: u64 = 5;
+const BATCH_SIZE: usize = 16 << 10;
+const IN_FLIGHT: usize = 5;
+const TIMEOUT: u64 = 120 * SECOND;
+/// A fixed record timestamp keeps the input byte-identical.
+const TIME: Timestamp = Timestamp(1_790_596_800_000);
+/// The goal for the p99 during compaction, as a multiple of the quiet p99.
+const P99_TIMES_MAX: f64 = 2.0;
+
+/// Measures each selected broker.
+pub fn compare(run: &Run) -> io::Result<Report> {
+    let setup = &run.setup;
+    let info = setup.begin()?;
+    let mut report = Report { info, run: run.clone(), results: Vec::new() };
+    let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    Cpus::one(GENERATOR_CPU).enter()?;
+    for server in setup.brokers() {
+        let mut plan = setup.plan(server.name(), Some(SERVER_CPU))?;
+        plan.settings = [BACKOFF, CHECKPOINTS].map(|(key, value)| (key, value.to_owned())).to_vec();
+        run.baseline.tune(&mut plan);
+        let result = measure_server(run, server, &plan, cache.as_mut());
+        fs::remove_dir_all(&plan.dir)?;
+        let result = result?;
+        println!("{}", result.lines());
+        report.results.push(result);
+    }
+    Ok(report)
+}
+
+fn measure_server(
+    run: &Run,
+    server: Server,
+    plan: &Plan,
+    cache: Option<&mut PageCache>,
+) -> io::Result<Measurement> {
+    let running = server.start(plan)?;
+    let mut warmed = run.baseline.warm_on(&[&running], || {
+        for input in INPUTS {
+            fill_and_compact(&running, input, WARM_MIB.min(run.mib), &mut |_| {})?;
+        }
+        Workload::Small.run(running.at, run.baseline.workload_seconds(2), &Shape::default(), &mut |_| {})?;
+        workload::delete_topics(&running).map(drop)
+    })?;
+    let mut connection = connect(running.at)?;
+    // Fill the page cache only once, because that takes as long as writing a log.
+    cache.map_or(Ok(()), PageCache::fill)?;
+    let mut log =
+        |name: &str, input, mib| Log::fill(&mut connection, &plan.dir.join("data"), name, input, mib << 20);
+    let names = ["small", "large", "compressed"].into_iter().zip(INPUTS);
+    let logs = names.map(|(name, input)| log(name, input, run.mib)).collect::<io::Result<Vec<_>>>()?;
+    // Compacting this log takes long enough to measure produces meanwhile.
+    let long = log("long", INPUTS[0], LONG_COUNT * run.mib)?;
+    sys::sync_filesystem(&fs::File::open(&plan.dir)?)?;
+
+    let before = CpuTime::now(running.pid);
+    std::thread::sleep(Duration::from_secs(2));
+    let idle = CpuTime::now(running.pid).since(&before).server / 2.0;
+    let compacted = logs.iter().map(|log| log.compact(&mut connection, &running, idle));
+    let compacted = warmed.during(|| compacted.collect::<io::Result<Vec<_>>>())?;
+
+    let topic = create_topic(&mut connection, "produced", 4)?;
+    let small = |seconds: f64| MixedLoad {
+        at: running.at,
+        small: (topic.clone(), Batch::new(1, 100)),
+        rate: RATE,
+        readers: None,
+        filler: None,
+        stuck_count: 0,
+        time: (SECOND / 4, (seconds * SECOND as f64) as u64),
+    };
+    // The measurement must end before the compaction does, which now shares its CPU with the produces.
+    let seconds = run.seconds.min(0.8 * LONG_COUNT as f64 * compacted[0].took - 0.5).max(0.5);
+    load::run_with_window(&small(seconds), &mut |_| {})?;
+    let quiet = with_cpu_time(&running, |on_window| load::run_with_window(&small(seconds), on_window))?;
+    long.enable_compaction(&mut connection)?;
+    std::thread::sleep(Duration::from_millis(200));
+    let (mut begin, mut end) = (0.0, 0.0);
+    let beside = with_cpu_time(&running, |on_window| {
+        load::run_with_window(&small(seconds), &mut |is_end| {
+            *(if is_end { &mut end } else { &mut begin }) = wall_seconds();
+            on_window(is_end);
+        })
+    })?;
+    long.wait()?;
+    let covered = ((long.last_change()? - begin) / (end - begin)).clamp(0.0, 1.0);
+    Ok(Measurement { server, compacted, quiet, beside, covered, warm_up: warmed.warm_up() })
+}
+
+/// Writes a new log and has it compacted, between `on_window(false)` and `on_window(true)`. All CPU time of
+/// the server counts.
+pub(crate) fn fill_and_compact(
+    running: &RunningServer,
+    input: Input,
+    mib: usize,
+    on_window: &mut dyn FnMut(bool),
+) -> io::Result<Compacted> {
+    let mut connection = connect(running.at)?;
+    let name = format!("compacted-{}", clock::now());
+    let log = Log::fill(&mut connection, &running.data(), &name, input, mib << 20)?;
+    sys::sync_filesystem(&fs::File::open(running.data())?)?;
+    on_window(false);
+    let compacted = log.compact(&mut connection, running, 0.0);
+    on_window(true);
+    compacted
+}
+
+/// A single-partition topic that is not compacted until `enable_compaction`.
+struct Log {
+    name: String,
+    input: Input,
+    /// The log directory.
+    data: PathBuf,
+}
+
+impl Log {
+    fn fill(
+        connection: &mut Connection,
+        data: &Path,
+        name: &str,
+        input: Input,
+        size: usize,
+    ) -> io::Result<Self> {
+        let segment_size = (size / SEGMENT_COUNT).max(1 << 20).to_string();
+        let configs = [("segment.bytes", segment_size.as_str()), ("retention.ms", "-1")];
+        let id = connection.create_topic(name, 1, 1, &configs).map_err(io::Error::other)?;
+        wait_for_end(connection, &Topic { name: name.to_owned(), id, partitions: 1 }, 0)?;
+        let record_size = input.value_size + 20;
+        let key_count = (size / record_size) as u64 / VERSION_COUNT;
+        let mut rng = Rng::new(1);
+        let text = template::text(&mut rng, 64 << 10);
+        for _ in 0..size / BATCH_SIZE {
+            let mut batch = BatchBuilder::new(Offset::ZERO).compression(Compression::new(input.codec));
+            for _ in 0..BATCH_SIZE / record_size {
+                let key = format!("key-{:08}", rng.next_u64() % key_count);
+                let value =
+                    &text[rng.next_u64() as usize % (text.len() - input.value_size)..][..input.value_size];
+                batch.append(TIME, Some(key.as_bytes()), Some(value), []);
+            }
+            let partition = PartitionProduceData { index: 0, records: Some(batch.finish().into()) };
+            let topic =
+                TopicProduceData { topic_id: id, partition_data: vec![partition], ..Default::default() };
+            let request = ProduceRequest {
+                acks: -1,
+                timeout_ms: 30_000,
+                topic_data: vec![topic],
+                ..Default::default()
+            };
+            connection.send(&request, PRODUCE_VERSION).map_err(io::Error::other)?;
+            if connection.pending() == IN_FLIGHT {
+                receive_response(connection)?;
+            }
+        }
+        while connection.pending() > 0 {
+            receive_response(connection)?;
+        }
+        Ok(Self { name: name.to_owned(), input, data: data.to_owned() })
+    }
+
+    /// Sets `cleanup.policy=compact`.
+    fn enable_compaction(&self, connection: &mut Connection) -> io::Result<()> {
+        workload::set_config(connection, (workload::TOPIC, &self.name), "cleanup.policy", "compact")
+    }
+
+    fn compact(
+        &self,
+        connection: &mut Connection,
+        running: &RunningServer,
+        idle: f64,
+    ) -> io::Result<Compacted> {
+        let before = self.closed_size()?;
+        let (begin, cpu) = (wall_seconds(), CpuTime::now(running.pid));
+        self.enable_compaction(connection)?;
+        self.wait()?;
+        let cpu = CpuTime::now(running.pid).since(&cpu).server - idle * (wall_seconds() - begin);
+        let took = self.last_change()? - begin;
+        Ok(Compacted { input: self.input, before, after: self.closed_size()?, took, cpu })
+    }
+
+    /// Waits until the cleaner checkpoint reaches the active segment.
+    fn wait(&self) -> io::Result<()> {
+        let deadline = clock::now() + TIMEOUT;
+        let active = self.segments()?.last_key_value().map_or(0, |(base, _)| *base);
+        let entry = format!("{} 0 ", self.name);
+        loop {
+            let checkpoint =
+                fs::read_to_string(self.data.join("cleaner-offset-checkpoint")).unwrap_or_default();
+            let end = checkpoint.lines().find_map(|line| line.strip_prefix(&entry)?.parse::<u64>().ok());
+            if end.is_some_and(|end| end >= active) {
+                return Ok(());
+            }
+            if clock::now() > deadline {
+                return Err(io::Error::other(format!(
+                    "{} is compacted up to {end:?} of {active}",
+                    self.name
+                )));
+            }
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    }
+
+    /// Lists the segments by base offset. The last is the active segment.
+    fn segments(&self) -> io::Result<BTreeMap<u64, fs::Metadata>> {
+        let mut segments = BTreeMap::new();
+        for file in fs::read_dir(self.data.join(format!("{}-0", self.name)))? {
+            let file = file?;
+            let name = file.file_name();
+            if let Some(base) = name.to_str().and_then(|name| name.strip_suffix(".log")?.parse().ok()) {
+                segments.insert(base, file.metadata()?);
+            }
+        }
+        Ok(segments)
+    }
+
+    /// The size of all segments except the active segment.
+    fn closed_size(&self) -> io::Result<u64> {
+        Ok(self.segments()?.values().rev().skip(1).map(fs::Metadata::len).sum())
+    }
+
+    /// The Unix time in seconds at which a closed segment was last renamed.
+    fn last_change(&self) -> io::Result<f64> {
+        let segments = self.segments()?;
+        let changes =
+            segments.values().rev().skip(1).map(|file| file.ctime() as f64 + file.ctime_nsec() as f64 / 1e9);
+        Ok(changes.fold(0.0, f64::max))
+    }
+}
+
+fn receive_response(connection: &mut Connection) -> io::Result<()> {
+    let response = connection.recv::<ProduceRequest<'_>>().map_err(io::Error::other)?;
+    let mut entries = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+    match entries.find(|entry| entry.error_code != 0) {
+        Some(entry) => {
+            Err(io::Error::other(format!("a Produce was answered with error {}", entry.error_code)))
+        }
+        None => Ok(()),
+    }
+}
+
+fn wall_seconds() -> f64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0.0, |since| since.as_secs_f64())
+}
+
+impl Compacted {
+    /// MB (10^6 bytes) compacted per CPU second.
+    pub(crate) fn rate(&self) -> f64 {
+        self.before as f64 / 1e6 / self.cpu.max(0.01)
+    }
+}
+
+impl Measurement {
+    /// The p99 during compaction divided by the quiet p99.
+    fn times(&self) -> f64 {
+        let p99 = |result: &load::Measurement| result.undisturbed.quantile(0.99).max(1) as f64;
+        p99(&self.beside.0) / p99(&self.quiet.0)
+    }
+
+    #[must_use]
+    pub fn lines(&self) -> String {
+        let mut text = String::new();
+        for one in &self.compacted {
+            text += &format!(
+                "{:<8} {:<22} {:.0} MB to {:.0} MB in {:.1} s, {:.0} MB/s of CPU time\n",
+                self.server.name(),
+                one.input.title,
+                one.before as f64 / 1e6,
+                one.after as f64 / 1e6,
+                one.took,
+                one.rate(),
+            );
+        }
+        text += &format!("{:<8} quiet                  {}\n", self.server.name(), self.quiet.0.small.line());
+        text + &format!("{:<8} beside a compaction    {}", self.server.name(), self.beside.0.small.line())
+    }
+}
+
+impl Report {
+    fn warm_up(&self) -> Option<WarmUp> {
+        self.results.iter().find_map(|result| result.warm_up)
+    }
+}
+
+impl report::Report for Report {
+    const TITLE: &'static str = "Compaction";
+    const FILE_STEM: &'static str = "compaction";
+
+    fn info(&self) -> &RunInfo {
+        &self.info
+    }
+
+    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
+        writeln!(
+            out,
+            "{} MiB of records (before compression) in batches of {} KiB, of each key {VERSION_COUNT} on average, in {SEGMENT_COUNT} \
+             segments; then the topic's policy becomes `compact`. Server on CPU 0. A rate is that of the bytes in closed segments to \
+             the CPU time that the whole process takes for them. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, `{KAFKA_OPTIONS}`) \
+             is warmed on such logs.\n",
+            self.run.mib,
+            BATCH_SIZE >> 10,
+        )?;
+        let mut table = Table::begin(
+            out,
+            cells![
+                "records",
+                "server",
+                "MB before",
+                "MB after",
+                "seconds",
+                "CPU seconds",
+                "MB/s per core",
+                "of Kafka's"
+            ],
+        );
+        let kafka = self.results.iter().find(|result| result.server == Server::Kafka);
+        for (number, input) in INPUTS.iter().enumerate() {
+            for result in &self.results {
+                let one = &result.compacted[number];
+                table.push(cells![
+                    input.title,
+                    result.server.name(),
+                    format!("{:.1}", one.before as f64 / 1e6),
+                    format!("{:.1}", one.after as f64 / 1e6),
+                    format!("{:.1}", one.took),
+                    format!("{:.2}", one.cpu),
+                    format!("{:.0}", one.rate()),
+                    kafka.map_or(String::new(), |kafka| format!(
+                        "{:.1}",
+                        one.rate() / kafka.compacted[number].rate()
+                    ))
+                ]);
+            }
+        }
+        writeln!(
+            out,
+            "\n{RATE} produces of one small record a second, alone and while a log is compacted on the same CPU. Those that were \
+             in flight while the host had taken a CPU away for 3 ms and more are left out:\n"
+        )?;
+        let mut table = Table::begin(
+            out,
+            cells![
+                "server",
+                "p50 quiet, us",
+                "p50 beside",
+                "p99 quiet",
+                "p99 beside",
+                "times",
+                "wanted",
+                "met?",
+                "max beside",
+                "left out",
+                "compacted meanwhile",
+                "steal"
+            ],
+        );
+        for result in &self.results {
+            let (quiet, beside) = (&result.quiet.0, &result.beside.0);
+            let held =
+                if quiet.small.held_rate() && beside.small.held_rate() { "" } else { ", rate not held" };
+            let met = match result.server {
+                Server::Kafka => "",
+                _ if held.is_empty() && result.covered == 1.0 && result.times() <= P99_TIMES_MAX => "yes",
+                _ => "no",
+            };
+            table.push(cells![
+                result.server.name(),
+                quiet.undisturbed.quantile(0.5),
+                beside.undisturbed.quantile(0.5),
+                quiet.undisturbed.quantile(0.99),
+                beside.undisturbed.quantile(0.99),
+                format!("{:.1}", result.times()),
+                format!("at most {P99_TIMES_MAX}"),
+                met,
+                format!("{}{held}", beside.undisturbed.latencies.max()),
+                format!("{:.1} %", 100.0 * beside.disturbed_share()),
+                format!("{:.0} %", 100.0 * result.covered),
+                format!("{:.1} %", 100.0 * result.beside.1.steal_share())
+            ]);
+        }
+        self.run.baseline.put_section(out, self.warm_up().as_slice())
+    }
+
+    fn figures(&self) -> Option<Value> {
+        let results = self.results.iter().map(|result| {
+            let compacted = result.compacted.iter().map(|one| {
+                json!({
+                    "input": one.input.title,
+                    "before": one.before,
+                    "after": one.after,
+                    "seconds": one.took,
+                    "cpu_seconds": one.cpu,
+                })
+            });
+            json!({
+                "server": result.server.name(),
+                "compacted": compacted.collect::<Vec<_>>(),
+                "quiet": report::figures(&result.quiet.0.small, &result.quiet.1),
+                "beside": report::figures(&result.beside.0.small, &result.beside.1),
+                "covered": result.covered,
+            })
+        });
+        Some(
+            json!({ "seen": results.collect::<Vec<_>>(), "baseline": self.run.baseline.figures(self.warm_up().as_slice()) }),
+        )
+    }
+}

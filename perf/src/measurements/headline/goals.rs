@@ -1,0 +1,214 @@
+//! The goals, each a ratio of two medians, and whether a result meets them.
+
+use super::Row;
+use super::results::Results;
+use crate::rig::baseline::COMPILER_PERCENT_MAX;
+
+#[derive(Clone, Copy)]
+pub(super) struct Goal {
+    pub title: &'static str,
+    pub row: Row,
+    /// Corelog's series, without the server's name.
+    quantity: &'static str,
+    unit: &'static str,
+    pub reference: Reference,
+    pub bound: Bound,
+}
+
+/// The figure that Corelog's is divided by.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Reference {
+    Kafka,
+    /// Kafka's figure in [`Row::Steady`]; it does not run on the loop devices.
+    SteadyKafka,
+    /// A series of the bare server.
+    Bare(&'static str),
+    /// Another series of Corelog, and its label in the table.
+    Own(&'static str, &'static str),
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Bound {
+    AtLeast(f64),
+    AtMost(f64),
+}
+
+/// A goal with the figures of a result.
+pub(super) struct GoalResult {
+    pub goal: Goal,
+    own: Option<f64>,
+    other: Option<f64>,
+    /// The number of rounds of the side that has fewer.
+    pub rounds: usize,
+    /// Kafka's compiler was not idle in these rounds, which favours Corelog.
+    pub is_kafka_cold: bool,
+}
+
+use Bound::{AtLeast, AtMost};
+use Reference::{Bare, Kafka, Own, SteadyKafka};
+
+const fn goal(
+    title: &'static str,
+    row: Row,
+    (quantity, unit): (&'static str, &'static str),
+    reference: Reference,
+    bound: Bound,
+) -> Goal {
+    Goal { title, row, quantity, unit, reference, bound }
+}
+
+const P99: (&str, &str) = ("p99_ms", "ms");
+const BYTES: (&str, &str) = ("mb_per_s", "MB/s");
+const REQUESTS: (&str, &str) = ("requests_per_s", "requests/s");
+const CPU_PER_GB: (&str, &str) = ("cpu_s_per_gb", "s/GB");
+const OWN_P50: Reference = Own("p50_ms", "own p50");
+const STEADY: &str = "Three replicas, 16 MB/s for 5 minutes: p99";
+const EXT4: &str = "Three replicas, 16 MB/s on journalled ext4: p99";
+const XFS: &str = "Three replicas, 16 MB/s on XFS: p99";
+const COLD: &str = "Small produces beside four cold readers: p99";
+const LARGE: &str = "One core, large produces";
+const SMALL: &str = "One core, one small record a request";
+
+pub(super) const GOALS: [Goal; 24] = [
+    goal(STEADY, Row::Steady, P99, Kafka, AtMost(0.01)),
+    goal(STEADY, Row::Steady, P99, OWN_P50, AtMost(4.0)),
+    goal(EXT4, Row::Ext4, P99, SteadyKafka, AtMost(0.01)),
+    goal(EXT4, Row::Ext4, P99, OWN_P50, AtMost(4.0)),
+    goal(XFS, Row::Xfs, P99, SteadyKafka, AtMost(0.01)),
+    goal(XFS, Row::Xfs, P99, OWN_P50, AtMost(4.0)),
+    goal("Three replicas, 16 MB/s: CPU of the nodes", Row::Steady, ("cpu_percent", "%"), Kafka, AtMost(0.3)),
+    goal(COLD, Row::Cold, P99, Kafka, AtMost(0.1)),
+    goal(COLD, Row::Cold, P99, Own("quiet_p99_ms", "own quiet p99"), AtMost(4.0)),
+    goal("Three replicas, saturated: throughput", Row::Saturated, BYTES, Kafka, AtLeast(4.0)),
+    goal("Three replicas, saturated: p99.9", Row::Saturated, ("p999_ms", "ms"), Kafka, AtMost(1.0)),
+    goal(LARGE, Row::Large, BYTES, Kafka, AtLeast(4.0)),
+    goal(LARGE, Row::Large, BYTES, Bare("mb_per_s"), AtLeast(0.95)),
+    goal(SMALL, Row::Small, REQUESTS, Kafka, AtLeast(13.0)),
+    goal(SMALL, Row::Small, REQUESTS, Bare("requests_per_s"), AtLeast(0.9)),
+    goal("One core, hot fetch", Row::Fetch, BYTES, Bare("mb_per_s"), AtLeast(0.95)),
+    goal("lz4 produces: CPU", Row::Lz4, CPU_PER_GB, Kafka, AtMost(0.5)),
+    goal("zstd produces: CPU", Row::Zstd, CPU_PER_GB, Kafka, AtMost(0.5)),
+    goal("Java producer and consumer: broker CPU", Row::Java, CPU_PER_GB, Kafka, AtMost(0.25)),
+    goal("Four cold readers: throughput", Row::Cold, ("read_mb_per_s", "MB/s"), Kafka, AtLeast(1.3)),
+    goal("Compaction, per core", Row::Compaction, ("mb_per_cpu_s", "MB/s"), Kafka, AtLeast(2.5)),
+    goal(
+        "Transactions, 64 producers",
+        Row::Transactions,
+        ("producers_64_per_s", "a second"),
+        Own("one_producer_per_s", "one producer"),
+        AtLeast(5.0),
+    ),
+    goal(
+        "Idle clients, classic groups: CPU",
+        Row::Idle,
+        ("classic_cpu_percent", "%"),
+        Bare("cpu_percent"),
+        AtMost(1.3),
+    ),
+    goal(
+        "Idle clients, KIP-848 groups: CPU",
+        Row::Idle,
+        ("consumer_cpu_percent", "%"),
+        Bare("cpu_percent"),
+        AtMost(1.3),
+    ),
+];
+
+/// Hot fetch has no goal against Kafka, but is compared with it too. The bound only says that more is better.
+pub(super) const FETCH: Goal = goal("One core, hot fetch", Row::Fetch, BYTES, Kafka, AtLeast(f64::NAN));
+
+impl Goal {
+    pub(super) fn evaluate(self, results: &Results) -> GoalResult {
+        let own = (self.row, format!("corelog.{}", self.quantity));
+        let other = match self.reference {
+            Kafka => (self.row, format!("kafka.{}", self.quantity)),
+            SteadyKafka => (Row::Steady, format!("kafka.{}", self.quantity)),
+            Bare(quantity) => (self.row, format!("bare.{quantity}")),
+            Own(quantity, _) => (self.row, format!("corelog.{quantity}")),
+        };
+        let compiler =
+            results.median(other.0, "kafka.compiler_percent").filter(|_| other.1.starts_with("kafka."));
+        GoalResult {
+            goal: self,
+            own: results.median(own.0, &own.1),
+            other: results.median(other.0, &other.1),
+            rounds: results.values(own.0, &own.1).len().min(results.values(other.0, &other.1).len()),
+            is_kafka_cold: compiler.is_some_and(|percent| percent >= COMPILER_PERCENT_MAX),
+        }
+    }
+
+    pub(super) fn reference_name(self) -> &'static str {
+        match self.reference {
+            Kafka => "Kafka",
+            SteadyKafka => "Kafka, as above",
+            Bare(_) => "bare",
+            Own(_, name) => name,
+        }
+    }
+
+    /// Converts a ratio into how many times better Corelog is: inverts it where lower is better.
+    pub(super) fn times_better(self, ratio: f64) -> f64 {
+        if matches!(self.bound, AtLeast(_)) { ratio } else { ratio.recip() }
+    }
+
+    pub(super) fn limit(self) -> Option<f64> {
+        let (AtLeast(limit) | AtMost(limit)) = self.bound;
+        limit.is_finite().then_some(limit)
+    }
+}
+
+impl GoalResult {
+    pub(super) fn ratio(&self) -> Option<f64> {
+        Some(self.own? / self.other?).filter(|ratio| ratio.is_finite() && *ratio > 0.0)
+    }
+
+    pub(super) fn is_met(&self) -> Option<bool> {
+        let (ratio, limit) = (self.ratio()?, self.goal.limit()?);
+        Some(if matches!(self.goal.bound, AtLeast(_)) { ratio >= limit } else { ratio <= limit })
+    }
+
+    /// Formats Corelog's figure and the reference figure, with their unit.
+    pub(super) fn figures(&self) -> [String; 2] {
+        [self.own, self.other]
+            .map(|value| value.map_or(String::new(), |it| format!("{} {}", number(it), self.goal.unit)))
+    }
+}
+
+/// Three significant digits, without trailing zeros.
+pub(super) fn number(value: f64) -> String {
+    if !value.is_normal() {
+        return value.to_string();
+    }
+    let magnitude = value.abs().log10().floor() as i32;
+    if magnitude < 2 {
+        let text = format!("{value:.*}", (2 - magnitude) as usize);
+        return text.trim_end_matches('0').trim_end_matches('.').to_owned();
+    }
+    let step = 10_f64.powi(magnitude - 2);
+    let mut text = format!("{:.0}", (value / step).round() * step);
+    for at in (1 + usize::from(value < 0.0)..text.len().saturating_sub(2)).rev().step_by(3) {
+        text.insert(at, ',');
+    }
+    text
+}
+
+/// Formats a ratio, as a fraction if it is below 0.1.
+pub(super) fn ratio(value: f64) -> String {
+    if value < 0.1 { format!("1/{}", number(value.recip())) } else { number(value) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn figures_have_three_significant_digits() {
+        let values =
+            [0.0, 0.04567, 0.3, 4.0, 10.0, 10.64, 99.97, 494.4, 1234.0, 205_722.0, 1_250_001.0, -120.0];
+        assert_eq!(
+            values.map(number).join(" "),
+            "0 0.0457 0.3 4 10 10.6 100 494 1,230 206,000 1,250,000 -120"
+        );
+        assert_eq!([0.01, 0.0213, 0.1].map(ratio), ["1/100", "1/46.9", "0.1"]);
+    }
+}

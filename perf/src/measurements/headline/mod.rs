@@ -1,0 +1,291 @@
+//! `perf headline`: measures all headline figures in one run.
+//!
+//! The rows are measured in four stages, each in a process of its own, and one Kafka serves a whole stage.
+//! This process only supervises them. So a stage that panics or hangs costs no other stage, and whatever it
+//! started is killed.
+
+mod goals;
+mod loop_device;
+mod one_core;
+pub mod pages;
+mod plot;
+pub mod results;
+mod three_nodes;
+
+use std::fs::{self, File};
+use std::io;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use kafka_client::signals;
+
+use crate::clock::{self, SECOND};
+use crate::measurements::groups::members::Protocol;
+use crate::measurements::idle::{self, Windows};
+use crate::rig::Setup;
+use crate::rig::machine::{self, CpuUsage, PageCache};
+use crate::rig::servers::{DELETE_DELAY, Plan, Server};
+use crate::sys;
+use results::{Recorder, Results};
+
+#[derive(Clone, Debug)]
+pub struct Run {
+    pub setup: Setup,
+    pub rows: Vec<Row>,
+    /// Whether the other rows of `file` stay.
+    pub merges: bool,
+    pub is_quick: bool,
+    pub is_tuned: bool,
+    pub rounds: usize,
+    /// The duration of a round on one core. The other short rounds are multiples of it.
+    pub seconds: f64,
+    /// The cap of each stage's warm-up. Without one, the caps are chosen so that the run ends in time.
+    pub warm_seconds: Option<f64>,
+    /// The JSON result.
+    pub file: PathBuf,
+}
+
+/// A workload that is measured, saved and retaken as a unit: a value of `--only`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Row {
+    Idle,
+    Large,
+    Small,
+    Fetch,
+    Lz4,
+    Zstd,
+    Java,
+    Compaction,
+    Transactions,
+    Cold,
+    Ext4,
+    Xfs,
+    Saturated,
+    Steady,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Idle,
+    OneCore,
+    LoopDevices,
+    ThreeNodes,
+}
+
+/// In the order of a run.
+pub const ROWS: [Row; 14] = [
+    Row::Idle,
+    Row::Large,
+    Row::Small,
+    Row::Fetch,
+    Row::Lz4,
+    Row::Zstd,
+    Row::Java,
+    Row::Compaction,
+    Row::Transactions,
+    Row::Cold,
+    Row::Ext4,
+    Row::Xfs,
+    Row::Saturated,
+    Row::Steady,
+];
+/// Each stage with its timeout in seconds, not counting its warm-up. The three JVMs come last, so that their
+/// warm-up gets the remaining time.
+const STAGES: [(Stage, f64); 4] =
+    [(Stage::Idle, 150.0), (Stage::OneCore, 900.0), (Stage::LoopDevices, 240.0), (Stage::ThreeNodes, 1100.0)];
+/// Set for the process of a stage: its index in [`STAGES`], and the cap of its warm-up.
+const STAGE_VARIABLE: &str = "PERF_HEADLINE_STAGE";
+const RUN_SECONDS_MAX: f64 = 29.0 * 60.0;
+/// The duration of the last stage without its warm-up: two times five minutes, the starts, the saturated
+/// rounds, and a last pass.
+const THREE_NODES_SECONDS: f64 = 685.0;
+const ONE_CORE_WARM_SECONDS: f64 = 135.0;
+const THREE_NODES_WARM_SECONDS_MIN: f64 = 120.0;
+/// The warm-up limit with `--only`, which has time to spare.
+const WARM_SECONDS_MAX: f64 = 420.0;
+const DISK_SIZE_MAX: u64 = 12_000_000_000;
+
+impl Row {
+    #[must_use]
+    pub fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+
+    fn stage(self) -> Stage {
+        match self {
+            Self::Idle => Stage::Idle,
+            Self::Ext4 | Self::Xfs => Stage::LoopDevices,
+            Self::Saturated | Self::Steady => Stage::ThreeNodes,
+            _ => Stage::OneCore,
+        }
+    }
+}
+
+impl Run {
+    fn rows_of(&self, stage: Stage) -> Vec<Row> {
+        ROWS.into_iter().filter(|row| row.stage() == stage && self.rows.contains(row)).collect()
+    }
+
+    fn has(&self, server: Server) -> bool {
+        self.setup.servers.contains(&server)
+    }
+
+    fn warm_seconds_max(&self, stage: Stage, elapsed: f64) -> f64 {
+        self.warm_seconds.unwrap_or(match stage {
+            _ if self.is_quick => 1.0,
+            _ if self.merges => WARM_SECONDS_MAX,
+            Stage::ThreeNodes => {
+                (RUN_SECONDS_MAX - THREE_NODES_SECONDS - elapsed).max(THREE_NODES_WARM_SECONDS_MIN)
+            }
+            _ => ONE_CORE_WARM_SECONDS,
+        })
+    }
+}
+
+/// If this is the process of a stage, measures that and returns `true`.
+pub fn maybe_measure_stage(run: &Run) -> io::Result<bool> {
+    let Ok(text) = std::env::var(STAGE_VARIABLE) else { return Ok(false) };
+    let parse =
+        |(index, cap): (&str, &str)| Some((STAGES.get(index.parse::<usize>().ok()?)?.0, cap.parse().ok()?));
+    let (stage, warm_seconds_max) = text
+        .split_once(' ')
+        .and_then(parse)
+        .ok_or_else(|| io::Error::other(format!("bad {STAGE_VARIABLE}")))?;
+    fs::create_dir_all(&run.setup.dir)?;
+    bench::raise_open_files_limit();
+    let mut recorder = Recorder::open(run)?;
+    match stage {
+        Stage::Idle => measure_idle(run, &mut recorder),
+        Stage::OneCore => one_core::measure(run, warm_seconds_max, &mut recorder)?,
+        Stage::LoopDevices => three_nodes::measure_on_loop_devices(run, &mut recorder),
+        Stage::ThreeNodes => three_nodes::measure(run, warm_seconds_max, &mut recorder)?,
+    }
+    Ok(true)
+}
+
+/// Runs each stage as this program with the same arguments. `dir_of` names the data folder of the process
+/// with an id. Returns the rows that failed; the result is in `run.file`.
+pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<Row>> {
+    let begin = clock::now();
+    let disk = File::open(&run.setup.dir)?;
+    let available = sys::available_size(&disk)?;
+    if available < DISK_SIZE_MAX && !run.is_quick {
+        let (needed, dir) = (DISK_SIZE_MAX / 1_000_000_000, run.setup.dir.display());
+        return Err(io::Error::other(format!(
+            "{needed} GB must be available in {dir}; choose another --dir"
+        )));
+    }
+    let earlier =
+        if run.merges && run.file.exists() { Results::read(&run.file)? } else { Results::default() };
+    let mut results = earlier.clone();
+    results.describe(&run.setup)?;
+    results.write(&run.file)?;
+    sys::adopt_orphans()?;
+    signals::watch();
+    let mut cache = run.setup.preheat.then(|| PageCache::new(&run.setup.dir)).transpose()?;
+    let (mut failed, mut available_min) = (Vec::new(), available);
+    for (index, (stage, timeout)) in STAGES.into_iter().enumerate() {
+        let rows = run.rows_of(stage);
+        if rows.is_empty() || signals::is_stopped() {
+            continue;
+        }
+        if stage != Stage::Idle {
+            cache.as_mut().map_or(Ok(()), PageCache::fill)?;
+        }
+        let elapsed = clock::seconds_since(begin);
+        let warm_seconds_max = run.warm_seconds_max(stage, elapsed);
+        println!("== {stage:?}, {elapsed:.0} s into the run");
+        rows.iter().for_each(|row| results.reset(*row));
+        results.write(&run.file)?;
+        let mut command = Command::new(std::env::current_exe()?);
+        command.args(std::env::args_os().skip(1)).env(STAGE_VARIABLE, format!("{index} {warm_seconds_max}"));
+        let mut child = command.spawn()?;
+        let scale = (run.rounds as f64 / 3.0).max(1.0) * (run.seconds / 1.25).max(1.0);
+        let deadline = clock::now() + ((timeout * scale + warm_seconds_max) * SECOND as f64) as u64;
+        let reason = loop {
+            available_min = available_min.min(sys::available_size(&disk).unwrap_or(available));
+            match child.try_wait() {
+                _ if signals::is_stopped() => break "interrupted".to_owned(),
+                Ok(None) if clock::now() < deadline => std::thread::sleep(Duration::from_millis(250)),
+                Ok(None) => break "its stage took too long".to_owned(),
+                Ok(Some(status)) => break format!("its stage ended with {status}"),
+                Err(error) => break error.to_string(),
+            }
+        };
+        kill_descendants();
+        if let Err(error) = fs::remove_dir_all(dir_of(child.id())) {
+            eprintln!("perf: cannot remove {}: {error}", dir_of(child.id()).display());
+        }
+        results = Results::read(&run.file)?;
+        failed.extend(rows.into_iter().filter(|row| !results.conclude(*row, &reason, &earlier)));
+        results.write(&run.file)?;
+    }
+    let (minutes, used) = (clock::seconds_since(begin) / 60.0, (available - available_min) as f64 / 1e9);
+    println!("== {minutes:.1} minutes, and at most {used:.1} GB of the disk");
+    if signals::is_stopped() {
+        return Err(io::Error::other(format!(
+            "interrupted; the finished rows are in {}",
+            run.file.display()
+        )));
+    }
+    Ok(failed)
+}
+
+/// Each kill makes the children of the killed process ours, so this repeats until there is none.
+fn kill_descendants() {
+    loop {
+        let children = machine::children();
+        if children.is_empty() {
+            return;
+        }
+        for &pid in &children {
+            let _ = sys::signal(pid, libc::SIGKILL);
+        }
+        for pid in children {
+            let _ = sys::reap(pid);
+        }
+    }
+}
+
+/// Makes a server remove deleted topics and expired segments promptly, even right after its start.
+fn hasten_deletion(plan: &mut Plan) {
+    let settings = [
+        (DELETE_DELAY, "250"),
+        ("log.initial.task.delay.ms", "1000"),
+        ("log.retention.check.interval.ms", "5000"),
+    ];
+    plan.settings.extend(settings.map(|(key, value)| (key, value.to_owned())));
+}
+
+fn measure_idle(run: &Run, recorder: &mut Recorder) {
+    const SHARDS: usize = 2;
+    let warm = if run.is_quick { SECOND / 4 } else { idle::WARM };
+    let windows = Windows { count: run.rounds, seconds: 2.0 * run.seconds, warm };
+    let percents = |usage: Vec<CpuUsage>| usage.into_iter().map(|usage| usage.percent_of(windows.seconds));
+    let mut measure = || {
+        let unloaded = Windows { warm: warm / 2, ..windows };
+        let (bare, empty) = std::thread::scope(|scope| {
+            let empty = scope.spawn(|| idle::node_cost(&run.setup, None, SHARDS, unloaded));
+            (idle::bare_cost(&run.setup, unloaded), empty.join().expect("a measurement does not panic"))
+        });
+        let empty: Vec<f64> = percents(empty?).collect();
+        for (bare, empty) in percents(bare?).zip(&empty) {
+            recorder.add(Row::Idle, Server::Bare, &[("cpu_percent", bare)]);
+            recorder.add(Row::Idle, Server::Corelog, &[("no_clients_cpu_percent", *empty)]);
+        }
+        for protocol in [Some(Protocol::Classic), Some(Protocol::Consumer)] {
+            let name = format!("{}_cpu_percent", idle::name_of(protocol));
+            for (loaded, empty) in
+                percents(idle::node_cost(&run.setup, protocol, SHARDS, windows)?).zip(&empty)
+            {
+                recorder.add(Row::Idle, Server::Corelog, &[(&name, loaded - empty)]);
+            }
+        }
+        io::Result::Ok(())
+    };
+    if let Err(error) = measure() {
+        recorder.fail(Row::Idle, Server::Corelog, &error);
+    }
+    recorder.end(Row::Idle);
+}

@@ -1,0 +1,336 @@
+//! Renders a headline result: the tables in the docs, the plot, and the list of all rounds.
+//!
+//! Invariant: only the text between the two markers of a page is replaced, and a `--quick` result reaches no
+//! page.
+
+use std::fmt::{self, Write};
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::goals::{self, Bound, FETCH, GOALS, GoalResult, Reference, number};
+use super::results::Results;
+use super::{ROWS, Row, plot};
+use crate::rig::baseline::COMPILER_PERCENT_MAX;
+use crate::rig::table::{Table, cells};
+
+const BEGIN: &str = "<!-- headline: begin -->\n";
+const END: &str = "<!-- headline: end -->\n";
+const ROUNDS_MIN: usize = 3;
+/// The rows that the README gives in figures. The plot has the others too.
+const README_ROWS: [Row; 4] = [Row::Steady, Row::Large, Row::Small, Row::Fetch];
+
+/// Renders the table of goals, with the probe, the warm-ups and any failures.
+#[must_use]
+pub fn figures(results: &Results) -> String {
+    text(|out| put_figures(out, results))
+}
+
+/// Writes the plot and the table of all rounds beside the JSON `file`.
+pub fn save(results: &Results, file: &Path) -> io::Result<()> {
+    fs::write(file.with_extension("svg"), text(|out| plot::put_svg(out, &against_kafka(results))))?;
+    fs::write(file.with_extension("md"), text(|out| put_rounds(out, results)))
+}
+
+/// Replaces the figures in the pages of a repository.
+pub fn publish(results: &Results, repository: &Path) -> io::Result<()> {
+    if results.0["quick"] == true {
+        return Err(io::Error::other("the figures of a --quick run are not published"));
+    }
+    for (page, figures) in
+        [("docs/performance.md", figures(results)), ("README.md", text(|out| put_readme(out, results)))]
+    {
+        let path = repository.join(page);
+        let text = replace(&fs::read_to_string(&path)?, &figures);
+        let missing = || io::Error::other(format!("{page} lacks {} or {}", BEGIN.trim(), END.trim()));
+        fs::write(&path, text.ok_or_else(missing)?)?;
+    }
+    Ok(())
+}
+
+fn replace(page: &str, figures: &str) -> Option<String> {
+    let (before, rest) = page.split_once(BEGIN)?;
+    Some(format!("{before}{BEGIN}\n{figures}\n{END}{}", rest.split_once(END)?.1))
+}
+
+fn text(put: impl FnOnce(&mut String) -> fmt::Result) -> String {
+    let mut text = String::new();
+    put(&mut text).expect("writing to a string does not fail");
+    text
+}
+
+/// Puts external text into a code span, in which Markdown and HTML have no effect.
+fn quoted(text: &str) -> String {
+    format!("`{}`", text.replace('`', "'").replace(['\n', '\r'], " "))
+}
+
+fn against_kafka(results: &Results) -> Vec<GoalResult> {
+    let goals = GOALS.into_iter().map(|goal| if goal.row == Row::Fetch { FETCH } else { goal });
+    goals.filter(|goal| goal.reference == Reference::Kafka).map(|goal| goal.evaluate(results)).collect()
+}
+
+fn ratio_of(result: &GoalResult) -> String {
+    result
+        .ratio()
+        .map_or(String::new(), |ratio| goals::ratio(ratio) + if result.is_kafka_cold { " †" } else { "" })
+}
+
+fn put_cold_note(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
+    if goal_results.iter().any(|result| result.is_kafka_cold && result.ratio().is_some()) {
+        writeln!(
+            out,
+            "\n† Kafka's JIT compiler used {COMPILER_PERCENT_MAX} % of a core or more in these rounds, which favours Corelog."
+        )?;
+    }
+    Ok(())
+}
+
+fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
+    let goals = GOALS
+        .into_iter()
+        .flat_map(|goal| (goal.row == Row::Fetch).then_some(FETCH).into_iter().chain([goal]));
+    let goal_results: Vec<GoalResult> = goals.map(|goal| goal.evaluate(results)).collect();
+    // Large produces need to meet only one of their two goals.
+    let is_large_met = goal_results.iter().any(|it| it.goal.row == Row::Large && it.is_met() == Some(true));
+    let mut table =
+        Table::begin(out, cells!["Workload", "Corelog", "Compared with", "Ratio", "Goal", "Result"]);
+    let mut title = "";
+    for result in &goal_results {
+        let (goal, [own, other]) = (result.goal, result.figures());
+        let mut verdict = match result.is_met() {
+            Some(true) => "met",
+            Some(false) if goal.row == Row::Large && is_large_met => "missed; one of the two is enough",
+            Some(false) => "**missed**",
+            None if result.ratio().is_some() => "",
+            None if results.row(goal.row)["state"] == "skipped" => "skipped",
+            None => "not measured",
+        }
+        .to_owned();
+        if result.is_met().is_some() && result.rounds < ROUNDS_MIN {
+            write!(verdict, " ({} of {ROUNDS_MIN} rounds)", result.rounds)?;
+        }
+        let bound = if matches!(goal.bound, Bound::AtLeast(_)) { "≥" } else { "≤" };
+        let limit = goal.limit().map_or(String::new(), |limit| format!("{bound} {}", goals::ratio(limit)));
+        let is_repeated = std::mem::replace(&mut title, goal.title) == goal.title;
+        let (title, own) = if is_repeated { ("", "") } else { (goal.title, own.as_str()) };
+        let other = format!("{}{}{other}", goal.reference_name(), if other.is_empty() { "" } else { ": " });
+        table.push(cells![title, own, other, ratio_of(result), limit, verdict]);
+    }
+    put_cold_note(out, &goal_results)?;
+    put_probe(out, results)?;
+    put_conditions(out, results)
+}
+
+fn put_probe(out: &mut String, results: &Results) -> fmt::Result {
+    writeln!(out)?;
+    let mut table = Table::begin(
+        out,
+        cells![
+            "The host's part of the tail",
+            "Probe's p99 beside Corelog",
+            "Of Corelog's p99",
+            "Beside Kafka"
+        ],
+    );
+    for (title, row) in [
+        ("16 MB/s for 5 minutes", Row::Steady),
+        ("16 MB/s on journalled ext4", Row::Ext4),
+        ("16 MB/s on XFS", Row::Xfs),
+        ("Beside cold readers", Row::Cold),
+        ("Saturated", Row::Saturated),
+    ] {
+        let [probe, kafka, p99] = ["corelog.probe_p99_ms", "kafka.probe_p99_ms", "corelog.p99_ms"]
+            .map(|series| results.median(row, series));
+        let share =
+            probe.zip(p99).map_or(String::new(), |(probe, p99)| format!("{:.0} %", 100.0 * probe / p99));
+        let [probe, kafka] = [probe, kafka].map(|late| late.map(|late| format!("{} ms", number(late))));
+        let probe = probe.unwrap_or_else(|| "not measured".to_owned());
+        table.push(cells![title, probe, share, kafka.unwrap_or_default()]);
+    }
+    Ok(())
+}
+
+fn put_conditions(out: &mut String, results: &Results) -> fmt::Result {
+    let word = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let machine = &results.0["environment"];
+    let [cpus, cpu, filesystem, kernel] =
+        ["cpus", "cpu", "filesystem", "kernel"].map(|key| word(&machine[key]));
+    let gib = machine["memory_mib"].as_f64().unwrap_or(0.0) / 1024.0;
+    writeln!(out, "\n- Machine: {cpus} CPUs ({cpu}), {gib:.0} GiB of memory, {filesystem}, Linux {kernel}.")?;
+    if let Some(note) = results.0["note"].as_str() {
+        writeln!(out, "- Note: {}", quoted(note))?;
+    }
+    for (rows, version) in grouped(results, |row| row["corelog"].as_str().map(quoted)) {
+        writeln!(out, "- Binary for {rows}: {version}.")?;
+    }
+    let warm_up = |row: &Value| {
+        let warm_up = &row["baseline"]["warm_ups"][0];
+        let (seconds, percent) = (warm_up["seconds"].as_f64()?, warm_up["compiler_percent"].as_f64()?);
+        let cap = if warm_up["hit_cap"] == true { ", **ended by the time limit**" } else { "" };
+        Some(format!("{seconds:.0} s ({percent:.1} %{cap})"))
+    };
+    let warm_ups: Vec<_> =
+        grouped(results, warm_up).into_iter().map(|(rows, it)| format!("{rows} {it}")).collect();
+    if !warm_ups.is_empty() {
+        writeln!(
+            out,
+            "- Kafka's warm-up, and its compiler's share of a core in the last pass: {}.",
+            warm_ups.join("; ")
+        )?;
+    }
+    for row in [Row::Steady, Row::Ext4, Row::Xfs, Row::Cold] {
+        for server in ["corelog", "kafka"] {
+            if let Some(rate) =
+                results.median(row, &format!("{server}.requests_per_s")).filter(|rate| *rate < 990.0)
+            {
+                writeln!(
+                    out,
+                    "- `{}`: {server} held only {rate:.0} of 1,000 requests a second.",
+                    row.name()
+                )?;
+            }
+        }
+    }
+    for row in ROWS {
+        results.notes(row).try_for_each(|note| writeln!(out, "- `{}`: {}", row.name(), quoted(note)))?;
+    }
+    Ok(())
+}
+
+/// Groups the rows by description. Returns each group's row names and its description.
+fn grouped(results: &Results, describe: impl Fn(&Value) -> Option<String>) -> Vec<(String, String)> {
+    let mut groups: Vec<(Vec<String>, String)> = Vec::new();
+    for row in ROWS {
+        let Some(description) = describe(results.row(row)) else { continue };
+        let name = format!("`{}`", row.name());
+        match groups.iter_mut().find(|(_, known)| *known == description) {
+            Some((names, _)) => names.push(name),
+            None => groups.push((vec![name], description)),
+        }
+    }
+    let list =
+        |names: Vec<String>| if names.len() == ROWS.len() { "all rows".to_owned() } else { names.join(", ") };
+    groups.into_iter().map(|(names, description)| (list(names), description)).collect()
+}
+
+fn put_readme(out: &mut String, results: &Results) -> fmt::Result {
+    writeln!(
+        out,
+        "![How many times better than Kafka Corelog is in each workload](perf/results/headline.svg)\n"
+    )?;
+    let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Ratio"]);
+    let mut goal_results = against_kafka(results);
+    goal_results.retain(|result| README_ROWS.contains(&result.goal.row) && result.ratio().is_some());
+    for result in &goal_results {
+        let [own, other] = result.figures();
+        table.push(cells![result.goal.title, own, other, ratio_of(result)]);
+    }
+    put_cold_note(out, &goal_results)
+}
+
+fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
+    writeln!(out, "# Headline figures, round by round\n")?;
+    writeln!(out, "`docs/performance.md` has the medians, the goals and the method.")?;
+    for row in ROWS {
+        let Some(series) = results.row(row)["series"].as_object() else { continue };
+        writeln!(out, "\n## {}\n", row.name())?;
+        if let Some(tuning) = results.row(row)["baseline"]["tuning"].as_array().filter(|it| !it.is_empty()) {
+            let settings: Vec<_> = tuning.iter().filter_map(Value::as_str).map(quoted).collect();
+            writeln!(out, "Both brokers have {}.\n", settings.join(", "))?;
+        }
+        let mut table = Table::begin(out, cells!["Server and quantity", "Rounds"]);
+        for name in series.keys() {
+            let values: Vec<String> = results.values(row, name).into_iter().map(number).collect();
+            table.push(cells![quoted(name), values.join("; ")]);
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::rig::repository;
+
+    fn results() -> Results {
+        let mut results = Results::default();
+        let series: [(Row, &str, &[f64]); 12] = [
+            (Row::Steady, "corelog.p99_ms", &[2.0, 90.0, 3.0]),
+            (Row::Steady, "corelog.p50_ms", &[0.5; 3]),
+            (Row::Steady, "corelog.probe_p99_ms", &[1.5; 3]),
+            (Row::Steady, "kafka.p99_ms", &[600.0; 3]),
+            (Row::Steady, "kafka.requests_per_s", &[950.0; 3]),
+            (Row::Ext4, "corelog.p99_ms", &[12.0]),
+            (Row::Large, "corelog.mb_per_s", &[1200.0; 3]),
+            (Row::Large, "kafka.mb_per_s", &[400.0; 3]),
+            (Row::Large, "kafka.compiler_percent", &[9.0; 3]),
+            (Row::Large, "bare.mb_per_s", &[1250.0; 3]),
+            (Row::Cold, "corelog.read_mb_per_s", &[500.0; 3]),
+            (Row::Cold, "kafka.read_mb_per_s", &[1000.0; 3]),
+        ];
+        for (row, name, values) in series {
+            values.iter().for_each(|value| results.add(row, name, *value));
+        }
+        results.row_mut(Row::Large)["baseline"] =
+            json!({ "warm_ups": [{ "seconds": 140.0, "compiler_percent": 12.0, "hit_cap": true }] });
+        results.row_mut(Row::Xfs)["state"] = json!("skipped");
+        results.note(Row::Xfs, "no `mkfs.xfs`\n<b>");
+        results
+    }
+
+    #[test]
+    fn goals_table_has_each_verdict_and_its_caveats() {
+        let text = figures(&results());
+        for expected in [
+            "| Three replicas, 16 MB/s for 5 minutes: p99 | 3 ms | Kafka: 600 ms | 1/200 | ≤ 1/100 | met |\n\
+             |  |  | own p50: 0.5 ms | 6 | ≤ 4 | **missed** |",
+            "| 12 ms | Kafka, as above: 600 ms | 1/50 | ≤ 1/100 | **missed** (1 of 3 rounds) |",
+            "on XFS: p99 |  | Kafka, as above: 600 ms |  | ≤ 1/100 | skipped |",
+            "| 1,200 MB/s | Kafka: 400 MB/s | 3 † | ≥ 4 | missed; one of the two is enough |\n\
+             |  |  | bare: 1,250 MB/s | 0.96 | ≥ 0.95 | met |",
+            "| Compaction, per core |  | Kafka |  | ≥ 2.5 | not measured |",
+            "† Kafka's JIT compiler used 5 % of a core or more",
+            "| 16 MB/s for 5 minutes | 1.5 ms | 50 % |  |",
+            "in the last pass: `large` 140 s (12.0 %, **ended by the time limit**).",
+            "- `steady`: kafka held only 950 of 1,000 requests a second.",
+            "- `xfs`: `no 'mkfs.xfs' <b>`\n",
+        ] {
+            assert!(text.contains(expected), "{expected}\n\n{text}");
+        }
+    }
+
+    #[test]
+    fn plot_has_a_bar_for_each_ratio_also_where_kafka_is_ahead() {
+        let svg = text(|out| plot::put_svg(out, &against_kafka(&results())));
+        assert_eq!(svg.matches("height=\"16\"").count(), 3, "{svg}");
+        for expected in
+            [">200</text>", ">3 †</text>", ">0.5</text>", "<rect x=\"330.0\" y=\"115\" width=\"48.6\""]
+        {
+            assert!(svg.contains(expected), "{expected}\n\n{svg}");
+        }
+        let empty = text(|out| plot::put_svg(out, &against_kafka(&Results::default())));
+        assert!(empty.ends_with("</svg>\n") && !empty.contains("NaN"), "{empty}");
+    }
+
+    #[test]
+    fn only_the_text_between_the_markers_of_the_real_pages_is_replaced() {
+        for page in ["README.md", "docs/performance.md"] {
+            let page = fs::read_to_string(repository().join(page)).unwrap();
+            let once = replace(&page, "figures\n").unwrap();
+            let (before, after) = once.split_once("\nfigures\n\n").unwrap();
+            assert!(page.starts_with(before) && page.ends_with(after));
+            assert_eq!(replace(&once, "figures\n"), Some(once));
+        }
+        assert_eq!(replace(BEGIN, ""), None);
+    }
+
+    #[test]
+    fn quick_figures_are_not_published() {
+        let error = publish(&Results(json!({ "quick": true })), Path::new("none")).unwrap_err();
+        assert_eq!(error.to_string(), "the figures of a --quick run are not published");
+    }
+}

@@ -1,0 +1,288 @@
+//! The JSON result of `perf headline`: for each row its state, and a list of values, one a round, for each
+//! server and quantity.
+//!
+//! Invariant: the file is replaced as a whole after every change, so a run that dies keeps all that it has
+//! measured.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use super::{Row, Run};
+use crate::clock;
+use crate::rig::baseline::{Baseline, Warmed};
+use crate::rig::machine;
+use crate::rig::report::{median, sorted};
+use crate::rig::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
+use crate::rig::{Setup, repository};
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Results(pub(super) Value);
+
+/// Saves a stage's measurements to the result file.
+pub(super) struct Recorder {
+    results: Results,
+    file: PathBuf,
+    /// The data folder, which an error's text may name.
+    dir: PathBuf,
+    is_quick: bool,
+    /// One entry for each attempt that failed.
+    errors: Vec<(Row, Server)>,
+}
+
+/// The named figures of one round.
+pub(super) type Figures = Vec<(&'static str, f64)>;
+
+/// After this many failed attempts, a server is left out of the rest of a row.
+const ERRORS_COUNT_MAX: usize = 2;
+
+impl Results {
+    pub fn read(file: &Path) -> io::Result<Self> {
+        let read = || {
+            let value: Value = serde_json::from_slice(&fs::read(file)?)?;
+            let is_row = |row: &Value| row["series"].is_object() && row["notes"].is_array();
+            match value["rows"].as_object().is_some_and(|rows| rows.values().all(is_row)) {
+                true => Ok(Self(value)),
+                false => Err(io::Error::other("not a headline result")),
+            }
+        };
+        read().map_err(|error: io::Error| io::Error::other(format!("{}: {error}", file.display())))
+    }
+
+    pub(super) fn write(&self, file: &Path) -> io::Result<()> {
+        file.parent().map_or(Ok(()), fs::create_dir_all)?;
+        let next = file.with_extension("next");
+        fs::write(&next, format!("{}\n", self.0))?;
+        fs::rename(next, file)
+    }
+
+    /// Records the machine and the versions. It fails if Corelog's binary does not run.
+    pub(super) fn describe(&mut self, setup: &Setup) -> io::Result<()> {
+        let version = Command::new(&setup.corelog).arg("--version").output();
+        let version = version
+            .map_err(|error| io::Error::other(format!("cannot run {}: {error}", setup.corelog.display())))?;
+        self.0["corelog"] = json!(String::from_utf8_lossy(&version.stdout).trim());
+        self.0["kafka"] = json!({ "version": KAFKA_VERSION, "heap": KAFKA_HEAP });
+        self.0["environment"] = machine::environment(&setup.dir);
+        if !setup.note.is_empty() {
+            self.0["note"] = json!(setup.note);
+        }
+        if self.0["rows"].is_null() {
+            self.0["rows"] = json!({});
+        }
+        Ok(())
+    }
+
+    pub(super) fn reset(&mut self, row: Row) {
+        let corelog = self.0["corelog"].clone();
+        *self.row_mut(row) = json!({ "state": "pending", "began_ms": clock::wall_ms(), "corelog": corelog, "series": {}, "notes": [] });
+    }
+
+    /// After the row's stage: if the row is still pending, it has failed for `reason`. A failed retake gives
+    /// way to an `earlier` row that was complete. Returns whether the row succeeded.
+    pub(super) fn conclude(&mut self, row: Row, reason: &str, earlier: &Self) -> bool {
+        if self.row(row)["state"] == "pending" {
+            self.row_mut(row)["state"] = json!("failed");
+            self.note(row, reason);
+        }
+        let has_failed = self.row(row)["state"] == "failed";
+        if has_failed {
+            println!("FAILED: {}: {}", row.name(), self.notes(row).collect::<Vec<_>>().join("; "));
+            if earlier.row(row)["state"] == "done" {
+                println!("{} keeps the figures that it had", row.name());
+                *self.row_mut(row) = earlier.row(row).clone();
+            }
+        }
+        !has_failed
+    }
+
+    pub(super) fn add(&mut self, row: Row, series: &str, value: f64) {
+        push(&mut self.row_mut(row)["series"][series], json!(value));
+    }
+
+    pub(super) fn note(&mut self, row: Row, text: &str) {
+        push(&mut self.row_mut(row)["notes"], json!(text));
+    }
+
+    pub(super) fn row(&self, row: Row) -> &Value {
+        &self.0["rows"][row.name()]
+    }
+
+    pub(super) fn row_mut(&mut self, row: Row) -> &mut Value {
+        &mut self.0["rows"][row.name()]
+    }
+
+    /// Returns the values of a series in the order of the rounds.
+    pub(super) fn values(&self, row: Row, series: &str) -> Vec<f64> {
+        self.row(row)["series"][series].as_array().into_iter().flatten().filter_map(Value::as_f64).collect()
+    }
+
+    pub(super) fn median(&self, row: Row, series: &str) -> Option<f64> {
+        median(&sorted(self.values(row, series)))
+    }
+
+    pub(super) fn notes(&self, row: Row) -> impl Iterator<Item = &str> {
+        self.row(row)["notes"].as_array().into_iter().flatten().filter_map(Value::as_str)
+    }
+}
+
+fn push(list: &mut Value, value: Value) {
+    match list.as_array_mut() {
+        Some(list) => list.push(value),
+        None => *list = json!([value]),
+    }
+}
+
+impl Recorder {
+    pub(super) fn open(run: &Run) -> io::Result<Self> {
+        Ok(Self {
+            results: Results::read(&run.file)?,
+            file: run.file.clone(),
+            dir: run.setup.dir.clone(),
+            is_quick: run.is_quick,
+            errors: Vec::new(),
+        })
+    }
+
+    /// Measures one round. The first failure of a server in a row is noted and retried; the second fails the
+    /// row.
+    pub(super) fn round(
+        &mut self,
+        row: Row,
+        server: Server,
+        mut measure: impl FnMut() -> io::Result<Figures>,
+    ) {
+        while self.errors_count(row, server) < ERRORS_COUNT_MAX {
+            match measure() {
+                Ok(figures) => return self.add(row, server, &figures),
+                Err(error) => {
+                    self.errors.push((row, server));
+                    self.note(row, &format!("a round of {} failed: {error}", server.name()));
+                }
+            }
+        }
+    }
+
+    pub(super) fn add(&mut self, row: Row, server: Server, figures: &[(&str, f64)]) {
+        let mut line = format!("{:<8} {:<12}", server.name(), row.name());
+        for (name, value) in figures {
+            self.results.add(row, &format!("{}.{name}", server.name()), *value);
+            line += &format!(" {name} {}", super::goals::number(*value));
+        }
+        println!("{line}");
+        self.save();
+    }
+
+    /// The row fails, and the server is left out of the rest of it.
+    pub(super) fn fail(&mut self, row: Row, server: Server, error: &io::Error) {
+        self.errors.extend([(row, server); ERRORS_COUNT_MAX]);
+        self.note(row, &format!("{} failed: {error}", server.name()));
+    }
+
+    pub(super) fn skip(&mut self, row: Row, reason: &str) {
+        self.results.row_mut(row)["state"] = json!("skipped");
+        self.note(row, reason);
+    }
+
+    /// Results are committed, so a note keeps no path of this machine.
+    pub(super) fn note(&mut self, row: Row, text: &str) {
+        println!("{}: {text}", row.name());
+        let text =
+            text.replace(&*self.dir.to_string_lossy(), "DIR").replace(&*repository().to_string_lossy(), ".");
+        self.results.note(
+            row,
+            &text.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(200).collect::<String>(),
+        );
+        self.save();
+    }
+
+    pub(super) fn baseline(&mut self, row: Row, baseline: &Baseline, warmed: &Warmed) {
+        let mut figures = baseline.figures(warmed.warm_up().as_slice());
+        // Each round records its own compiler share.
+        if let Some(warm_up) = figures["warm_ups"].get_mut(0).and_then(Value::as_object_mut) {
+            warm_up.remove("measured_compiler_percent");
+        }
+        self.results.row_mut(row)["baseline"] = figures;
+    }
+
+    pub(super) fn median(&self, row: Row, series: &str) -> Option<f64> {
+        self.results.median(row, series)
+    }
+
+    pub(super) fn end(&mut self, row: Row) {
+        let has_failed =
+            self.errors.iter().any(|(_, server)| self.errors_count(row, *server) >= ERRORS_COUNT_MAX);
+        self.results.row_mut(row)["state"] = json!(if has_failed { "failed" } else { "done" });
+        self.save();
+    }
+
+    fn errors_count(&self, row: Row, server: Server) -> usize {
+        self.errors.iter().filter(|error| **error == (row, server)).count()
+    }
+
+    fn save(&mut self) {
+        if self.is_quick {
+            self.results.0["quick"] = json!(true);
+        }
+        if let Err(error) = self.results.write(&self.file) {
+            eprintln!("perf: cannot save {}: {error}", self.file.display());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Three rounds of Kafka, whose attempts fail where `attempts` is `false`.
+    fn record(name: &str, attempts: &[bool]) -> Results {
+        let dir = std::env::temp_dir().join(format!("headline-{name}-{}", std::process::id()));
+        let file = dir.join("headline.json");
+        let mut results = Results::default();
+        results.reset(Row::Large);
+        let mut recorder =
+            Recorder { results, file: file.clone(), dir: dir.clone(), is_quick: false, errors: Vec::new() };
+        let mut attempts = attempts.iter();
+        for _ in 0..3 {
+            recorder.round(Row::Large, Server::Kafka, || {
+                match attempts.next().expect("no further attempt") {
+                    true => Ok(vec![("mb_per_s", 400.0)]),
+                    false => Err(io::Error::other(format!("no\n{}/log", dir.display()))),
+                }
+            });
+        }
+        recorder.end(Row::Large);
+        let results = Results::read(&file).unwrap();
+        fs::remove_dir_all(dir).unwrap();
+        results
+    }
+
+    #[test]
+    fn one_failed_round_is_noted_and_retried() {
+        let mut results = record("retried", &[true, false, true, true]);
+        assert!(results.conclude(Row::Large, "", &Results::default()));
+        assert_eq!(results.values(Row::Large, "kafka.mb_per_s"), [400.0; 3]);
+        assert_eq!(results.notes(Row::Large).collect::<Vec<_>>(), ["a round of kafka failed: no DIR/log"]);
+    }
+
+    #[test]
+    fn second_failure_fails_the_row_and_a_failed_retake_keeps_the_complete_row() {
+        let (earlier, mut results) =
+            (record("complete", &[true; 3]), record("failed", &[true, false, false]));
+        assert!(!results.conclude(Row::Large, "", &Results::default()));
+        assert_eq!(results.values(Row::Large, "kafka.mb_per_s"), [400.0]);
+        assert!(!results.conclude(Row::Large, "", &earlier));
+        assert_eq!(results.row(Row::Large), earlier.row(Row::Large));
+    }
+
+    #[test]
+    fn row_of_a_stage_that_died_has_failed() {
+        let mut results = Results::default();
+        results.reset(Row::Xfs);
+        assert!(!results.conclude(Row::Xfs, "its stage took too long", &Results::default()));
+        assert_eq!(results.notes(Row::Xfs).collect::<Vec<_>>(), ["its stage took too long"]);
+    }
+}

@@ -1,0 +1,19 @@
+//! The measuring commands of `perf`. Each runs its loads on the rig and returns a report.
+
+pub mod beside;
+pub mod cluster;
+pub mod compaction;
+pub mod console;
+pub mod groups;
+pub mod growth;
+pub mod headline;
+pub mod idle;
+pub mod many;
+pub mod recovery;
+pub mod runtimes;
+pub mod scrape;
+pub mod security;
+pub mod share;
+pub mod side_by_side;
+pub mod tiered;
+pub mod transactions;

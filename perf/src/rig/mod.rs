@@ -1,0 +1,106 @@
+//! The test rig that all measurements share: server processes, Kafka's warm-up, CPU accounting and reports.
+
+pub mod bare;
+pub mod baseline;
+pub mod machine;
+pub mod pauses;
+pub mod report;
+pub mod servers;
+pub(crate) mod table;
+pub mod workload;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use crate::rig::machine::CpuTime;
+use crate::rig::report::RunInfo;
+use crate::rig::servers::{Plan, RunningServer, Server};
+
+/// The servers, binaries and directory of a measurement.
+#[derive(Clone, Debug)]
+pub struct Setup {
+    pub servers: Vec<Server>,
+    /// The temporary data directory.
+    pub dir: PathBuf,
+    /// Corelog's binary.
+    pub corelog: PathBuf,
+    /// The script that fetches and starts Kafka.
+    pub kafka: PathBuf,
+    /// Whether the page cache is filled first.
+    pub preheat: bool,
+    /// A note to include in the report.
+    pub note: String,
+}
+
+impl Setup {
+    /// The selected servers, without the bare server.
+    pub fn brokers(&self) -> impl Iterator<Item = Server> {
+        self.servers.iter().copied().filter(|server| *server != Server::Bare)
+    }
+
+    /// Creates the data directory, and records the time and the machine.
+    pub fn begin(&self) -> io::Result<RunInfo> {
+        std::fs::create_dir_all(&self.dir)?;
+        Ok(RunInfo::new(&self.dir, &self.note))
+    }
+
+    /// Plans a server with its data in the subfolder `name`, pinned to `cpu` if that is given.
+    pub fn plan(&self, name: &str, cpu: Option<usize>) -> io::Result<Plan> {
+        Ok(Plan {
+            corelog: self.corelog.clone(),
+            kafka: self.kafka.clone(),
+            dir: self.dir.join(name),
+            port: free_port()?,
+            tls_port: None,
+            cpu,
+            settings: Vec::new(),
+            is_verbose: false,
+            voters: Vec::new(),
+            is_broker: true,
+        })
+    }
+}
+
+/// The server's CPU and the generator's.
+pub(crate) const SERVER_CPU: usize = 0;
+pub(crate) const GENERATOR_CPU: usize = 1;
+
+/// Runs `load`, and returns its result with the CPU time of its measurement window. The load calls its
+/// argument with `false` when the window begins and with `true` when it ends.
+pub(crate) fn with_cpu_time<T>(
+    running: &RunningServer,
+    load: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<T>,
+) -> io::Result<(T, CpuTime)> {
+    let mut before = CpuTime::default();
+    let mut spent = CpuTime::default();
+    let outcome = load(&mut |is_end| {
+        let now = CpuTime::now(running.pid);
+        if is_end {
+            spent = now.since(&before);
+        } else {
+            before = now;
+        }
+    })?;
+    Ok((outcome, spent))
+}
+
+/// Returns the first of two consecutive free ports, a new pair each time. They are below the ephemeral range,
+/// so no outgoing connection can take them while their node is down.
+pub(crate) fn free_port() -> io::Result<u16> {
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
+    for _ in 0..100 {
+        let pair = (std::process::id() * 16 + TAKEN.fetch_add(1, Ordering::Relaxed)) % 1000;
+        let port = 7000 + 2 * pair as u16;
+        if [port, port + 1].iter().all(|port| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok()) {
+            return Ok(port);
+        }
+    }
+    Err(io::Error::other("no two free ports beside each other"))
+}
+
+/// The root of the repository this was built from.
+#[must_use]
+pub fn repository() -> &'static Path {
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
+}
