@@ -335,7 +335,7 @@ fn implementation(out: &mut String, context: &Context<'_>, one: &Struct) {
         && is_message
         && !matches!(context.message.kind.as_str(), "request" | "response")
     {
-        w(out, "/// The number of this type of record.");
+        w(out, "/// The record type id.");
         w(out, &format!("pub const TYPE: i16 = {key};"));
     }
     let flexible = context.flexible().and(one.versions);
@@ -408,7 +408,7 @@ fn implementation(out: &mut String, context: &Context<'_>, one: &Struct) {
     }
     let v = if uses(&body, "v") { "v" } else { "_v" };
     let r = if uses(&body, "r") { "r" } else { "_r" };
-    w(out, &format!("/// Reads one in version `{v}`."));
+    w(out, &format!("/// Decodes version `{v}`."));
     w(out, &format!("pub fn decode({r}: &mut {reader}, {v}: i16) -> Result<Self, DecodeError> {{ {body} }}"));
 
     // Encoding.
@@ -471,7 +471,7 @@ fn implementation(out: &mut String, context: &Context<'_>, one: &Struct) {
     w(&mut body, "Ok(())");
     let v = if uses(&body, "v") { "v" } else { "_v" };
     let o = if uses(&body, "out") { "out" } else { "_out" };
-    w(out, &format!("/// Appends it in version `{v}`."));
+    w(out, &format!("/// Appends the encoding of version `{v}`."));
     w(
         out,
         &format!("pub fn encode(&self, {o}: &mut Vec<u8>, {v}: i16) -> Result<(), EncodeError> {{ {body} }}"),
@@ -479,7 +479,7 @@ fn implementation(out: &mut String, context: &Context<'_>, one: &Struct) {
 
     // `into_owned`.
     if context.borrowing.contains(&one.name) {
-        w(out, "/// The same value, borrowing nothing.");
+        w(out, "/// Copies all borrowed data.");
         w(out, &format!("pub fn into_owned(self) -> {name}<'static> {{ {name} {{"));
         for field in &one.fields {
             let field_ident = field_name(&field.name);

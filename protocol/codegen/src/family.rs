@@ -74,7 +74,7 @@ impl Table {
         };
         let body = body.replace('@', response_lifetime);
         let mut out = format!(
-            "//! {}. From `schema/{family}/{}` by `protocol-codegen`; not to be edited.\n\n",
+            "//! {}.\n//! From `schema/{family}/{}` by `protocol-codegen`.\n//! Do not edit.\n\n",
             names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(" and "),
             self.file
         );
@@ -231,13 +231,13 @@ fn enumeration(out: &mut String, name: &str, doc: &str, members: &[(&str, &Messa
         w(out, &format!("{}({}),", variant(message), path(module, message, "<'a>")));
     }
     w(out, "}");
-    w(out, &format!("impl<'a> {name}<'a> {{ /// The number of its type."));
+    w(out, &format!("impl<'a> {name}<'a> {{ /// The record type id."));
     w(out, "#[must_use] pub fn type_id(&self) -> i16 { match self {");
     for (module, message) in members {
         w(out, &format!("Self::{}(_) => {}::TYPE,", variant(message), path(module, message, "")));
     }
     w(out, "} }");
-    w(out, "/// The same value, borrowing nothing.");
+    w(out, "/// Copies all borrowed data.");
     w(out, &format!("#[must_use] pub fn into_owned(self) -> {name}<'static> {{ match self {{"));
     for (_, message) in members {
         let owned = if emit::message_borrows(message) { "x.into_owned()" } else { "x" };
@@ -295,7 +295,7 @@ fn framed_records(out: &mut String, records: &[(&str, &Message)]) {
     w(out, "}");
     w(
         out,
-        "/// Reads the value of a record: the frame, the body and nothing behind it. Also gives the version.",
+        "/// Reads the value of a record: the frame and the body, without trailing bytes. Also returns the version.",
     );
     w(out, "pub fn decode_framed(bytes: &'a [u8]) -> Result<(Self, i16), DecodeError> {");
     w(out, "framing::decode(bytes, Self::decode) }");
@@ -324,7 +324,7 @@ fn coordinator_keys(out: &mut String, keys: &[(&str, &Message)]) {
 fn coordinator_values(out: &mut String, values: &[(&str, &Message)]) {
     enumeration(out, "Value", "The value of any record of this coordinator's log.", values);
     highest_version(out, values);
-    w(out, "/// Reads a record's value, version and body, by the type in its key. Also gives the version.");
+    w(out, "/// Reads a record's value, version and body, by the type in its key. Also returns the version.");
     w(out, "pub fn decode_framed(type_id: i16, bytes: &'a [u8]) -> Result<(Self, i16), DecodeError> {");
     w(out, "let r = &mut Reader::new(bytes); let version = r.i16()?;");
     w(out, "let decode = |type_id: i16, r: &mut Reader<'a>| -> Result<Self, DecodeError> {");

@@ -38,7 +38,7 @@ pub fn api_keys(apis: &str, headers: &str) -> String {
         w(&mut out, &format!("{} = {},", row[1], row[0]));
     }
     w(&mut out, "}");
-    w(&mut out, "/// What is known of each API, in the order of the keys.");
+    w(&mut out, "/// The properties of each API, in the order of the keys.");
     w(&mut out, &format!("pub(crate) static APIS: [ApiInfo; {}] = [", apis.len()));
     for row in &apis {
         let (first, last) = range(row[3]).expect("rows without versions were left out");
@@ -62,7 +62,7 @@ pub fn api_keys(apis: &str, headers: &str) -> String {
         );
     }
     w(&mut out, "];");
-    w(&mut out, "/// The place of each key in the table, 255 for keys that do not exist.");
+    w(&mut out, "/// The index of each key in the table, 255 for keys that do not exist.");
     let count = 1 + apis.last().expect("there are APIs")[0].parse::<usize>().expect("keys are numbers");
     let mut places = vec![255; count];
     for (place, row) in apis.iter().enumerate() {
@@ -87,7 +87,7 @@ pub fn error_codes(errors: &str) -> String {
         w(&mut out, &format!("{} = {},", camel(row[1]), row[0]));
     }
     w(&mut out, "}");
-    w(&mut out, "/// What is known of each code, in their order.");
+    w(&mut out, "/// The properties of each code, in their order.");
     w(&mut out, &format!("pub(crate) static ERRORS: [ErrorInfo; {}] = [", errors.len()));
     for row in &errors {
         w(

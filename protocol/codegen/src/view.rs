@@ -40,7 +40,7 @@ fn view_type(context: &Context<'_>, ty: &Type) -> String {
 
 fn definition(out: &mut String, context: &Context<'_>, one: &Struct) {
     let name = context.struct_name(&one.name);
-    w(out, &format!("/// `{name}` as it lies in the frame: validated once, read without allocation."));
+    w(out, &format!("/// `{name}` borrowed from the frame: validated once, read without allocation."));
     let derived = if has_plain_default(context, one) { ", Default" } else { "" };
     w(out, &format!("#[derive(Clone, Copy, Debug, PartialEq{derived})]"));
     w(out, &format!("pub struct {} {{", view_type(context, &Type::Struct(one.name.clone()))));
@@ -141,7 +141,7 @@ fn read(out: &mut String, context: &Context<'_>, one: &Struct) {
     }
     w(out, "Ok(x) } }");
     if is_message {
-        w(out, &format!("impl<'a> {view} {{ /// Reads and validates one in version `v`."));
+        w(out, &format!("impl<'a> {view} {{ /// Decodes and validates version `v`."));
         w(out, "pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {");
         w(out, "Self::read(r, v) } }");
     }
