@@ -97,7 +97,7 @@ pub enum ApiKey {
     StreamsGroupTopologyDescriptionUpdate = 93,
     UnregisterController = 94,
 }
-/// What is known of each API, in the order of the keys.
+/// The properties of each API, in the order of the keys.
 pub(crate) static APIS: [ApiInfo; 91] = [
     ApiInfo {
         key: ApiKey::Produce,
@@ -1192,7 +1192,7 @@ pub(crate) static APIS: [ApiInfo; 91] = [
         cluster_action: false,
     },
 ];
-/// The place of each key in the table, 255 for keys that do not exist.
+/// The index of each key in the table, 255 for keys that do not exist.
 pub(crate) static PLACES: [u8; 95] = [
     0, 1, 2, 3, 255, 255, 255, 255, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23,
     24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49,

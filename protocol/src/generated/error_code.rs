@@ -144,7 +144,7 @@ pub enum ErrorCode {
     StreamsTopologyDescriptionUpdateFailed = 135,
     ControllerIdNotRegistered = 136,
 }
-/// What is known of each code, in their order.
+/// The properties of each code, in their order.
 pub(crate) static ERRORS: [ErrorInfo; 138] = [
     ErrorInfo {
         code: ErrorCode::UnknownServerError,

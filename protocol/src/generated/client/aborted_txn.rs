@@ -1,4 +1,6 @@
-//! `AbortedTxn`. From `schema/client/aborted_txn.txt` by `protocol-codegen`; not to be edited.
+//! `AbortedTxn`.
+//! From `schema/client/aborted_txn.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i64};
@@ -12,7 +14,7 @@ pub struct AbortedTxn {
     pub last_stable_offset: i64,
 }
 impl AbortedTxn {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -24,7 +26,7 @@ impl AbortedTxn {
         x.last_stable_offset = r.i64()?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `AddOffsetsToTxnRequest` and `AddOffsetsToTxnResponse`. From `schema/client/025-add_offsets_to_txn.txt` by `protocol-codegen`; not to be edited.
+//! `AddOffsetsToTxnRequest` and `AddOffsetsToTxnResponse`.
+//! From `schema/client/025-add_offsets_to_txn.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -14,7 +16,7 @@ pub struct AddOffsetsToTxnRequest<'a> {
     pub group_id: Cow<'a, str>,
 }
 impl<'a> AddOffsetsToTxnRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> AddOffsetsToTxnRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -46,7 +48,7 @@ impl<'a> AddOffsetsToTxnRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AddOffsetsToTxnRequest<'static> {
         AddOffsetsToTxnRequest {
             transactional_id: own(self.transactional_id),
@@ -81,7 +83,7 @@ pub struct AddOffsetsToTxnResponse {
     pub error_code: i16,
 }
 impl AddOffsetsToTxnResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -95,7 +97,7 @@ impl AddOffsetsToTxnResponse {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `AddPartitionsToTxnRequest` and `AddPartitionsToTxnResponse`. From `schema/client/024-add_partitions_to_txn.txt` by `protocol-codegen`; not to be edited.
+//! `AddPartitionsToTxnRequest` and `AddPartitionsToTxnResponse`.
+//! From `schema/client/024-add_partitions_to_txn.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -22,7 +24,7 @@ pub struct AddPartitionsToTxnRequest<'a> {
     pub v3_and_below_topics: Vec<AddPartitionsToTxnTopic<'a>>,
 }
 impl<'a> AddPartitionsToTxnRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -50,7 +52,7 @@ impl<'a> AddPartitionsToTxnRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -91,7 +93,7 @@ impl<'a> AddPartitionsToTxnRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AddPartitionsToTxnRequest<'static> {
         AddPartitionsToTxnRequest {
             transactions: self
@@ -120,7 +122,7 @@ pub struct AddPartitionsToTxnTransaction<'a> {
     pub topics: Vec<AddPartitionsToTxnTopic<'a>>,
 }
 impl<'a> AddPartitionsToTxnTransaction<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -132,7 +134,7 @@ impl<'a> AddPartitionsToTxnTransaction<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.transactional_id, flex)?;
@@ -143,7 +145,7 @@ impl<'a> AddPartitionsToTxnTransaction<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AddPartitionsToTxnTransaction<'static> {
         AddPartitionsToTxnTransaction {
             transactional_id: own(self.transactional_id),
@@ -161,7 +163,7 @@ pub struct AddPartitionsToTxnTopic<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> AddPartitionsToTxnTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 3;
         let mut x = Self::default();
@@ -172,7 +174,7 @@ impl<'a> AddPartitionsToTxnTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 3;
         put_string(out, &self.name, flex)?;
@@ -185,7 +187,7 @@ impl<'a> AddPartitionsToTxnTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AddPartitionsToTxnTopic<'static> {
         AddPartitionsToTxnTopic { name: own(self.name), partitions: self.partitions }
     }
@@ -220,7 +222,7 @@ pub struct AddPartitionsToTxnResponse<'a> {
     pub results_by_topic_v3_and_below: Vec<AddPartitionsToTxnTopicResult<'a>>,
 }
 impl<'a> AddPartitionsToTxnResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -243,7 +245,7 @@ impl<'a> AddPartitionsToTxnResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -270,7 +272,7 @@ impl<'a> AddPartitionsToTxnResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AddPartitionsToTxnResponse<'static> {
         AddPartitionsToTxnResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -295,7 +297,7 @@ pub struct AddPartitionsToTxnResult<'a> {
     pub topic_results: Vec<AddPartitionsToTxnTopicResult<'a>>,
 }
 impl<'a> AddPartitionsToTxnResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -304,7 +306,7 @@ impl<'a> AddPartitionsToTxnResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.transactional_id, flex)?;
@@ -312,7 +314,7 @@ impl<'a> AddPartitionsToTxnResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AddPartitionsToTxnResult<'static> {
         AddPartitionsToTxnResult {
             transactional_id: own(self.transactional_id),
@@ -331,7 +333,7 @@ pub struct AddPartitionsToTxnTopicResult<'a> {
     pub results_by_partition: Vec<AddPartitionsToTxnPartitionResult>,
 }
 impl<'a> AddPartitionsToTxnTopicResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 3;
         let mut x = Self::default();
@@ -342,7 +344,7 @@ impl<'a> AddPartitionsToTxnTopicResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 3;
         put_string(out, &self.name, flex)?;
@@ -352,7 +354,7 @@ impl<'a> AddPartitionsToTxnTopicResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AddPartitionsToTxnTopicResult<'static> {
         AddPartitionsToTxnTopicResult {
             name: own(self.name),
@@ -367,7 +369,7 @@ pub struct AddPartitionsToTxnPartitionResult {
     pub partition_error_code: i16,
 }
 impl AddPartitionsToTxnPartitionResult {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 3;
         let mut x = Self::default();
@@ -378,7 +380,7 @@ impl AddPartitionsToTxnPartitionResult {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 3;
         put_i32(out, self.partition_index);

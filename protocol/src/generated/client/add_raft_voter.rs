@@ -1,4 +1,6 @@
-//! `AddRaftVoterRequest` and `AddRaftVoterResponse`. From `schema/client/080-add_raft_voter.txt` by `protocol-codegen`; not to be edited.
+//! `AddRaftVoterRequest` and `AddRaftVoterResponse`.
+//! From `schema/client/080-add_raft_voter.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -33,7 +35,7 @@ impl Default for AddRaftVoterRequest<'_> {
     }
 }
 impl<'a> AddRaftVoterRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -52,7 +54,7 @@ impl<'a> AddRaftVoterRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -72,7 +74,7 @@ impl<'a> AddRaftVoterRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AddRaftVoterRequest<'static> {
         AddRaftVoterRequest {
             cluster_id: self.cluster_id.map(own),
@@ -92,7 +94,7 @@ pub struct Listener<'a> {
     pub port: u16,
 }
 impl<'a> Listener<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -102,7 +104,7 @@ impl<'a> Listener<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -111,7 +113,7 @@ impl<'a> Listener<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Listener<'static> {
         Listener { name: own(self.name), host: own(self.host), port: self.port }
     }
@@ -147,7 +149,7 @@ impl Default for AddRaftVoterResponse<'_> {
     }
 }
 impl<'a> AddRaftVoterResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -160,7 +162,7 @@ impl<'a> AddRaftVoterResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -172,7 +174,7 @@ impl<'a> AddRaftVoterResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AddRaftVoterResponse<'static> {
         AddRaftVoterResponse {
             throttle_time_ms: self.throttle_time_ms,

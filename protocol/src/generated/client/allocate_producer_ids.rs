@@ -1,4 +1,6 @@
-//! `AllocateProducerIdsRequest` and `AllocateProducerIdsResponse`. From `schema/client/067-allocate_producer_ids.txt` by `protocol-codegen`; not to be edited.
+//! `AllocateProducerIdsRequest` and `AllocateProducerIdsResponse`.
+//! From `schema/client/067-allocate_producer_ids.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -16,7 +18,7 @@ impl Default for AllocateProducerIdsRequest {
     }
 }
 impl AllocateProducerIdsRequest {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -28,7 +30,7 @@ impl AllocateProducerIdsRequest {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -66,7 +68,7 @@ pub struct AllocateProducerIdsResponse {
     pub producer_id_len: i32,
 }
 impl AllocateProducerIdsResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -79,7 +81,7 @@ impl AllocateProducerIdsResponse {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

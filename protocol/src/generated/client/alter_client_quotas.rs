@@ -1,4 +1,6 @@
-//! `AlterClientQuotasRequest` and `AlterClientQuotasResponse`. From `schema/client/049-alter_client_quotas.txt` by `protocol-codegen`; not to be edited.
+//! `AlterClientQuotasRequest` and `AlterClientQuotasResponse`.
+//! From `schema/client/049-alter_client_quotas.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -15,7 +17,7 @@ pub struct AlterClientQuotasRequest<'a> {
     pub validate_only: bool,
 }
 impl<'a> AlterClientQuotasRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -30,7 +32,7 @@ impl<'a> AlterClientQuotasRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -43,7 +45,7 @@ impl<'a> AlterClientQuotasRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterClientQuotasRequest<'static> {
         AlterClientQuotasRequest {
             entries: self.entries.into_iter().map(RequestEntryData::into_owned).collect(),
@@ -58,7 +60,7 @@ pub struct RequestEntryData<'a> {
     pub ops: Vec<OpData<'a>>,
 }
 impl<'a> RequestEntryData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -69,7 +71,7 @@ impl<'a> RequestEntryData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_array(out, &self.entity, flex, |out, x| x.encode(out, v))?;
@@ -79,7 +81,7 @@ impl<'a> RequestEntryData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RequestEntryData<'static> {
         RequestEntryData {
             entity: self.entity.into_iter().map(EntityData::into_owned).collect(),
@@ -99,7 +101,7 @@ impl Default for EntityData<'_> {
     }
 }
 impl<'a> EntityData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -110,7 +112,7 @@ impl<'a> EntityData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.entity_type, flex)?;
@@ -120,7 +122,7 @@ impl<'a> EntityData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EntityData<'static> {
         EntityData { entity_type: own(self.entity_type), entity_name: self.entity_name.map(own) }
     }
@@ -133,7 +135,7 @@ pub struct OpData<'a> {
     pub remove: bool,
 }
 impl<'a> OpData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -145,7 +147,7 @@ impl<'a> OpData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.key, flex)?;
@@ -156,7 +158,7 @@ impl<'a> OpData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OpData<'static> {
         OpData { key: own(self.key), value: self.value, remove: self.remove }
     }
@@ -186,7 +188,7 @@ pub struct AlterClientQuotasResponse<'a> {
     pub entries: Vec<ResponseEntryData<'a>>,
 }
 impl<'a> AlterClientQuotasResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -200,7 +202,7 @@ impl<'a> AlterClientQuotasResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -213,7 +215,7 @@ impl<'a> AlterClientQuotasResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterClientQuotasResponse<'static> {
         AlterClientQuotasResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -234,7 +236,7 @@ impl Default for ResponseEntryData<'_> {
     }
 }
 impl<'a> ResponseEntryData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -246,7 +248,7 @@ impl<'a> ResponseEntryData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_i16(out, self.error_code);
@@ -257,7 +259,7 @@ impl<'a> ResponseEntryData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ResponseEntryData<'static> {
         ResponseEntryData {
             error_code: self.error_code,

@@ -1,4 +1,6 @@
-//! `AlterConfigsRequest` and `AlterConfigsResponse`. From `schema/client/033-alter_configs.txt` by `protocol-codegen`; not to be edited.
+//! `AlterConfigsRequest` and `AlterConfigsResponse`.
+//! From `schema/client/033-alter_configs.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -15,7 +17,7 @@ pub struct AlterConfigsRequest<'a> {
     pub validate_only: bool,
 }
 impl<'a> AlterConfigsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -30,7 +32,7 @@ impl<'a> AlterConfigsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -43,7 +45,7 @@ impl<'a> AlterConfigsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterConfigsRequest<'static> {
         AlterConfigsRequest {
             resources: self.resources.into_iter().map(AlterConfigsResource::into_owned).collect(),
@@ -59,7 +61,7 @@ pub struct AlterConfigsResource<'a> {
     pub configs: Vec<AlterableConfig<'a>>,
 }
 impl<'a> AlterConfigsResource<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -71,7 +73,7 @@ impl<'a> AlterConfigsResource<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_i8(out, self.resource_type);
@@ -82,7 +84,7 @@ impl<'a> AlterConfigsResource<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterConfigsResource<'static> {
         AlterConfigsResource {
             resource_type: self.resource_type,
@@ -103,7 +105,7 @@ impl Default for AlterableConfig<'_> {
     }
 }
 impl<'a> AlterableConfig<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -114,7 +116,7 @@ impl<'a> AlterableConfig<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_string(out, &self.name, flex)?;
@@ -124,7 +126,7 @@ impl<'a> AlterableConfig<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterableConfig<'static> {
         AlterableConfig { name: own(self.name), value: self.value.map(own) }
     }
@@ -154,7 +156,7 @@ pub struct AlterConfigsResponse<'a> {
     pub responses: Vec<AlterConfigsResourceResponse<'a>>,
 }
 impl<'a> AlterConfigsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -168,7 +170,7 @@ impl<'a> AlterConfigsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -181,7 +183,7 @@ impl<'a> AlterConfigsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterConfigsResponse<'static> {
         AlterConfigsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -208,7 +210,7 @@ impl Default for AlterConfigsResourceResponse<'_> {
     }
 }
 impl<'a> AlterConfigsResourceResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -221,7 +223,7 @@ impl<'a> AlterConfigsResourceResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_i16(out, self.error_code);
@@ -233,7 +235,7 @@ impl<'a> AlterConfigsResourceResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterConfigsResourceResponse<'static> {
         AlterConfigsResourceResponse {
             error_code: self.error_code,

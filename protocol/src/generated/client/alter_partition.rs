@@ -1,4 +1,6 @@
-//! `AlterPartitionRequest` and `AlterPartitionResponse`. From `schema/client/056-alter_partition.txt` by `protocol-codegen`; not to be edited.
+//! `AlterPartitionRequest` and `AlterPartitionResponse`.
+//! From `schema/client/056-alter_partition.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -18,7 +20,7 @@ impl Default for AlterPartitionRequest {
     }
 }
 impl AlterPartitionRequest {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(2..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -32,7 +34,7 @@ impl AlterPartitionRequest {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(2..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -52,7 +54,7 @@ pub struct RequestTopicData {
     pub partitions: Vec<RequestPartitionData>,
 }
 impl RequestTopicData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -61,7 +63,7 @@ impl RequestTopicData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -83,7 +85,7 @@ pub struct RequestPartitionData {
     pub partition_epoch: i32,
 }
 impl RequestPartitionData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -100,7 +102,7 @@ impl RequestPartitionData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -138,7 +140,7 @@ impl Default for BrokerState {
     }
 }
 impl BrokerState {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.broker_id = r.i32()?;
@@ -146,7 +148,7 @@ impl BrokerState {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.broker_id);
         put_i64(out, self.broker_epoch);
@@ -180,7 +182,7 @@ pub struct AlterPartitionResponse {
     pub topics: Vec<ResponseTopicData>,
 }
 impl AlterPartitionResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(2..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -193,7 +195,7 @@ impl AlterPartitionResponse {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(2..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -213,7 +215,7 @@ pub struct ResponseTopicData {
     pub partitions: Vec<ResponsePartitionData>,
 }
 impl ResponseTopicData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -222,7 +224,7 @@ impl ResponseTopicData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -243,7 +245,7 @@ pub struct ResponsePartitionData {
     pub partition_epoch: i32,
 }
 impl ResponsePartitionData {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -257,7 +259,7 @@ impl ResponsePartitionData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);

@@ -1,4 +1,6 @@
-//! `AlterPartitionReassignmentsRequest` and `AlterPartitionReassignmentsResponse`. From `schema/client/045-alter_partition_reassignments.txt` by `protocol-codegen`; not to be edited.
+//! `AlterPartitionReassignmentsRequest` and `AlterPartitionReassignmentsResponse`.
+//! From `schema/client/045-alter_partition_reassignments.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -22,7 +24,7 @@ impl Default for AlterPartitionReassignmentsRequest<'_> {
     }
 }
 impl<'a> AlterPartitionReassignmentsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -38,7 +40,7 @@ impl<'a> AlterPartitionReassignmentsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -55,7 +57,7 @@ impl<'a> AlterPartitionReassignmentsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterPartitionReassignmentsRequest<'static> {
         AlterPartitionReassignmentsRequest {
             timeout_ms: self.timeout_ms,
@@ -71,7 +73,7 @@ pub struct ReassignableTopic<'a> {
     pub partitions: Vec<ReassignablePartition>,
 }
 impl<'a> ReassignableTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -80,7 +82,7 @@ impl<'a> ReassignableTopic<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -88,7 +90,7 @@ impl<'a> ReassignableTopic<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReassignableTopic<'static> {
         ReassignableTopic { name: own(self.name), partitions: self.partitions }
     }
@@ -100,7 +102,7 @@ pub struct ReassignablePartition {
     pub replicas: Option<Vec<i32>>,
 }
 impl ReassignablePartition {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -109,7 +111,7 @@ impl ReassignablePartition {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -161,7 +163,7 @@ impl Default for AlterPartitionReassignmentsResponse<'_> {
     }
 }
 impl<'a> AlterPartitionReassignmentsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -178,7 +180,7 @@ impl<'a> AlterPartitionReassignmentsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -194,7 +196,7 @@ impl<'a> AlterPartitionReassignmentsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterPartitionReassignmentsResponse<'static> {
         AlterPartitionReassignmentsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -212,7 +214,7 @@ pub struct ReassignableTopicResponse<'a> {
     pub partitions: Vec<ReassignablePartitionResponse<'a>>,
 }
 impl<'a> ReassignableTopicResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -221,7 +223,7 @@ impl<'a> ReassignableTopicResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -229,7 +231,7 @@ impl<'a> ReassignableTopicResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReassignableTopicResponse<'static> {
         ReassignableTopicResponse {
             name: own(self.name),
@@ -250,7 +252,7 @@ impl Default for ReassignablePartitionResponse<'_> {
     }
 }
 impl<'a> ReassignablePartitionResponse<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -260,7 +262,7 @@ impl<'a> ReassignablePartitionResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -269,7 +271,7 @@ impl<'a> ReassignablePartitionResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReassignablePartitionResponse<'static> {
         ReassignablePartitionResponse {
             partition_index: self.partition_index,

@@ -1,4 +1,6 @@
-//! `AlterReplicaLogDirsRequest` and `AlterReplicaLogDirsResponse`. From `schema/client/034-alter_replica_log_dirs.txt` by `protocol-codegen`; not to be edited.
+//! `AlterReplicaLogDirsRequest` and `AlterReplicaLogDirsResponse`.
+//! From `schema/client/034-alter_replica_log_dirs.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -11,7 +13,7 @@ pub struct AlterReplicaLogDirsRequest<'a> {
     pub dirs: Vec<AlterReplicaLogDir<'a>>,
 }
 impl<'a> AlterReplicaLogDirsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -25,7 +27,7 @@ impl<'a> AlterReplicaLogDirsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -37,7 +39,7 @@ impl<'a> AlterReplicaLogDirsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterReplicaLogDirsRequest<'static> {
         AlterReplicaLogDirsRequest {
             dirs: self.dirs.into_iter().map(AlterReplicaLogDir::into_owned).collect(),
@@ -51,7 +53,7 @@ pub struct AlterReplicaLogDir<'a> {
     pub topics: Vec<AlterReplicaLogDirTopic<'a>>,
 }
 impl<'a> AlterReplicaLogDir<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -62,7 +64,7 @@ impl<'a> AlterReplicaLogDir<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_string(out, &self.path, flex)?;
@@ -72,7 +74,7 @@ impl<'a> AlterReplicaLogDir<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterReplicaLogDir<'static> {
         AlterReplicaLogDir {
             path: own(self.path),
@@ -87,7 +89,7 @@ pub struct AlterReplicaLogDirTopic<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> AlterReplicaLogDirTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -98,7 +100,7 @@ impl<'a> AlterReplicaLogDirTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_string(out, &self.name, flex)?;
@@ -111,7 +113,7 @@ impl<'a> AlterReplicaLogDirTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterReplicaLogDirTopic<'static> {
         AlterReplicaLogDirTopic { name: own(self.name), partitions: self.partitions }
     }
@@ -141,7 +143,7 @@ pub struct AlterReplicaLogDirsResponse<'a> {
     pub results: Vec<AlterReplicaLogDirTopicResult<'a>>,
 }
 impl<'a> AlterReplicaLogDirsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -155,7 +157,7 @@ impl<'a> AlterReplicaLogDirsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -168,7 +170,7 @@ impl<'a> AlterReplicaLogDirsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterReplicaLogDirsResponse<'static> {
         AlterReplicaLogDirsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -183,7 +185,7 @@ pub struct AlterReplicaLogDirTopicResult<'a> {
     pub partitions: Vec<AlterReplicaLogDirPartitionResult>,
 }
 impl<'a> AlterReplicaLogDirTopicResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -194,7 +196,7 @@ impl<'a> AlterReplicaLogDirTopicResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_string(out, &self.topic_name, flex)?;
@@ -204,7 +206,7 @@ impl<'a> AlterReplicaLogDirTopicResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterReplicaLogDirTopicResult<'static> {
         AlterReplicaLogDirTopicResult { topic_name: own(self.topic_name), partitions: self.partitions }
     }
@@ -216,7 +218,7 @@ pub struct AlterReplicaLogDirPartitionResult {
     pub error_code: i16,
 }
 impl AlterReplicaLogDirPartitionResult {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -227,7 +229,7 @@ impl AlterReplicaLogDirPartitionResult {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_i32(out, self.partition_index);

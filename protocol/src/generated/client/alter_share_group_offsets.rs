@@ -1,4 +1,6 @@
-//! `AlterShareGroupOffsetsRequest` and `AlterShareGroupOffsetsResponse`. From `schema/client/091-alter_share_group_offsets.txt` by `protocol-codegen`; not to be edited.
+//! `AlterShareGroupOffsetsRequest` and `AlterShareGroupOffsetsResponse`.
+//! From `schema/client/091-alter_share_group_offsets.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -16,7 +18,7 @@ pub struct AlterShareGroupOffsetsRequest<'a> {
     pub topics: Vec<AlterShareGroupOffsetsRequestTopic<'a>>,
 }
 impl<'a> AlterShareGroupOffsetsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -29,7 +31,7 @@ impl<'a> AlterShareGroupOffsetsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> AlterShareGroupOffsetsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterShareGroupOffsetsRequest<'static> {
         AlterShareGroupOffsetsRequest {
             group_id: own(self.group_id),
@@ -55,7 +57,7 @@ pub struct AlterShareGroupOffsetsRequestTopic<'a> {
     pub partitions: Vec<AlterShareGroupOffsetsRequestPartition>,
 }
 impl<'a> AlterShareGroupOffsetsRequestTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -64,7 +66,7 @@ impl<'a> AlterShareGroupOffsetsRequestTopic<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -72,7 +74,7 @@ impl<'a> AlterShareGroupOffsetsRequestTopic<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterShareGroupOffsetsRequestTopic<'static> {
         AlterShareGroupOffsetsRequestTopic { topic_name: own(self.topic_name), partitions: self.partitions }
     }
@@ -84,7 +86,7 @@ pub struct AlterShareGroupOffsetsRequestPartition {
     pub start_offset: i64,
 }
 impl AlterShareGroupOffsetsRequestPartition {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition_index = r.i32()?;
@@ -92,7 +94,7 @@ impl AlterShareGroupOffsetsRequestPartition {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition_index);
         put_i64(out, self.start_offset);
@@ -127,7 +129,7 @@ pub struct AlterShareGroupOffsetsResponse<'a> {
     pub responses: Vec<AlterShareGroupOffsetsResponseTopic<'a>>,
 }
 impl<'a> AlterShareGroupOffsetsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -141,7 +143,7 @@ impl<'a> AlterShareGroupOffsetsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -154,7 +156,7 @@ impl<'a> AlterShareGroupOffsetsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterShareGroupOffsetsResponse<'static> {
         AlterShareGroupOffsetsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -176,7 +178,7 @@ pub struct AlterShareGroupOffsetsResponseTopic<'a> {
     pub partitions: Vec<AlterShareGroupOffsetsResponsePartition<'a>>,
 }
 impl<'a> AlterShareGroupOffsetsResponseTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -186,7 +188,7 @@ impl<'a> AlterShareGroupOffsetsResponseTopic<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -195,7 +197,7 @@ impl<'a> AlterShareGroupOffsetsResponseTopic<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterShareGroupOffsetsResponseTopic<'static> {
         AlterShareGroupOffsetsResponseTopic {
             topic_name: own(self.topic_name),
@@ -216,7 +218,7 @@ pub struct AlterShareGroupOffsetsResponsePartition<'a> {
     pub error_message: Option<Cow<'a, str>>,
 }
 impl<'a> AlterShareGroupOffsetsResponsePartition<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -226,7 +228,7 @@ impl<'a> AlterShareGroupOffsetsResponsePartition<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -235,7 +237,7 @@ impl<'a> AlterShareGroupOffsetsResponsePartition<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterShareGroupOffsetsResponsePartition<'static> {
         AlterShareGroupOffsetsResponsePartition {
             partition_index: self.partition_index,

@@ -1,4 +1,6 @@
-//! `AlterUserScramCredentialsRequest` and `AlterUserScramCredentialsResponse`. From `schema/client/051-alter_user_scram_credentials.txt` by `protocol-codegen`; not to be edited.
+//! `AlterUserScramCredentialsRequest` and `AlterUserScramCredentialsResponse`.
+//! From `schema/client/051-alter_user_scram_credentials.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -15,7 +17,7 @@ pub struct AlterUserScramCredentialsRequest<'a> {
     pub upsertions: Vec<ScramCredentialUpsertion<'a>>,
 }
 impl<'a> AlterUserScramCredentialsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -28,7 +30,7 @@ impl<'a> AlterUserScramCredentialsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> AlterUserScramCredentialsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterUserScramCredentialsRequest<'static> {
         AlterUserScramCredentialsRequest {
             deletions: self.deletions.into_iter().map(ScramCredentialDeletion::into_owned).collect(),
@@ -54,7 +56,7 @@ pub struct ScramCredentialDeletion<'a> {
     pub mechanism: i8,
 }
 impl<'a> ScramCredentialDeletion<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -63,7 +65,7 @@ impl<'a> ScramCredentialDeletion<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -71,7 +73,7 @@ impl<'a> ScramCredentialDeletion<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ScramCredentialDeletion<'static> {
         ScramCredentialDeletion { name: own(self.name), mechanism: self.mechanism }
     }
@@ -86,7 +88,7 @@ pub struct ScramCredentialUpsertion<'a> {
     pub salted_password: Cow<'a, [u8]>,
 }
 impl<'a> ScramCredentialUpsertion<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -98,7 +100,7 @@ impl<'a> ScramCredentialUpsertion<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -109,7 +111,7 @@ impl<'a> ScramCredentialUpsertion<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ScramCredentialUpsertion<'static> {
         ScramCredentialUpsertion {
             name: own(self.name),
@@ -145,7 +147,7 @@ pub struct AlterUserScramCredentialsResponse<'a> {
     pub results: Vec<AlterUserScramCredentialsResult<'a>>,
 }
 impl<'a> AlterUserScramCredentialsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -157,7 +159,7 @@ impl<'a> AlterUserScramCredentialsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -168,7 +170,7 @@ impl<'a> AlterUserScramCredentialsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterUserScramCredentialsResponse<'static> {
         AlterUserScramCredentialsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -189,7 +191,7 @@ impl Default for AlterUserScramCredentialsResult<'_> {
     }
 }
 impl<'a> AlterUserScramCredentialsResult<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -199,7 +201,7 @@ impl<'a> AlterUserScramCredentialsResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.user, flex)?;
@@ -208,7 +210,7 @@ impl<'a> AlterUserScramCredentialsResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterUserScramCredentialsResult<'static> {
         AlterUserScramCredentialsResult {
             user: own(self.user),

@@ -1,4 +1,6 @@
-//! `ApiVersionsRequest` and `ApiVersionsResponse`. From `schema/client/018-api_versions.txt` by `protocol-codegen`; not to be edited.
+//! `ApiVersionsRequest` and `ApiVersionsResponse`.
+//! From `schema/client/018-api_versions.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -31,7 +33,7 @@ impl Default for ApiVersionsRequest<'_> {
     }
 }
 impl<'a> ApiVersionsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -56,7 +58,7 @@ impl<'a> ApiVersionsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -79,7 +81,7 @@ impl<'a> ApiVersionsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ApiVersionsRequest<'static> {
         ApiVersionsRequest {
             client_software_name: own(self.client_software_name),
@@ -137,7 +139,7 @@ impl Default for ApiVersionsResponse<'_> {
     }
 }
 impl<'a> ApiVersionsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -163,7 +165,7 @@ impl<'a> ApiVersionsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -201,7 +203,7 @@ impl<'a> ApiVersionsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ApiVersionsResponse<'static> {
         ApiVersionsResponse {
             error_code: self.error_code,
@@ -230,7 +232,7 @@ pub struct ApiVersion {
     pub max_version: i16,
 }
 impl ApiVersion {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 3;
         let mut x = Self::default();
@@ -242,7 +244,7 @@ impl ApiVersion {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 3;
         put_i16(out, self.api_key);
@@ -262,7 +264,7 @@ pub struct SupportedFeatureKey<'a> {
     pub max_version: i16,
 }
 impl<'a> SupportedFeatureKey<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -272,7 +274,7 @@ impl<'a> SupportedFeatureKey<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -281,7 +283,7 @@ impl<'a> SupportedFeatureKey<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> SupportedFeatureKey<'static> {
         SupportedFeatureKey {
             name: own(self.name),
@@ -298,7 +300,7 @@ pub struct FinalizedFeatureKey<'a> {
     pub min_version_level: i16,
 }
 impl<'a> FinalizedFeatureKey<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -308,7 +310,7 @@ impl<'a> FinalizedFeatureKey<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -317,7 +319,7 @@ impl<'a> FinalizedFeatureKey<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FinalizedFeatureKey<'static> {
         FinalizedFeatureKey {
             name: own(self.name),

@@ -1,4 +1,6 @@
-//! `AssignReplicasToDirsRequest` and `AssignReplicasToDirsResponse`. From `schema/client/073-assign_replicas_to_dirs.txt` by `protocol-codegen`; not to be edited.
+//! `AssignReplicasToDirsRequest` and `AssignReplicasToDirsResponse`.
+//! From `schema/client/073-assign_replicas_to_dirs.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -18,7 +20,7 @@ impl Default for AssignReplicasToDirsRequest {
     }
 }
 impl AssignReplicasToDirsRequest {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -32,7 +34,7 @@ impl AssignReplicasToDirsRequest {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -52,7 +54,7 @@ pub struct RequestDirectoryData {
     pub topics: Vec<RequestTopicData>,
 }
 impl RequestDirectoryData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -61,7 +63,7 @@ impl RequestDirectoryData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.id);
@@ -77,7 +79,7 @@ pub struct RequestTopicData {
     pub partitions: Vec<RequestPartitionData>,
 }
 impl RequestTopicData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -86,7 +88,7 @@ impl RequestTopicData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -101,14 +103,14 @@ pub struct RequestPartitionData {
     pub partition_index: i32,
 }
 impl RequestPartitionData {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition_index = r.i32()?;
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition_index);
         out.push(0);
@@ -141,7 +143,7 @@ pub struct AssignReplicasToDirsResponse {
     pub directories: Vec<ResponseDirectoryData>,
 }
 impl AssignReplicasToDirsResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -154,7 +156,7 @@ impl AssignReplicasToDirsResponse {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -174,7 +176,7 @@ pub struct ResponseDirectoryData {
     pub topics: Vec<ResponseTopicData>,
 }
 impl ResponseDirectoryData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -183,7 +185,7 @@ impl ResponseDirectoryData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.id);
@@ -199,7 +201,7 @@ pub struct ResponseTopicData {
     pub partitions: Vec<ResponsePartitionData>,
 }
 impl ResponseTopicData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -208,7 +210,7 @@ impl ResponseTopicData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -224,7 +226,7 @@ pub struct ResponsePartitionData {
     pub error_code: i16,
 }
 impl ResponsePartitionData {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition_index = r.i32()?;
@@ -232,7 +234,7 @@ impl ResponsePartitionData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition_index);
         put_i16(out, self.error_code);

@@ -1,4 +1,6 @@
-//! `BeginQuorumEpochRequest` and `BeginQuorumEpochResponse`. From `schema/client/053-begin_quorum_epoch.txt` by `protocol-codegen`; not to be edited.
+//! `BeginQuorumEpochRequest` and `BeginQuorumEpochResponse`.
+//! From `schema/client/053-begin_quorum_epoch.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -25,7 +27,7 @@ impl Default for BeginQuorumEpochRequest<'_> {
     }
 }
 impl<'a> BeginQuorumEpochRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -46,7 +48,7 @@ impl<'a> BeginQuorumEpochRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -65,7 +67,7 @@ impl<'a> BeginQuorumEpochRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> BeginQuorumEpochRequest<'static> {
         BeginQuorumEpochRequest {
             cluster_id: self.cluster_id.map(own),
@@ -82,7 +84,7 @@ pub struct RequestTopicData<'a> {
     pub partitions: Vec<RequestPartitionData>,
 }
 impl<'a> RequestTopicData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -93,7 +95,7 @@ impl<'a> RequestTopicData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.topic_name, flex)?;
@@ -103,7 +105,7 @@ impl<'a> RequestTopicData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RequestTopicData<'static> {
         RequestTopicData { topic_name: own(self.topic_name), partitions: self.partitions }
     }
@@ -118,7 +120,7 @@ pub struct RequestPartitionData {
     pub leader_epoch: i32,
 }
 impl RequestPartitionData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -133,7 +135,7 @@ impl RequestPartitionData {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_i32(out, self.partition_index);
@@ -156,7 +158,7 @@ pub struct LeaderEndpoint<'a> {
     pub port: u16,
 }
 impl<'a> LeaderEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -166,7 +168,7 @@ impl<'a> LeaderEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -175,7 +177,7 @@ impl<'a> LeaderEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> LeaderEndpoint<'static> {
         LeaderEndpoint { name: own(self.name), host: own(self.host), port: self.port }
     }
@@ -207,7 +209,7 @@ pub struct BeginQuorumEpochResponse<'a> {
     pub node_endpoints: Vec<NodeEndpoint<'a>>,
 }
 impl<'a> BeginQuorumEpochResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -227,7 +229,7 @@ impl<'a> BeginQuorumEpochResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -248,7 +250,7 @@ impl<'a> BeginQuorumEpochResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> BeginQuorumEpochResponse<'static> {
         BeginQuorumEpochResponse {
             error_code: self.error_code,
@@ -264,7 +266,7 @@ pub struct ResponseTopicData<'a> {
     pub partitions: Vec<ResponsePartitionData>,
 }
 impl<'a> ResponseTopicData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -275,7 +277,7 @@ impl<'a> ResponseTopicData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.topic_name, flex)?;
@@ -285,7 +287,7 @@ impl<'a> ResponseTopicData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ResponseTopicData<'static> {
         ResponseTopicData { topic_name: own(self.topic_name), partitions: self.partitions }
     }
@@ -299,7 +301,7 @@ pub struct ResponsePartitionData {
     pub leader_epoch: i32,
 }
 impl ResponsePartitionData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -312,7 +314,7 @@ impl ResponsePartitionData {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_i32(out, self.partition_index);
@@ -333,7 +335,7 @@ pub struct NodeEndpoint<'a> {
     pub port: u16,
 }
 impl<'a> NodeEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -343,7 +345,7 @@ impl<'a> NodeEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.node_id);
@@ -352,7 +354,7 @@ impl<'a> NodeEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint { node_id: self.node_id, host: own(self.host), port: self.port }
     }

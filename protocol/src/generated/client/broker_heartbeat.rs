@@ -1,4 +1,6 @@
-//! `BrokerHeartbeatRequest` and `BrokerHeartbeatResponse`. From `schema/client/063-broker_heartbeat.txt` by `protocol-codegen`; not to be edited.
+//! `BrokerHeartbeatRequest` and `BrokerHeartbeatResponse`.
+//! From `schema/client/063-broker_heartbeat.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -35,7 +37,7 @@ impl Default for BrokerHeartbeatRequest {
     }
 }
 impl BrokerHeartbeatRequest {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -59,7 +61,7 @@ impl BrokerHeartbeatRequest {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -134,7 +136,7 @@ impl Default for BrokerHeartbeatResponse {
     }
 }
 impl BrokerHeartbeatResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -148,7 +150,7 @@ impl BrokerHeartbeatResponse {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `BrokerRegistrationRequest` and `BrokerRegistrationResponse`. From `schema/client/062-broker_registration.txt` by `protocol-codegen`; not to be edited.
+//! `BrokerRegistrationRequest` and `BrokerRegistrationResponse`.
+//! From `schema/client/062-broker_registration.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -41,7 +43,7 @@ impl Default for BrokerRegistrationRequest<'_> {
     }
 }
 impl<'a> BrokerRegistrationRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -67,7 +69,7 @@ impl<'a> BrokerRegistrationRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -97,7 +99,7 @@ impl<'a> BrokerRegistrationRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> BrokerRegistrationRequest<'static> {
         BrokerRegistrationRequest {
             broker_id: self.broker_id,
@@ -121,7 +123,7 @@ pub struct Listener<'a> {
     pub security_protocol: i16,
 }
 impl<'a> Listener<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -132,7 +134,7 @@ impl<'a> Listener<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -142,7 +144,7 @@ impl<'a> Listener<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Listener<'static> {
         Listener {
             name: own(self.name),
@@ -160,7 +162,7 @@ pub struct Feature<'a> {
     pub max_supported_version: i16,
 }
 impl<'a> Feature<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -170,7 +172,7 @@ impl<'a> Feature<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -179,7 +181,7 @@ impl<'a> Feature<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Feature<'static> {
         Feature {
             name: own(self.name),
@@ -219,7 +221,7 @@ impl Default for BrokerRegistrationResponse {
     }
 }
 impl BrokerRegistrationResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -231,7 +233,7 @@ impl BrokerRegistrationResponse {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

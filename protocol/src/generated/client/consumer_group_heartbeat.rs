@@ -1,4 +1,6 @@
-//! `ConsumerGroupHeartbeatRequest` and `ConsumerGroupHeartbeatResponse`. From `schema/client/068-consumer_group_heartbeat.txt` by `protocol-codegen`; not to be edited.
+//! `ConsumerGroupHeartbeatRequest` and `ConsumerGroupHeartbeatResponse`.
+//! From `schema/client/068-consumer_group_heartbeat.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -41,7 +43,7 @@ impl Default for ConsumerGroupHeartbeatRequest<'_> {
     }
 }
 impl<'a> ConsumerGroupHeartbeatRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -64,7 +66,7 @@ impl<'a> ConsumerGroupHeartbeatRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -88,7 +90,7 @@ impl<'a> ConsumerGroupHeartbeatRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupHeartbeatRequest<'static> {
         ConsumerGroupHeartbeatRequest {
             group_id: own(self.group_id),
@@ -111,7 +113,7 @@ pub struct TopicPartitions {
     pub partitions: Vec<i32>,
 }
 impl TopicPartitions {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -120,7 +122,7 @@ impl TopicPartitions {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -162,7 +164,7 @@ pub struct ConsumerGroupHeartbeatResponse<'a> {
     pub assignment: Option<Assignment>,
 }
 impl<'a> ConsumerGroupHeartbeatResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -179,7 +181,7 @@ impl<'a> ConsumerGroupHeartbeatResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -201,7 +203,7 @@ impl<'a> ConsumerGroupHeartbeatResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupHeartbeatResponse<'static> {
         ConsumerGroupHeartbeatResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -220,7 +222,7 @@ pub struct Assignment {
     pub topic_partitions: Vec<TopicPartitions>,
 }
 impl Assignment {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -228,7 +230,7 @@ impl Assignment {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_array(out, &self.topic_partitions, flex, |out, x| x.encode(out, v))?;

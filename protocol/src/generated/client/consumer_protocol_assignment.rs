@@ -1,4 +1,6 @@
-//! `ConsumerProtocolAssignment`. From `schema/client/consumer_protocol_assignment.txt` by `protocol-codegen`; not to be edited.
+//! `ConsumerProtocolAssignment`.
+//! From `schema/client/consumer_protocol_assignment.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_array, put_bytes_opt, put_i32, put_string};
@@ -11,7 +13,7 @@ pub struct ConsumerProtocolAssignment<'a> {
     pub user_data: Option<Cow<'a, [u8]>>,
 }
 impl<'a> ConsumerProtocolAssignment<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl<'a> ConsumerProtocolAssignment<'a> {
         x.user_data = r.bytes_opt(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -32,7 +34,7 @@ impl<'a> ConsumerProtocolAssignment<'a> {
         put_bytes_opt(out, self.user_data.as_deref(), flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerProtocolAssignment<'static> {
         ConsumerProtocolAssignment {
             assigned_partitions: self
@@ -51,7 +53,7 @@ pub struct TopicPartition<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TopicPartition<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = false;
         let mut x = Self::default();
@@ -59,7 +61,7 @@ impl<'a> TopicPartition<'a> {
         x.partitions = r.array(flex, 4, Reader::i32)?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = false;
         put_string(out, &self.topic, flex)?;
@@ -69,7 +71,7 @@ impl<'a> TopicPartition<'a> {
         })?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicPartition<'static> {
         TopicPartition { topic: own(self.topic), partitions: self.partitions }
     }

@@ -1,4 +1,6 @@
-//! `ConsumerProtocolSubscription`. From `schema/client/consumer_protocol_subscription.txt` by `protocol-codegen`; not to be edited.
+//! `ConsumerProtocolSubscription`.
+//! From `schema/client/consumer_protocol_subscription.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{
@@ -30,7 +32,7 @@ impl Default for ConsumerProtocolSubscription<'_> {
     }
 }
 impl<'a> ConsumerProtocolSubscription<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -50,7 +52,7 @@ impl<'a> ConsumerProtocolSubscription<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -69,7 +71,7 @@ impl<'a> ConsumerProtocolSubscription<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerProtocolSubscription<'static> {
         ConsumerProtocolSubscription {
             topics: self.topics.into_iter().map(own).collect(),
@@ -87,7 +89,7 @@ pub struct TopicPartition<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TopicPartition<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = false;
         let mut x = Self::default();
@@ -95,7 +97,7 @@ impl<'a> TopicPartition<'a> {
         x.partitions = r.array(flex, 4, Reader::i32)?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = false;
         put_string(out, &self.topic, flex)?;
@@ -105,7 +107,7 @@ impl<'a> TopicPartition<'a> {
         })?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicPartition<'static> {
         TopicPartition { topic: own(self.topic), partitions: self.partitions }
     }

@@ -1,4 +1,6 @@
-//! `ControlRecordTypeSchema`. From `schema/client/control_record_type_schema.txt` by `protocol-codegen`; not to be edited.
+//! `ControlRecordTypeSchema`.
+//! From `schema/client/control_record_type_schema.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i16};
@@ -9,7 +11,7 @@ pub struct ControlRecordTypeSchema {
     pub type_: i16,
 }
 impl ControlRecordTypeSchema {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -18,7 +20,7 @@ impl ControlRecordTypeSchema {
         x.type_ = r.i16()?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

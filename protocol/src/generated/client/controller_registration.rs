@@ -1,4 +1,6 @@
-//! `ControllerRegistrationRequest` and `ControllerRegistrationResponse`. From `schema/client/070-controller_registration.txt` by `protocol-codegen`; not to be edited.
+//! `ControllerRegistrationRequest` and `ControllerRegistrationResponse`.
+//! From `schema/client/070-controller_registration.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -19,7 +21,7 @@ pub struct ControllerRegistrationRequest<'a> {
     pub features: Vec<Feature<'a>>,
 }
 impl<'a> ControllerRegistrationRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> ControllerRegistrationRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -49,7 +51,7 @@ impl<'a> ControllerRegistrationRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ControllerRegistrationRequest<'static> {
         ControllerRegistrationRequest {
             controller_id: self.controller_id,
@@ -69,7 +71,7 @@ pub struct Listener<'a> {
     pub security_protocol: i16,
 }
 impl<'a> Listener<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -80,7 +82,7 @@ impl<'a> Listener<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -90,7 +92,7 @@ impl<'a> Listener<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Listener<'static> {
         Listener {
             name: own(self.name),
@@ -108,7 +110,7 @@ pub struct Feature<'a> {
     pub max_supported_version: i16,
 }
 impl<'a> Feature<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -118,7 +120,7 @@ impl<'a> Feature<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -127,7 +129,7 @@ impl<'a> Feature<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Feature<'static> {
         Feature {
             name: own(self.name),
@@ -167,7 +169,7 @@ impl Default for ControllerRegistrationResponse<'_> {
     }
 }
 impl<'a> ControllerRegistrationResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -180,7 +182,7 @@ impl<'a> ControllerRegistrationResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -192,7 +194,7 @@ impl<'a> ControllerRegistrationResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ControllerRegistrationResponse<'static> {
         ControllerRegistrationResponse {
             throttle_time_ms: self.throttle_time_ms,

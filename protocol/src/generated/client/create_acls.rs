@@ -1,4 +1,6 @@
-//! `CreateAclsRequest` and `CreateAclsResponse`. From `schema/client/030-create_acls.txt` by `protocol-codegen`; not to be edited.
+//! `CreateAclsRequest` and `CreateAclsResponse`.
+//! From `schema/client/030-create_acls.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -13,7 +15,7 @@ pub struct CreateAclsRequest<'a> {
     pub creations: Vec<AclCreation<'a>>,
 }
 impl<'a> CreateAclsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> CreateAclsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> CreateAclsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreateAclsRequest<'static> {
         CreateAclsRequest { creations: self.creations.into_iter().map(AclCreation::into_owned).collect() }
     }
@@ -69,7 +71,7 @@ impl Default for AclCreation<'_> {
     }
 }
 impl<'a> AclCreation<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -85,7 +87,7 @@ impl<'a> AclCreation<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_i8(out, self.resource_type);
@@ -100,7 +102,7 @@ impl<'a> AclCreation<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AclCreation<'static> {
         AclCreation {
             resource_type: self.resource_type,
@@ -138,7 +140,7 @@ pub struct CreateAclsResponse<'a> {
     pub results: Vec<AclCreationResult<'a>>,
 }
 impl<'a> CreateAclsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -152,7 +154,7 @@ impl<'a> CreateAclsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -165,7 +167,7 @@ impl<'a> CreateAclsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreateAclsResponse<'static> {
         CreateAclsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -185,7 +187,7 @@ impl Default for AclCreationResult<'_> {
     }
 }
 impl<'a> AclCreationResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -196,7 +198,7 @@ impl<'a> AclCreationResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_i16(out, self.error_code);
@@ -206,7 +208,7 @@ impl<'a> AclCreationResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AclCreationResult<'static> {
         AclCreationResult { error_code: self.error_code, error_message: self.error_message.map(own) }
     }

@@ -1,4 +1,6 @@
-//! `CreateDelegationTokenRequest` and `CreateDelegationTokenResponse`. From `schema/client/038-create_delegation_token.txt` by `protocol-codegen`; not to be edited.
+//! `CreateDelegationTokenRequest` and `CreateDelegationTokenResponse`.
+//! From `schema/client/038-create_delegation_token.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -29,7 +31,7 @@ impl Default for CreateDelegationTokenRequest<'_> {
     }
 }
 impl<'a> CreateDelegationTokenRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -50,7 +52,7 @@ impl<'a> CreateDelegationTokenRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -75,7 +77,7 @@ impl<'a> CreateDelegationTokenRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreateDelegationTokenRequest<'static> {
         CreateDelegationTokenRequest {
             owner_principal_type: self.owner_principal_type.map(own),
@@ -92,7 +94,7 @@ pub struct CreatableRenewers<'a> {
     pub principal_name: Cow<'a, str>,
 }
 impl<'a> CreatableRenewers<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -103,7 +105,7 @@ impl<'a> CreatableRenewers<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.principal_type, flex)?;
@@ -113,7 +115,7 @@ impl<'a> CreatableRenewers<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreatableRenewers<'static> {
         CreatableRenewers {
             principal_type: own(self.principal_type),
@@ -157,7 +159,7 @@ pub struct CreateDelegationTokenResponse<'a> {
     pub throttle_time_ms: i32,
 }
 impl<'a> CreateDelegationTokenResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -184,7 +186,7 @@ impl<'a> CreateDelegationTokenResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -216,7 +218,7 @@ impl<'a> CreateDelegationTokenResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreateDelegationTokenResponse<'static> {
         CreateDelegationTokenResponse {
             error_code: self.error_code,

@@ -1,4 +1,6 @@
-//! `CreatePartitionsRequest` and `CreatePartitionsResponse`. From `schema/client/037-create_partitions.txt` by `protocol-codegen`; not to be edited.
+//! `CreatePartitionsRequest` and `CreatePartitionsResponse`.
+//! From `schema/client/037-create_partitions.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -16,7 +18,7 @@ pub struct CreatePartitionsRequest<'a> {
     pub validate_only: bool,
 }
 impl<'a> CreatePartitionsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -32,7 +34,7 @@ impl<'a> CreatePartitionsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -46,7 +48,7 @@ impl<'a> CreatePartitionsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreatePartitionsRequest<'static> {
         CreatePartitionsRequest {
             topics: self.topics.into_iter().map(CreatePartitionsTopic::into_owned).collect(),
@@ -68,7 +70,7 @@ impl Default for CreatePartitionsTopic<'_> {
     }
 }
 impl<'a> CreatePartitionsTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -80,7 +82,7 @@ impl<'a> CreatePartitionsTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.name, flex)?;
@@ -91,7 +93,7 @@ impl<'a> CreatePartitionsTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreatePartitionsTopic<'static> {
         CreatePartitionsTopic { name: own(self.name), count: self.count, assignments: self.assignments }
     }
@@ -102,7 +104,7 @@ pub struct CreatePartitionsAssignment {
     pub broker_ids: Vec<i32>,
 }
 impl CreatePartitionsAssignment {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -112,7 +114,7 @@ impl CreatePartitionsAssignment {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_array(out, &self.broker_ids, flex, |out, x| {
@@ -150,7 +152,7 @@ pub struct CreatePartitionsResponse<'a> {
     pub results: Vec<CreatePartitionsTopicResult<'a>>,
 }
 impl<'a> CreatePartitionsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -164,7 +166,7 @@ impl<'a> CreatePartitionsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -177,7 +179,7 @@ impl<'a> CreatePartitionsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreatePartitionsResponse<'static> {
         CreatePartitionsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -193,7 +195,7 @@ pub struct CreatePartitionsTopicResult<'a> {
     pub error_message: Option<Cow<'a, str>>,
 }
 impl<'a> CreatePartitionsTopicResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -205,7 +207,7 @@ impl<'a> CreatePartitionsTopicResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.name, flex)?;
@@ -216,7 +218,7 @@ impl<'a> CreatePartitionsTopicResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreatePartitionsTopicResult<'static> {
         CreatePartitionsTopicResult {
             name: own(self.name),

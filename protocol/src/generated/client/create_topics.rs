@@ -1,4 +1,6 @@
-//! `CreateTopicsRequest` and `CreateTopicsResponse`. From `schema/client/019-create_topics.txt` by `protocol-codegen`; not to be edited.
+//! `CreateTopicsRequest` and `CreateTopicsResponse`.
+//! From `schema/client/019-create_topics.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -22,7 +24,7 @@ impl Default for CreateTopicsRequest<'_> {
     }
 }
 impl<'a> CreateTopicsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(2..=7).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -38,7 +40,7 @@ impl<'a> CreateTopicsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(2..=7).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -52,7 +54,7 @@ impl<'a> CreateTopicsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreateTopicsRequest<'static> {
         CreateTopicsRequest {
             topics: self.topics.into_iter().map(CreatableTopic::into_owned).collect(),
@@ -71,7 +73,7 @@ pub struct CreatableTopic<'a> {
     pub configs: Vec<CreatableTopicConfig<'a>>,
 }
 impl<'a> CreatableTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 5;
         let mut x = Self::default();
@@ -85,7 +87,7 @@ impl<'a> CreatableTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 5;
         put_string(out, &self.name, flex)?;
@@ -98,7 +100,7 @@ impl<'a> CreatableTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreatableTopic<'static> {
         CreatableTopic {
             name: own(self.name),
@@ -116,7 +118,7 @@ pub struct CreatableReplicaAssignment {
     pub broker_ids: Vec<i32>,
 }
 impl CreatableReplicaAssignment {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 5;
         let mut x = Self::default();
@@ -127,7 +129,7 @@ impl CreatableReplicaAssignment {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 5;
         put_i32(out, self.partition_index);
@@ -153,7 +155,7 @@ impl Default for CreatableTopicConfig<'_> {
     }
 }
 impl<'a> CreatableTopicConfig<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 5;
         let mut x = Self::default();
@@ -164,7 +166,7 @@ impl<'a> CreatableTopicConfig<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 5;
         put_string(out, &self.name, flex)?;
@@ -174,7 +176,7 @@ impl<'a> CreatableTopicConfig<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreatableTopicConfig<'static> {
         CreatableTopicConfig { name: own(self.name), value: self.value.map(own) }
     }
@@ -204,7 +206,7 @@ pub struct CreateTopicsResponse<'a> {
     pub topics: Vec<CreatableTopicResult<'a>>,
 }
 impl<'a> CreateTopicsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(2..=7).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -218,7 +220,7 @@ impl<'a> CreateTopicsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(2..=7).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -231,7 +233,7 @@ impl<'a> CreateTopicsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreateTopicsResponse<'static> {
         CreateTopicsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -271,7 +273,7 @@ impl Default for CreatableTopicResult<'_> {
     }
 }
 impl<'a> CreatableTopicResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 5;
         let mut x = Self::default();
@@ -301,7 +303,7 @@ impl<'a> CreatableTopicResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 5;
         put_string(out, &self.name, flex)?;
@@ -330,7 +332,7 @@ impl<'a> CreatableTopicResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreatableTopicResult<'static> {
         CreatableTopicResult {
             name: own(self.name),
@@ -365,7 +367,7 @@ impl Default for CreatableTopicConfigs<'_> {
     }
 }
 impl<'a> CreatableTopicConfigs<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -377,7 +379,7 @@ impl<'a> CreatableTopicConfigs<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -388,7 +390,7 @@ impl<'a> CreatableTopicConfigs<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CreatableTopicConfigs<'static> {
         CreatableTopicConfigs {
             name: own(self.name),

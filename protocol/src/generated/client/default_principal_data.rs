@@ -1,4 +1,6 @@
-//! `DefaultPrincipalData`. From `schema/client/default_principal_data.txt` by `protocol-codegen`; not to be edited.
+//! `DefaultPrincipalData`.
+//! From `schema/client/default_principal_data.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_bool, put_string};
@@ -12,7 +14,7 @@ pub struct DefaultPrincipalData<'a> {
     pub token_authenticated: bool,
 }
 impl<'a> DefaultPrincipalData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -25,7 +27,7 @@ impl<'a> DefaultPrincipalData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -37,7 +39,7 @@ impl<'a> DefaultPrincipalData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DefaultPrincipalData<'static> {
         DefaultPrincipalData {
             type_: own(self.type_),

@@ -1,4 +1,6 @@
-//! `DeleteAclsRequest` and `DeleteAclsResponse`. From `schema/client/031-delete_acls.txt` by `protocol-codegen`; not to be edited.
+//! `DeleteAclsRequest` and `DeleteAclsResponse`.
+//! From `schema/client/031-delete_acls.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -13,7 +15,7 @@ pub struct DeleteAclsRequest<'a> {
     pub filters: Vec<DeleteAclsFilter<'a>>,
 }
 impl<'a> DeleteAclsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> DeleteAclsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> DeleteAclsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteAclsRequest<'static> {
         DeleteAclsRequest { filters: self.filters.into_iter().map(DeleteAclsFilter::into_owned).collect() }
     }
@@ -69,7 +71,7 @@ impl Default for DeleteAclsFilter<'_> {
     }
 }
 impl<'a> DeleteAclsFilter<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -85,7 +87,7 @@ impl<'a> DeleteAclsFilter<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_i8(out, self.resource_type_filter);
@@ -100,7 +102,7 @@ impl<'a> DeleteAclsFilter<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteAclsFilter<'static> {
         DeleteAclsFilter {
             resource_type_filter: self.resource_type_filter,
@@ -138,7 +140,7 @@ pub struct DeleteAclsResponse<'a> {
     pub filter_results: Vec<DeleteAclsFilterResult<'a>>,
 }
 impl<'a> DeleteAclsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -152,7 +154,7 @@ impl<'a> DeleteAclsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -165,7 +167,7 @@ impl<'a> DeleteAclsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteAclsResponse<'static> {
         DeleteAclsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -186,7 +188,7 @@ impl Default for DeleteAclsFilterResult<'_> {
     }
 }
 impl<'a> DeleteAclsFilterResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -198,7 +200,7 @@ impl<'a> DeleteAclsFilterResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_i16(out, self.error_code);
@@ -209,7 +211,7 @@ impl<'a> DeleteAclsFilterResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteAclsFilterResult<'static> {
         DeleteAclsFilterResult {
             error_code: self.error_code,
@@ -247,7 +249,7 @@ impl Default for DeleteAclsMatchingAcl<'_> {
     }
 }
 impl<'a> DeleteAclsMatchingAcl<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -265,7 +267,7 @@ impl<'a> DeleteAclsMatchingAcl<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_i16(out, self.error_code);
@@ -282,7 +284,7 @@ impl<'a> DeleteAclsMatchingAcl<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteAclsMatchingAcl<'static> {
         DeleteAclsMatchingAcl {
             error_code: self.error_code,

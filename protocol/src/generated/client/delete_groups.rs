@@ -1,4 +1,6 @@
-//! `DeleteGroupsRequest` and `DeleteGroupsResponse`. From `schema/client/042-delete_groups.txt` by `protocol-codegen`; not to be edited.
+//! `DeleteGroupsRequest` and `DeleteGroupsResponse`.
+//! From `schema/client/042-delete_groups.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -13,7 +15,7 @@ pub struct DeleteGroupsRequest<'a> {
     pub groups_names: Vec<Cow<'a, str>>,
 }
 impl<'a> DeleteGroupsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> DeleteGroupsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> DeleteGroupsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteGroupsRequest<'static> {
         DeleteGroupsRequest { groups_names: self.groups_names.into_iter().map(own).collect() }
     }
@@ -69,7 +71,7 @@ pub struct DeleteGroupsResponse<'a> {
     pub results: Vec<DeletableGroupResult<'a>>,
 }
 impl<'a> DeleteGroupsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -83,7 +85,7 @@ impl<'a> DeleteGroupsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -96,7 +98,7 @@ impl<'a> DeleteGroupsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteGroupsResponse<'static> {
         DeleteGroupsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -113,7 +115,7 @@ pub struct DeletableGroupResult<'a> {
     pub error_message: Option<Cow<'a, str>>,
 }
 impl<'a> DeletableGroupResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -127,7 +129,7 @@ impl<'a> DeletableGroupResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.group_id, flex)?;
@@ -140,7 +142,7 @@ impl<'a> DeletableGroupResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeletableGroupResult<'static> {
         DeletableGroupResult {
             group_id: own(self.group_id),

@@ -1,4 +1,6 @@
-//! `DeleteRecordsRequest` and `DeleteRecordsResponse`. From `schema/client/021-delete_records.txt` by `protocol-codegen`; not to be edited.
+//! `DeleteRecordsRequest` and `DeleteRecordsResponse`.
+//! From `schema/client/021-delete_records.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -12,7 +14,7 @@ pub struct DeleteRecordsRequest<'a> {
     pub timeout_ms: i32,
 }
 impl<'a> DeleteRecordsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> DeleteRecordsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> DeleteRecordsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteRecordsRequest<'static> {
         DeleteRecordsRequest {
             topics: self.topics.into_iter().map(DeleteRecordsTopic::into_owned).collect(),
@@ -55,7 +57,7 @@ pub struct DeleteRecordsTopic<'a> {
     pub partitions: Vec<DeleteRecordsPartition>,
 }
 impl<'a> DeleteRecordsTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -66,7 +68,7 @@ impl<'a> DeleteRecordsTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_string(out, &self.name, flex)?;
@@ -76,7 +78,7 @@ impl<'a> DeleteRecordsTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteRecordsTopic<'static> {
         DeleteRecordsTopic { name: own(self.name), partitions: self.partitions }
     }
@@ -88,7 +90,7 @@ pub struct DeleteRecordsPartition {
     pub offset: i64,
 }
 impl DeleteRecordsPartition {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -99,7 +101,7 @@ impl DeleteRecordsPartition {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_i32(out, self.partition_index);
@@ -135,7 +137,7 @@ pub struct DeleteRecordsResponse<'a> {
     pub topics: Vec<DeleteRecordsTopicResult<'a>>,
 }
 impl<'a> DeleteRecordsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -149,7 +151,7 @@ impl<'a> DeleteRecordsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -162,7 +164,7 @@ impl<'a> DeleteRecordsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteRecordsResponse<'static> {
         DeleteRecordsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -177,7 +179,7 @@ pub struct DeleteRecordsTopicResult<'a> {
     pub partitions: Vec<DeleteRecordsPartitionResult>,
 }
 impl<'a> DeleteRecordsTopicResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -188,7 +190,7 @@ impl<'a> DeleteRecordsTopicResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_string(out, &self.name, flex)?;
@@ -198,7 +200,7 @@ impl<'a> DeleteRecordsTopicResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteRecordsTopicResult<'static> {
         DeleteRecordsTopicResult { name: own(self.name), partitions: self.partitions }
     }
@@ -211,7 +213,7 @@ pub struct DeleteRecordsPartitionResult {
     pub error_code: i16,
 }
 impl DeleteRecordsPartitionResult {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -223,7 +225,7 @@ impl DeleteRecordsPartitionResult {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_i32(out, self.partition_index);

@@ -1,4 +1,6 @@
-//! `DeleteShareGroupOffsetsRequest` and `DeleteShareGroupOffsetsResponse`. From `schema/client/092-delete_share_group_offsets.txt` by `protocol-codegen`; not to be edited.
+//! `DeleteShareGroupOffsetsRequest` and `DeleteShareGroupOffsetsResponse`.
+//! From `schema/client/092-delete_share_group_offsets.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -15,7 +17,7 @@ pub struct DeleteShareGroupOffsetsRequest<'a> {
     pub topics: Vec<DeleteShareGroupOffsetsRequestTopic<'a>>,
 }
 impl<'a> DeleteShareGroupOffsetsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -28,7 +30,7 @@ impl<'a> DeleteShareGroupOffsetsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> DeleteShareGroupOffsetsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteShareGroupOffsetsRequest<'static> {
         DeleteShareGroupOffsetsRequest {
             group_id: own(self.group_id),
@@ -53,7 +55,7 @@ pub struct DeleteShareGroupOffsetsRequestTopic<'a> {
     pub topic_name: Cow<'a, str>,
 }
 impl<'a> DeleteShareGroupOffsetsRequestTopic<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -61,14 +63,14 @@ impl<'a> DeleteShareGroupOffsetsRequestTopic<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteShareGroupOffsetsRequestTopic<'static> {
         DeleteShareGroupOffsetsRequestTopic { topic_name: own(self.topic_name) }
     }
@@ -100,7 +102,7 @@ pub struct DeleteShareGroupOffsetsResponse<'a> {
     pub responses: Vec<DeleteShareGroupOffsetsResponseTopic<'a>>,
 }
 impl<'a> DeleteShareGroupOffsetsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -114,7 +116,7 @@ impl<'a> DeleteShareGroupOffsetsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -127,7 +129,7 @@ impl<'a> DeleteShareGroupOffsetsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteShareGroupOffsetsResponse<'static> {
         DeleteShareGroupOffsetsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -150,7 +152,7 @@ pub struct DeleteShareGroupOffsetsResponseTopic<'a> {
     pub error_message: Option<Cow<'a, str>>,
 }
 impl<'a> DeleteShareGroupOffsetsResponseTopic<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -161,7 +163,7 @@ impl<'a> DeleteShareGroupOffsetsResponseTopic<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -171,7 +173,7 @@ impl<'a> DeleteShareGroupOffsetsResponseTopic<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteShareGroupOffsetsResponseTopic<'static> {
         DeleteShareGroupOffsetsResponseTopic {
             topic_name: own(self.topic_name),

@@ -1,4 +1,6 @@
-//! `DeleteShareGroupStateRequest` and `DeleteShareGroupStateResponse`. From `schema/client/086-delete_share_group_state.txt` by `protocol-codegen`; not to be edited.
+//! `DeleteShareGroupStateRequest` and `DeleteShareGroupStateResponse`.
+//! From `schema/client/086-delete_share_group_state.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -15,7 +17,7 @@ pub struct DeleteShareGroupStateRequest<'a> {
     pub topics: Vec<DeleteStateData>,
 }
 impl<'a> DeleteShareGroupStateRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -28,7 +30,7 @@ impl<'a> DeleteShareGroupStateRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> DeleteShareGroupStateRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteShareGroupStateRequest<'static> {
         DeleteShareGroupStateRequest { group_id: own(self.group_id), topics: self.topics }
     }
@@ -51,7 +53,7 @@ pub struct DeleteStateData {
     pub partitions: Vec<PartitionData>,
 }
 impl DeleteStateData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -60,7 +62,7 @@ impl DeleteStateData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -75,14 +77,14 @@ pub struct PartitionData {
     pub partition: i32,
 }
 impl PartitionData {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition = r.i32()?;
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition);
         out.push(0);
@@ -113,7 +115,7 @@ pub struct DeleteShareGroupStateResponse<'a> {
     pub results: Vec<DeleteStateResult<'a>>,
 }
 impl<'a> DeleteShareGroupStateResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -124,7 +126,7 @@ impl<'a> DeleteShareGroupStateResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -134,7 +136,7 @@ impl<'a> DeleteShareGroupStateResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteShareGroupStateResponse<'static> {
         DeleteShareGroupStateResponse {
             results: self.results.into_iter().map(DeleteStateResult::into_owned).collect(),
@@ -148,7 +150,7 @@ pub struct DeleteStateResult<'a> {
     pub partitions: Vec<PartitionResult<'a>>,
 }
 impl<'a> DeleteStateResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -157,7 +159,7 @@ impl<'a> DeleteStateResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -165,7 +167,7 @@ impl<'a> DeleteStateResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteStateResult<'static> {
         DeleteStateResult {
             topic_id: self.topic_id,
@@ -181,7 +183,7 @@ pub struct PartitionResult<'a> {
     pub error_message: Option<Cow<'a, str>>,
 }
 impl<'a> PartitionResult<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -191,7 +193,7 @@ impl<'a> PartitionResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition);
@@ -200,7 +202,7 @@ impl<'a> PartitionResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,

@@ -1,4 +1,6 @@
-//! `DeleteTopicsRequest` and `DeleteTopicsResponse`. From `schema/client/020-delete_topics.txt` by `protocol-codegen`; not to be edited.
+//! `DeleteTopicsRequest` and `DeleteTopicsResponse`.
+//! From `schema/client/020-delete_topics.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -18,7 +20,7 @@ pub struct DeleteTopicsRequest<'a> {
     pub timeout_ms: i32,
 }
 impl<'a> DeleteTopicsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -38,7 +40,7 @@ impl<'a> DeleteTopicsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -59,7 +61,7 @@ impl<'a> DeleteTopicsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteTopicsRequest<'static> {
         DeleteTopicsRequest {
             topics: self.topics.into_iter().map(DeleteTopicState::into_owned).collect(),
@@ -75,7 +77,7 @@ pub struct DeleteTopicState<'a> {
     pub topic_id: Uuid,
 }
 impl<'a> DeleteTopicState<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -84,7 +86,7 @@ impl<'a> DeleteTopicState<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string_opt(out, self.name.as_deref(), flex)?;
@@ -92,7 +94,7 @@ impl<'a> DeleteTopicState<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteTopicState<'static> {
         DeleteTopicState { name: self.name.map(own), topic_id: self.topic_id }
     }
@@ -122,7 +124,7 @@ pub struct DeleteTopicsResponse<'a> {
     pub responses: Vec<DeletableTopicResult<'a>>,
 }
 impl<'a> DeleteTopicsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -136,7 +138,7 @@ impl<'a> DeleteTopicsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -149,7 +151,7 @@ impl<'a> DeleteTopicsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeleteTopicsResponse<'static> {
         DeleteTopicsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -174,7 +176,7 @@ impl Default for DeletableTopicResult<'_> {
     }
 }
 impl<'a> DeletableTopicResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 4;
         let mut x = Self::default();
@@ -191,7 +193,7 @@ impl<'a> DeletableTopicResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 4;
         if v == 6 {
@@ -212,7 +214,7 @@ impl<'a> DeletableTopicResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DeletableTopicResult<'static> {
         DeletableTopicResult {
             name: self.name.map(own),

@@ -1,4 +1,6 @@
-//! `DescribeAclsRequest` and `DescribeAclsResponse`. From `schema/client/029-describe_acls.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeAclsRequest` and `DescribeAclsResponse`.
+//! From `schema/client/029-describe_acls.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -32,7 +34,7 @@ impl Default for DescribeAclsRequest<'_> {
     }
 }
 impl<'a> DescribeAclsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -52,7 +54,7 @@ impl<'a> DescribeAclsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -70,7 +72,7 @@ impl<'a> DescribeAclsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeAclsRequest<'static> {
         DescribeAclsRequest {
             resource_type_filter: self.resource_type_filter,
@@ -120,7 +122,7 @@ impl Default for DescribeAclsResponse<'_> {
     }
 }
 impl<'a> DescribeAclsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -136,7 +138,7 @@ impl<'a> DescribeAclsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -151,7 +153,7 @@ impl<'a> DescribeAclsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeAclsResponse<'static> {
         DescribeAclsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -175,7 +177,7 @@ impl Default for DescribeAclsResource<'_> {
     }
 }
 impl<'a> DescribeAclsResource<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -188,7 +190,7 @@ impl<'a> DescribeAclsResource<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_i8(out, self.resource_type);
@@ -200,7 +202,7 @@ impl<'a> DescribeAclsResource<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeAclsResource<'static> {
         DescribeAclsResource {
             resource_type: self.resource_type,
@@ -219,7 +221,7 @@ pub struct AclDescription<'a> {
     pub permission_type: i8,
 }
 impl<'a> AclDescription<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -232,7 +234,7 @@ impl<'a> AclDescription<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.principal, flex)?;
@@ -244,7 +246,7 @@ impl<'a> AclDescription<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AclDescription<'static> {
         AclDescription {
             principal: own(self.principal),

@@ -1,4 +1,6 @@
-//! `DescribeClientQuotasRequest` and `DescribeClientQuotasResponse`. From `schema/client/048-describe_client_quotas.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeClientQuotasRequest` and `DescribeClientQuotasResponse`.
+//! From `schema/client/048-describe_client_quotas.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -15,7 +17,7 @@ pub struct DescribeClientQuotasRequest<'a> {
     pub strict: bool,
 }
 impl<'a> DescribeClientQuotasRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -30,7 +32,7 @@ impl<'a> DescribeClientQuotasRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -43,7 +45,7 @@ impl<'a> DescribeClientQuotasRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeClientQuotasRequest<'static> {
         DescribeClientQuotasRequest {
             components: self.components.into_iter().map(ComponentData::into_owned).collect(),
@@ -64,7 +66,7 @@ impl Default for ComponentData<'_> {
     }
 }
 impl<'a> ComponentData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -76,7 +78,7 @@ impl<'a> ComponentData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.entity_type, flex)?;
@@ -87,7 +89,7 @@ impl<'a> ComponentData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ComponentData<'static> {
         ComponentData {
             entity_type: own(self.entity_type),
@@ -133,7 +135,7 @@ impl Default for DescribeClientQuotasResponse<'_> {
     }
 }
 impl<'a> DescribeClientQuotasResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -149,7 +151,7 @@ impl<'a> DescribeClientQuotasResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -164,7 +166,7 @@ impl<'a> DescribeClientQuotasResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeClientQuotasResponse<'static> {
         DescribeClientQuotasResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -181,7 +183,7 @@ pub struct EntryData<'a> {
     pub values: Vec<ValueData<'a>>,
 }
 impl<'a> EntryData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -192,7 +194,7 @@ impl<'a> EntryData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_array(out, &self.entity, flex, |out, x| x.encode(out, v))?;
@@ -202,7 +204,7 @@ impl<'a> EntryData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EntryData<'static> {
         EntryData {
             entity: self.entity.into_iter().map(EntityData::into_owned).collect(),
@@ -222,7 +224,7 @@ impl Default for EntityData<'_> {
     }
 }
 impl<'a> EntityData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -233,7 +235,7 @@ impl<'a> EntityData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.entity_type, flex)?;
@@ -243,7 +245,7 @@ impl<'a> EntityData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EntityData<'static> {
         EntityData { entity_type: own(self.entity_type), entity_name: self.entity_name.map(own) }
     }
@@ -255,7 +257,7 @@ pub struct ValueData<'a> {
     pub value: f64,
 }
 impl<'a> ValueData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -266,7 +268,7 @@ impl<'a> ValueData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.key, flex)?;
@@ -276,7 +278,7 @@ impl<'a> ValueData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ValueData<'static> {
         ValueData { key: own(self.key), value: self.value }
     }

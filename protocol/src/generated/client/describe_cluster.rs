@@ -1,4 +1,6 @@
-//! `DescribeClusterRequest` and `DescribeClusterResponse`. From `schema/client/060-describe_cluster.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeClusterRequest` and `DescribeClusterResponse`.
+//! From `schema/client/060-describe_cluster.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -23,7 +25,7 @@ impl Default for DescribeClusterRequest {
     }
 }
 impl DescribeClusterRequest {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl DescribeClusterRequest {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -108,7 +110,7 @@ impl Default for DescribeClusterResponse<'_> {
     }
 }
 impl<'a> DescribeClusterResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -128,7 +130,7 @@ impl<'a> DescribeClusterResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -150,7 +152,7 @@ impl<'a> DescribeClusterResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeClusterResponse<'static> {
         DescribeClusterResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -175,7 +177,7 @@ pub struct DescribeClusterBroker<'a> {
     pub is_fenced: bool,
 }
 impl<'a> DescribeClusterBroker<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -189,7 +191,7 @@ impl<'a> DescribeClusterBroker<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.broker_id);
@@ -205,7 +207,7 @@ impl<'a> DescribeClusterBroker<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeClusterBroker<'static> {
         DescribeClusterBroker {
             broker_id: self.broker_id,

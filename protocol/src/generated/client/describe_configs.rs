@@ -1,4 +1,6 @@
-//! `DescribeConfigsRequest` and `DescribeConfigsResponse`. From `schema/client/032-describe_configs.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeConfigsRequest` and `DescribeConfigsResponse`.
+//! From `schema/client/032-describe_configs.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -17,7 +19,7 @@ pub struct DescribeConfigsRequest<'a> {
     pub include_documentation: bool,
 }
 impl<'a> DescribeConfigsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> DescribeConfigsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -54,7 +56,7 @@ impl<'a> DescribeConfigsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeConfigsRequest<'static> {
         DescribeConfigsRequest {
             resources: self.resources.into_iter().map(DescribeConfigsResource::into_owned).collect(),
@@ -76,7 +78,7 @@ impl Default for DescribeConfigsResource<'_> {
     }
 }
 impl<'a> DescribeConfigsResource<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 4;
         let mut x = Self::default();
@@ -88,7 +90,7 @@ impl<'a> DescribeConfigsResource<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 4;
         put_i8(out, self.resource_type);
@@ -99,7 +101,7 @@ impl<'a> DescribeConfigsResource<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeConfigsResource<'static> {
         DescribeConfigsResource {
             resource_type: self.resource_type,
@@ -133,7 +135,7 @@ pub struct DescribeConfigsResponse<'a> {
     pub results: Vec<DescribeConfigsResult<'a>>,
 }
 impl<'a> DescribeConfigsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -147,7 +149,7 @@ impl<'a> DescribeConfigsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -160,7 +162,7 @@ impl<'a> DescribeConfigsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeConfigsResponse<'static> {
         DescribeConfigsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -189,7 +191,7 @@ impl Default for DescribeConfigsResult<'_> {
     }
 }
 impl<'a> DescribeConfigsResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 4;
         let mut x = Self::default();
@@ -203,7 +205,7 @@ impl<'a> DescribeConfigsResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 4;
         put_i16(out, self.error_code);
@@ -216,7 +218,7 @@ impl<'a> DescribeConfigsResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeConfigsResult<'static> {
         DescribeConfigsResult {
             error_code: self.error_code,
@@ -256,7 +258,7 @@ impl Default for DescribeConfigsResourceResult<'_> {
     }
 }
 impl<'a> DescribeConfigsResourceResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 4;
         let mut x = Self::default();
@@ -277,7 +279,7 @@ impl<'a> DescribeConfigsResourceResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 4;
         put_string(out, &self.name, flex)?;
@@ -297,7 +299,7 @@ impl<'a> DescribeConfigsResourceResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeConfigsResourceResult<'static> {
         DescribeConfigsResourceResult {
             name: own(self.name),
@@ -324,7 +326,7 @@ impl Default for DescribeConfigsSynonym<'_> {
     }
 }
 impl<'a> DescribeConfigsSynonym<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 4;
         let mut x = Self::default();
@@ -336,7 +338,7 @@ impl<'a> DescribeConfigsSynonym<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 4;
         put_string(out, &self.name, flex)?;
@@ -347,7 +349,7 @@ impl<'a> DescribeConfigsSynonym<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeConfigsSynonym<'static> {
         DescribeConfigsSynonym { name: own(self.name), value: self.value.map(own), source: self.source }
     }

@@ -1,4 +1,6 @@
-//! `DescribeDelegationTokenRequest` and `DescribeDelegationTokenResponse`. From `schema/client/041-describe_delegation_token.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeDelegationTokenRequest` and `DescribeDelegationTokenResponse`.
+//! From `schema/client/041-describe_delegation_token.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -19,7 +21,7 @@ impl Default for DescribeDelegationTokenRequest<'_> {
     }
 }
 impl<'a> DescribeDelegationTokenRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> DescribeDelegationTokenRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -45,7 +47,7 @@ impl<'a> DescribeDelegationTokenRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeDelegationTokenRequest<'static> {
         DescribeDelegationTokenRequest {
             owners: self
@@ -61,7 +63,7 @@ pub struct DescribeDelegationTokenOwner<'a> {
     pub principal_name: Cow<'a, str>,
 }
 impl<'a> DescribeDelegationTokenOwner<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -72,7 +74,7 @@ impl<'a> DescribeDelegationTokenOwner<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.principal_type, flex)?;
@@ -82,7 +84,7 @@ impl<'a> DescribeDelegationTokenOwner<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeDelegationTokenOwner<'static> {
         DescribeDelegationTokenOwner {
             principal_type: own(self.principal_type),
@@ -116,7 +118,7 @@ pub struct DescribeDelegationTokenResponse<'a> {
     pub throttle_time_ms: i32,
 }
 impl<'a> DescribeDelegationTokenResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -131,7 +133,7 @@ impl<'a> DescribeDelegationTokenResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -145,7 +147,7 @@ impl<'a> DescribeDelegationTokenResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeDelegationTokenResponse<'static> {
         DescribeDelegationTokenResponse {
             error_code: self.error_code,
@@ -171,7 +173,7 @@ pub struct DescribedDelegationToken<'a> {
     pub renewers: Vec<DescribedDelegationTokenRenewer<'a>>,
 }
 impl<'a> DescribedDelegationToken<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -194,7 +196,7 @@ impl<'a> DescribedDelegationToken<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.principal_type, flex)?;
@@ -222,7 +224,7 @@ impl<'a> DescribedDelegationToken<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribedDelegationToken<'static> {
         DescribedDelegationToken {
             principal_type: own(self.principal_type),
@@ -245,7 +247,7 @@ pub struct DescribedDelegationTokenRenewer<'a> {
     pub principal_name: Cow<'a, str>,
 }
 impl<'a> DescribedDelegationTokenRenewer<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -256,7 +258,7 @@ impl<'a> DescribedDelegationTokenRenewer<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.principal_type, flex)?;
@@ -266,7 +268,7 @@ impl<'a> DescribedDelegationTokenRenewer<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribedDelegationTokenRenewer<'static> {
         DescribedDelegationTokenRenewer {
             principal_type: own(self.principal_type),

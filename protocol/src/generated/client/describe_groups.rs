@@ -1,4 +1,6 @@
-//! `DescribeGroupsRequest` and `DescribeGroupsResponse`. From `schema/client/015-describe_groups.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeGroupsRequest` and `DescribeGroupsResponse`.
+//! From `schema/client/015-describe_groups.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -16,7 +18,7 @@ pub struct DescribeGroupsRequest<'a> {
     pub include_authorized_operations: bool,
 }
 impl<'a> DescribeGroupsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> DescribeGroupsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -51,7 +53,7 @@ impl<'a> DescribeGroupsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeGroupsRequest<'static> {
         DescribeGroupsRequest {
             groups: self.groups.into_iter().map(own).collect(),
@@ -85,7 +87,7 @@ pub struct DescribeGroupsResponse<'a> {
     pub groups: Vec<DescribedGroup<'a>>,
 }
 impl<'a> DescribeGroupsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -101,7 +103,7 @@ impl<'a> DescribeGroupsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -116,7 +118,7 @@ impl<'a> DescribeGroupsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeGroupsResponse<'static> {
         DescribeGroupsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -153,7 +155,7 @@ impl Default for DescribedGroup<'_> {
     }
 }
 impl<'a> DescribedGroup<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 5;
         let mut x = Self::default();
@@ -174,7 +176,7 @@ impl<'a> DescribedGroup<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 5;
         put_i16(out, self.error_code);
@@ -200,7 +202,7 @@ impl<'a> DescribedGroup<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribedGroup<'static> {
         DescribedGroup {
             error_code: self.error_code,
@@ -226,7 +228,7 @@ pub struct DescribedGroupMember<'a> {
     pub member_assignment: Cow<'a, [u8]>,
 }
 impl<'a> DescribedGroupMember<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 5;
         let mut x = Self::default();
@@ -243,7 +245,7 @@ impl<'a> DescribedGroupMember<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 5;
         put_string(out, &self.member_id, flex)?;
@@ -259,7 +261,7 @@ impl<'a> DescribedGroupMember<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribedGroupMember<'static> {
         DescribedGroupMember {
             member_id: own(self.member_id),

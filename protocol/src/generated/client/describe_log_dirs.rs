@@ -1,4 +1,6 @@
-//! `DescribeLogDirsRequest` and `DescribeLogDirsResponse`. From `schema/client/035-describe_log_dirs.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeLogDirsRequest` and `DescribeLogDirsResponse`.
+//! From `schema/client/035-describe_log_dirs.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -19,7 +21,7 @@ impl Default for DescribeLogDirsRequest<'_> {
     }
 }
 impl<'a> DescribeLogDirsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> DescribeLogDirsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -45,7 +47,7 @@ impl<'a> DescribeLogDirsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeLogDirsRequest<'static> {
         DescribeLogDirsRequest {
             topics: self.topics.map(|x| x.into_iter().map(DescribableLogDirTopic::into_owned).collect()),
@@ -59,7 +61,7 @@ pub struct DescribableLogDirTopic<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> DescribableLogDirTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -70,7 +72,7 @@ impl<'a> DescribableLogDirTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.topic, flex)?;
@@ -83,7 +85,7 @@ impl<'a> DescribableLogDirTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribableLogDirTopic<'static> {
         DescribableLogDirTopic { topic: own(self.topic), partitions: self.partitions }
     }
@@ -115,7 +117,7 @@ pub struct DescribeLogDirsResponse<'a> {
     pub results: Vec<DescribeLogDirsResult<'a>>,
 }
 impl<'a> DescribeLogDirsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -132,7 +134,7 @@ impl<'a> DescribeLogDirsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -148,7 +150,7 @@ impl<'a> DescribeLogDirsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeLogDirsResponse<'static> {
         DescribeLogDirsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -183,7 +185,7 @@ impl Default for DescribeLogDirsResult<'_> {
     }
 }
 impl<'a> DescribeLogDirsResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -204,7 +206,7 @@ impl<'a> DescribeLogDirsResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_i16(out, self.error_code);
@@ -224,7 +226,7 @@ impl<'a> DescribeLogDirsResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeLogDirsResult<'static> {
         DescribeLogDirsResult {
             error_code: self.error_code,
@@ -243,7 +245,7 @@ pub struct DescribeLogDirsTopic<'a> {
     pub partitions: Vec<DescribeLogDirsPartition>,
 }
 impl<'a> DescribeLogDirsTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -254,7 +256,7 @@ impl<'a> DescribeLogDirsTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_string(out, &self.name, flex)?;
@@ -264,7 +266,7 @@ impl<'a> DescribeLogDirsTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeLogDirsTopic<'static> {
         DescribeLogDirsTopic { name: own(self.name), partitions: self.partitions }
     }
@@ -278,7 +280,7 @@ pub struct DescribeLogDirsPartition {
     pub is_future_key: bool,
 }
 impl DescribeLogDirsPartition {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 2;
         let mut x = Self::default();
@@ -291,7 +293,7 @@ impl DescribeLogDirsPartition {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 2;
         put_i32(out, self.partition_index);

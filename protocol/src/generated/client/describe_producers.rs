@@ -1,4 +1,6 @@
-//! `DescribeProducersRequest` and `DescribeProducersResponse`. From `schema/client/061-describe_producers.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeProducersRequest` and `DescribeProducersResponse`.
+//! From `schema/client/061-describe_producers.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -13,7 +15,7 @@ pub struct DescribeProducersRequest<'a> {
     pub topics: Vec<TopicRequest<'a>>,
 }
 impl<'a> DescribeProducersRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -25,7 +27,7 @@ impl<'a> DescribeProducersRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> DescribeProducersRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeProducersRequest<'static> {
         DescribeProducersRequest { topics: self.topics.into_iter().map(TopicRequest::into_owned).collect() }
     }
@@ -47,7 +49,7 @@ pub struct TopicRequest<'a> {
     pub partition_indexes: Vec<i32>,
 }
 impl<'a> TopicRequest<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -56,7 +58,7 @@ impl<'a> TopicRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -67,7 +69,7 @@ impl<'a> TopicRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicRequest<'static> {
         TopicRequest { name: own(self.name), partition_indexes: self.partition_indexes }
     }
@@ -97,7 +99,7 @@ pub struct DescribeProducersResponse<'a> {
     pub topics: Vec<TopicResponse<'a>>,
 }
 impl<'a> DescribeProducersResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -109,7 +111,7 @@ impl<'a> DescribeProducersResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -120,7 +122,7 @@ impl<'a> DescribeProducersResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeProducersResponse<'static> {
         DescribeProducersResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -135,7 +137,7 @@ pub struct TopicResponse<'a> {
     pub partitions: Vec<PartitionResponse<'a>>,
 }
 impl<'a> TopicResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -144,7 +146,7 @@ impl<'a> TopicResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -152,7 +154,7 @@ impl<'a> TopicResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicResponse<'static> {
         TopicResponse {
             name: own(self.name),
@@ -169,7 +171,7 @@ pub struct PartitionResponse<'a> {
     pub active_producers: Vec<ProducerState>,
 }
 impl<'a> PartitionResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -180,7 +182,7 @@ impl<'a> PartitionResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -190,7 +192,7 @@ impl<'a> PartitionResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionResponse<'static> {
         PartitionResponse {
             partition_index: self.partition_index,
@@ -223,7 +225,7 @@ impl Default for ProducerState {
     }
 }
 impl ProducerState {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.producer_id = r.i64()?;
@@ -235,7 +237,7 @@ impl ProducerState {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i64(out, self.producer_id);
         put_i32(out, self.producer_epoch);

@@ -1,4 +1,6 @@
-//! `DescribeQuorumRequest` and `DescribeQuorumResponse`. From `schema/client/055-describe_quorum.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeQuorumRequest` and `DescribeQuorumResponse`.
+//! From `schema/client/055-describe_quorum.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -15,7 +17,7 @@ pub struct DescribeQuorumRequest<'a> {
     pub topics: Vec<RequestTopicData<'a>>,
 }
 impl<'a> DescribeQuorumRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> DescribeQuorumRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -37,7 +39,7 @@ impl<'a> DescribeQuorumRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeQuorumRequest<'static> {
         DescribeQuorumRequest { topics: self.topics.into_iter().map(RequestTopicData::into_owned).collect() }
     }
@@ -49,7 +51,7 @@ pub struct RequestTopicData<'a> {
     pub partitions: Vec<RequestPartitionData>,
 }
 impl<'a> RequestTopicData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -58,7 +60,7 @@ impl<'a> RequestTopicData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -66,7 +68,7 @@ impl<'a> RequestTopicData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RequestTopicData<'static> {
         RequestTopicData { topic_name: own(self.topic_name), partitions: self.partitions }
     }
@@ -77,14 +79,14 @@ pub struct RequestPartitionData {
     pub partition_index: i32,
 }
 impl RequestPartitionData {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition_index = r.i32()?;
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition_index);
         out.push(0);
@@ -125,7 +127,7 @@ impl Default for DescribeQuorumResponse<'_> {
     }
 }
 impl<'a> DescribeQuorumResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -143,7 +145,7 @@ impl<'a> DescribeQuorumResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -163,7 +165,7 @@ impl<'a> DescribeQuorumResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeQuorumResponse<'static> {
         DescribeQuorumResponse {
             error_code: self.error_code,
@@ -180,7 +182,7 @@ pub struct ResponseTopicData<'a> {
     pub partitions: Vec<ResponsePartitionData<'a>>,
 }
 impl<'a> ResponseTopicData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -189,7 +191,7 @@ impl<'a> ResponseTopicData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -197,7 +199,7 @@ impl<'a> ResponseTopicData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ResponseTopicData<'static> {
         ResponseTopicData {
             topic_name: own(self.topic_name),
@@ -233,7 +235,7 @@ impl Default for ResponsePartitionData<'_> {
     }
 }
 impl<'a> ResponsePartitionData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -250,7 +252,7 @@ impl<'a> ResponsePartitionData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -266,7 +268,7 @@ impl<'a> ResponsePartitionData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ResponsePartitionData<'static> {
         ResponsePartitionData {
             partition_index: self.partition_index,
@@ -287,7 +289,7 @@ pub struct Node<'a> {
     pub listeners: Vec<Listener<'a>>,
 }
 impl<'a> Node<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -296,7 +298,7 @@ impl<'a> Node<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.node_id);
@@ -304,7 +306,7 @@ impl<'a> Node<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Node<'static> {
         Node {
             node_id: self.node_id,
@@ -320,7 +322,7 @@ pub struct Listener<'a> {
     pub port: u16,
 }
 impl<'a> Listener<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -330,7 +332,7 @@ impl<'a> Listener<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -339,7 +341,7 @@ impl<'a> Listener<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Listener<'static> {
         Listener { name: own(self.name), host: own(self.host), port: self.port }
     }
@@ -368,7 +370,7 @@ impl Default for ReplicaState {
     }
 }
 impl ReplicaState {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.replica_id = r.i32()?;
@@ -385,7 +387,7 @@ impl ReplicaState {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.replica_id);
         if v < 2 && self.replica_directory_id != Uuid::ZERO {

@@ -1,4 +1,6 @@
-//! `DescribeShareGroupOffsetsRequest` and `DescribeShareGroupOffsetsResponse`. From `schema/client/090-describe_share_group_offsets.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeShareGroupOffsetsRequest` and `DescribeShareGroupOffsetsResponse`.
+//! From `schema/client/090-describe_share_group_offsets.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -15,7 +17,7 @@ pub struct DescribeShareGroupOffsetsRequest<'a> {
     pub groups: Vec<DescribeShareGroupOffsetsRequestGroup<'a>>,
 }
 impl<'a> DescribeShareGroupOffsetsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> DescribeShareGroupOffsetsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -37,7 +39,7 @@ impl<'a> DescribeShareGroupOffsetsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeShareGroupOffsetsRequest<'static> {
         DescribeShareGroupOffsetsRequest {
             groups: self.groups.into_iter().map(DescribeShareGroupOffsetsRequestGroup::into_owned).collect(),
@@ -56,7 +58,7 @@ impl Default for DescribeShareGroupOffsetsRequestGroup<'_> {
     }
 }
 impl<'a> DescribeShareGroupOffsetsRequestGroup<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -65,7 +67,7 @@ impl<'a> DescribeShareGroupOffsetsRequestGroup<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.group_id, flex)?;
@@ -73,7 +75,7 @@ impl<'a> DescribeShareGroupOffsetsRequestGroup<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeShareGroupOffsetsRequestGroup<'static> {
         DescribeShareGroupOffsetsRequestGroup {
             group_id: own(self.group_id),
@@ -90,7 +92,7 @@ pub struct DescribeShareGroupOffsetsRequestTopic<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> DescribeShareGroupOffsetsRequestTopic<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -99,7 +101,7 @@ impl<'a> DescribeShareGroupOffsetsRequestTopic<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -110,7 +112,7 @@ impl<'a> DescribeShareGroupOffsetsRequestTopic<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeShareGroupOffsetsRequestTopic<'static> {
         DescribeShareGroupOffsetsRequestTopic {
             topic_name: own(self.topic_name),
@@ -143,7 +145,7 @@ pub struct DescribeShareGroupOffsetsResponse<'a> {
     pub groups: Vec<DescribeShareGroupOffsetsResponseGroup<'a>>,
 }
 impl<'a> DescribeShareGroupOffsetsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -155,7 +157,7 @@ impl<'a> DescribeShareGroupOffsetsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -166,7 +168,7 @@ impl<'a> DescribeShareGroupOffsetsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeShareGroupOffsetsResponse<'static> {
         DescribeShareGroupOffsetsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -183,7 +185,7 @@ pub struct DescribeShareGroupOffsetsResponseGroup<'a> {
     pub error_message: Option<Cow<'a, str>>,
 }
 impl<'a> DescribeShareGroupOffsetsResponseGroup<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -194,7 +196,7 @@ impl<'a> DescribeShareGroupOffsetsResponseGroup<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.group_id, flex)?;
@@ -204,7 +206,7 @@ impl<'a> DescribeShareGroupOffsetsResponseGroup<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeShareGroupOffsetsResponseGroup<'static> {
         DescribeShareGroupOffsetsResponseGroup {
             group_id: own(self.group_id),
@@ -222,7 +224,7 @@ pub struct DescribeShareGroupOffsetsResponseTopic<'a> {
     pub partitions: Vec<DescribeShareGroupOffsetsResponsePartition<'a>>,
 }
 impl<'a> DescribeShareGroupOffsetsResponseTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -232,7 +234,7 @@ impl<'a> DescribeShareGroupOffsetsResponseTopic<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -241,7 +243,7 @@ impl<'a> DescribeShareGroupOffsetsResponseTopic<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeShareGroupOffsetsResponseTopic<'static> {
         DescribeShareGroupOffsetsResponseTopic {
             topic_name: own(self.topic_name),
@@ -278,7 +280,7 @@ impl Default for DescribeShareGroupOffsetsResponsePartition<'_> {
     }
 }
 impl<'a> DescribeShareGroupOffsetsResponsePartition<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -293,7 +295,7 @@ impl<'a> DescribeShareGroupOffsetsResponsePartition<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -307,7 +309,7 @@ impl<'a> DescribeShareGroupOffsetsResponsePartition<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeShareGroupOffsetsResponsePartition<'static> {
         DescribeShareGroupOffsetsResponsePartition {
             partition_index: self.partition_index,

@@ -1,4 +1,6 @@
-//! `DescribeTopicPartitionsRequest` and `DescribeTopicPartitionsResponse`. From `schema/client/075-describe_topic_partitions.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeTopicPartitionsRequest` and `DescribeTopicPartitionsResponse`.
+//! From `schema/client/075-describe_topic_partitions.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -22,7 +24,7 @@ impl Default for DescribeTopicPartitionsRequest<'_> {
     }
 }
 impl<'a> DescribeTopicPartitionsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -36,7 +38,7 @@ impl<'a> DescribeTopicPartitionsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -54,7 +56,7 @@ impl<'a> DescribeTopicPartitionsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeTopicPartitionsRequest<'static> {
         DescribeTopicPartitionsRequest {
             topics: self.topics.into_iter().map(TopicRequest::into_owned).collect(),
@@ -69,7 +71,7 @@ pub struct TopicRequest<'a> {
     pub name: Cow<'a, str>,
 }
 impl<'a> TopicRequest<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -77,14 +79,14 @@ impl<'a> TopicRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicRequest<'static> {
         TopicRequest { name: own(self.name) }
     }
@@ -96,7 +98,7 @@ pub struct Cursor<'a> {
     pub partition_index: i32,
 }
 impl<'a> Cursor<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -105,7 +107,7 @@ impl<'a> Cursor<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -113,7 +115,7 @@ impl<'a> Cursor<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Cursor<'static> {
         Cursor { topic_name: own(self.topic_name), partition_index: self.partition_index }
     }
@@ -144,7 +146,7 @@ pub struct DescribeTopicPartitionsResponse<'a> {
     pub next_cursor: Option<Cursor<'a>>,
 }
 impl<'a> DescribeTopicPartitionsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -157,7 +159,7 @@ impl<'a> DescribeTopicPartitionsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -175,7 +177,7 @@ impl<'a> DescribeTopicPartitionsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeTopicPartitionsResponse<'static> {
         DescribeTopicPartitionsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -207,7 +209,7 @@ impl Default for DescribeTopicPartitionsResponseTopic<'_> {
     }
 }
 impl<'a> DescribeTopicPartitionsResponseTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -220,7 +222,7 @@ impl<'a> DescribeTopicPartitionsResponseTopic<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i16(out, self.error_code);
@@ -232,7 +234,7 @@ impl<'a> DescribeTopicPartitionsResponseTopic<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeTopicPartitionsResponseTopic<'static> {
         DescribeTopicPartitionsResponseTopic {
             error_code: self.error_code,
@@ -273,7 +275,7 @@ impl Default for DescribeTopicPartitionsResponsePartition {
     }
 }
 impl DescribeTopicPartitionsResponsePartition {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -289,7 +291,7 @@ impl DescribeTopicPartitionsResponsePartition {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i16(out, self.error_code);

@@ -1,4 +1,6 @@
-//! `DescribeTransactionsRequest` and `DescribeTransactionsResponse`. From `schema/client/065-describe_transactions.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeTransactionsRequest` and `DescribeTransactionsResponse`.
+//! From `schema/client/065-describe_transactions.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -11,7 +13,7 @@ pub struct DescribeTransactionsRequest<'a> {
     pub transactional_ids: Vec<Cow<'a, str>>,
 }
 impl<'a> DescribeTransactionsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -23,7 +25,7 @@ impl<'a> DescribeTransactionsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> DescribeTransactionsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeTransactionsRequest<'static> {
         DescribeTransactionsRequest {
             transactional_ids: self.transactional_ids.into_iter().map(own).collect(),
@@ -65,7 +67,7 @@ pub struct DescribeTransactionsResponse<'a> {
     pub transaction_states: Vec<TransactionState<'a>>,
 }
 impl<'a> DescribeTransactionsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -77,7 +79,7 @@ impl<'a> DescribeTransactionsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -88,7 +90,7 @@ impl<'a> DescribeTransactionsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeTransactionsResponse<'static> {
         DescribeTransactionsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -113,7 +115,7 @@ pub struct TransactionState<'a> {
     pub topics: Vec<TopicData<'a>>,
 }
 impl<'a> TransactionState<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -128,7 +130,7 @@ impl<'a> TransactionState<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i16(out, self.error_code);
@@ -142,7 +144,7 @@ impl<'a> TransactionState<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TransactionState<'static> {
         TransactionState {
             error_code: self.error_code,
@@ -163,7 +165,7 @@ pub struct TopicData<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TopicData<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -172,7 +174,7 @@ impl<'a> TopicData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic, flex)?;
@@ -183,7 +185,7 @@ impl<'a> TopicData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicData<'static> {
         TopicData { topic: own(self.topic), partitions: self.partitions }
     }

@@ -1,4 +1,6 @@
-//! `DescribeUserScramCredentialsRequest` and `DescribeUserScramCredentialsResponse`. From `schema/client/050-describe_user_scram_credentials.txt` by `protocol-codegen`; not to be edited.
+//! `DescribeUserScramCredentialsRequest` and `DescribeUserScramCredentialsResponse`.
+//! From `schema/client/050-describe_user_scram_credentials.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -19,7 +21,7 @@ impl Default for DescribeUserScramCredentialsRequest<'_> {
     }
 }
 impl<'a> DescribeUserScramCredentialsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> DescribeUserScramCredentialsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -41,7 +43,7 @@ impl<'a> DescribeUserScramCredentialsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeUserScramCredentialsRequest<'static> {
         DescribeUserScramCredentialsRequest {
             users: self.users.map(|x| x.into_iter().map(UserName::into_owned).collect()),
@@ -54,7 +56,7 @@ pub struct UserName<'a> {
     pub name: Cow<'a, str>,
 }
 impl<'a> UserName<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -62,14 +64,14 @@ impl<'a> UserName<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> UserName<'static> {
         UserName { name: own(self.name) }
     }
@@ -111,7 +113,7 @@ impl Default for DescribeUserScramCredentialsResponse<'_> {
     }
 }
 impl<'a> DescribeUserScramCredentialsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -125,7 +127,7 @@ impl<'a> DescribeUserScramCredentialsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -138,7 +140,7 @@ impl<'a> DescribeUserScramCredentialsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeUserScramCredentialsResponse<'static> {
         DescribeUserScramCredentialsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -167,7 +169,7 @@ impl Default for DescribeUserScramCredentialsResult<'_> {
     }
 }
 impl<'a> DescribeUserScramCredentialsResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -178,7 +180,7 @@ impl<'a> DescribeUserScramCredentialsResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.user, flex)?;
@@ -188,7 +190,7 @@ impl<'a> DescribeUserScramCredentialsResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribeUserScramCredentialsResult<'static> {
         DescribeUserScramCredentialsResult {
             user: own(self.user),
@@ -205,7 +207,7 @@ pub struct CredentialInfo {
     pub iterations: i32,
 }
 impl CredentialInfo {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.mechanism = r.i8()?;
@@ -213,7 +215,7 @@ impl CredentialInfo {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i8(out, self.mechanism);
         put_i32(out, self.iterations);

@@ -1,4 +1,6 @@
-//! `ElectLeadersRequest` and `ElectLeadersResponse`. From `schema/client/043-elect_leaders.txt` by `protocol-codegen`; not to be edited.
+//! `ElectLeadersRequest` and `ElectLeadersResponse`.
+//! From `schema/client/043-elect_leaders.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -22,7 +24,7 @@ impl Default for ElectLeadersRequest<'_> {
     }
 }
 impl<'a> ElectLeadersRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> ElectLeadersRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -59,7 +61,7 @@ impl<'a> ElectLeadersRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ElectLeadersRequest<'static> {
         ElectLeadersRequest {
             election_type: self.election_type,
@@ -77,7 +79,7 @@ pub struct TopicPartitions<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TopicPartitions<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -88,7 +90,7 @@ impl<'a> TopicPartitions<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_string(out, &self.topic, flex)?;
@@ -101,7 +103,7 @@ impl<'a> TopicPartitions<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicPartitions<'static> {
         TopicPartitions { topic: own(self.topic), partitions: self.partitions }
     }
@@ -133,7 +135,7 @@ pub struct ElectLeadersResponse<'a> {
     pub replica_election_results: Vec<ReplicaElectionResult<'a>>,
 }
 impl<'a> ElectLeadersResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -150,7 +152,7 @@ impl<'a> ElectLeadersResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -169,7 +171,7 @@ impl<'a> ElectLeadersResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ElectLeadersResponse<'static> {
         ElectLeadersResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -189,7 +191,7 @@ pub struct ReplicaElectionResult<'a> {
     pub partition_result: Vec<PartitionResult<'a>>,
 }
 impl<'a> ReplicaElectionResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -200,7 +202,7 @@ impl<'a> ReplicaElectionResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_string(out, &self.topic, flex)?;
@@ -210,7 +212,7 @@ impl<'a> ReplicaElectionResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReplicaElectionResult<'static> {
         ReplicaElectionResult {
             topic: own(self.topic),
@@ -231,7 +233,7 @@ impl Default for PartitionResult<'_> {
     }
 }
 impl<'a> PartitionResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 2;
         let mut x = Self::default();
@@ -243,7 +245,7 @@ impl<'a> PartitionResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 2;
         put_i32(out, self.partition_id);
@@ -254,7 +256,7 @@ impl<'a> PartitionResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition_id: self.partition_id,

@@ -1,4 +1,6 @@
-//! `EndQuorumEpochRequest` and `EndQuorumEpochResponse`. From `schema/client/054-end_quorum_epoch.txt` by `protocol-codegen`; not to be edited.
+//! `EndQuorumEpochRequest` and `EndQuorumEpochResponse`.
+//! From `schema/client/054-end_quorum_epoch.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -18,7 +20,7 @@ pub struct EndQuorumEpochRequest<'a> {
     pub leader_endpoints: Vec<LeaderEndpoint<'a>>,
 }
 impl<'a> EndQuorumEpochRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -36,7 +38,7 @@ impl<'a> EndQuorumEpochRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -52,7 +54,7 @@ impl<'a> EndQuorumEpochRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EndQuorumEpochRequest<'static> {
         EndQuorumEpochRequest {
             cluster_id: self.cluster_id.map(own),
@@ -68,7 +70,7 @@ pub struct RequestTopicData<'a> {
     pub partitions: Vec<RequestPartitionData>,
 }
 impl<'a> RequestTopicData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -79,7 +81,7 @@ impl<'a> RequestTopicData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.topic_name, flex)?;
@@ -89,7 +91,7 @@ impl<'a> RequestTopicData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RequestTopicData<'static> {
         RequestTopicData { topic_name: own(self.topic_name), partitions: self.partitions }
     }
@@ -106,7 +108,7 @@ pub struct RequestPartitionData {
     pub preferred_candidates: Vec<ReplicaInfo>,
 }
 impl RequestPartitionData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -124,7 +126,7 @@ impl RequestPartitionData {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_i32(out, self.partition_index);
@@ -152,7 +154,7 @@ pub struct ReplicaInfo {
     pub candidate_directory_id: Uuid,
 }
 impl ReplicaInfo {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.candidate_id = r.i32()?;
@@ -160,7 +162,7 @@ impl ReplicaInfo {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.candidate_id);
         put_uuid(out, self.candidate_directory_id);
@@ -176,7 +178,7 @@ pub struct LeaderEndpoint<'a> {
     pub port: u16,
 }
 impl<'a> LeaderEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -186,7 +188,7 @@ impl<'a> LeaderEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -195,7 +197,7 @@ impl<'a> LeaderEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> LeaderEndpoint<'static> {
         LeaderEndpoint { name: own(self.name), host: own(self.host), port: self.port }
     }
@@ -227,7 +229,7 @@ pub struct EndQuorumEpochResponse<'a> {
     pub node_endpoints: Vec<NodeEndpoint<'a>>,
 }
 impl<'a> EndQuorumEpochResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -247,7 +249,7 @@ impl<'a> EndQuorumEpochResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -268,7 +270,7 @@ impl<'a> EndQuorumEpochResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EndQuorumEpochResponse<'static> {
         EndQuorumEpochResponse {
             error_code: self.error_code,
@@ -284,7 +286,7 @@ pub struct ResponseTopicData<'a> {
     pub partitions: Vec<ResponsePartitionData>,
 }
 impl<'a> ResponseTopicData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -295,7 +297,7 @@ impl<'a> ResponseTopicData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.topic_name, flex)?;
@@ -305,7 +307,7 @@ impl<'a> ResponseTopicData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ResponseTopicData<'static> {
         ResponseTopicData { topic_name: own(self.topic_name), partitions: self.partitions }
     }
@@ -319,7 +321,7 @@ pub struct ResponsePartitionData {
     pub leader_epoch: i32,
 }
 impl ResponsePartitionData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -332,7 +334,7 @@ impl ResponsePartitionData {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_i32(out, self.partition_index);
@@ -353,7 +355,7 @@ pub struct NodeEndpoint<'a> {
     pub port: u16,
 }
 impl<'a> NodeEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -363,7 +365,7 @@ impl<'a> NodeEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.node_id);
@@ -372,7 +374,7 @@ impl<'a> NodeEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint { node_id: self.node_id, host: own(self.host), port: self.port }
     }

@@ -1,4 +1,6 @@
-//! `EndTxnRequest` and `EndTxnResponse`. From `schema/client/026-end_txn.txt` by `protocol-codegen`; not to be edited.
+//! `EndTxnRequest` and `EndTxnResponse`.
+//! From `schema/client/026-end_txn.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -14,7 +16,7 @@ pub struct EndTxnRequest<'a> {
     pub committed: bool,
 }
 impl<'a> EndTxnRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> EndTxnRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -46,7 +48,7 @@ impl<'a> EndTxnRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EndTxnRequest<'static> {
         EndTxnRequest {
             transactional_id: own(self.transactional_id),
@@ -90,7 +92,7 @@ impl Default for EndTxnResponse {
     }
 }
 impl EndTxnResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -110,7 +112,7 @@ impl EndTxnResponse {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

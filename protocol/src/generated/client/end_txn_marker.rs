@@ -1,4 +1,6 @@
-//! `EndTxnMarker`. From `schema/client/end_txn_marker.txt` by `protocol-codegen`; not to be edited.
+//! `EndTxnMarker`.
+//! From `schema/client/end_txn_marker.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i32};
@@ -9,7 +11,7 @@ pub struct EndTxnMarker {
     pub coordinator_epoch: i32,
 }
 impl EndTxnMarker {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -18,7 +20,7 @@ impl EndTxnMarker {
         x.coordinator_epoch = r.i32()?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

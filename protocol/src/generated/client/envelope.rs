@@ -1,4 +1,6 @@
-//! `EnvelopeRequest` and `EnvelopeResponse`. From `schema/client/058-envelope.txt` by `protocol-codegen`; not to be edited.
+//! `EnvelopeRequest` and `EnvelopeResponse`.
+//! From `schema/client/058-envelope.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -22,7 +24,7 @@ impl Default for EnvelopeRequest<'_> {
     }
 }
 impl<'a> EnvelopeRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -36,7 +38,7 @@ impl<'a> EnvelopeRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -48,7 +50,7 @@ impl<'a> EnvelopeRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EnvelopeRequest<'static> {
         EnvelopeRequest {
             request_data: own(self.request_data),
@@ -82,7 +84,7 @@ pub struct EnvelopeResponse<'a> {
     pub error_code: i16,
 }
 impl<'a> EnvelopeResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -94,7 +96,7 @@ impl<'a> EnvelopeResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -105,7 +107,7 @@ impl<'a> EnvelopeResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EnvelopeResponse<'static> {
         EnvelopeResponse { response_data: self.response_data.map(own), error_code: self.error_code }
     }

@@ -1,4 +1,6 @@
-//! `ExpireDelegationTokenRequest` and `ExpireDelegationTokenResponse`. From `schema/client/040-expire_delegation_token.txt` by `protocol-codegen`; not to be edited.
+//! `ExpireDelegationTokenRequest` and `ExpireDelegationTokenResponse`.
+//! From `schema/client/040-expire_delegation_token.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -12,7 +14,7 @@ pub struct ExpireDelegationTokenRequest<'a> {
     pub expiry_time_period_ms: i64,
 }
 impl<'a> ExpireDelegationTokenRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> ExpireDelegationTokenRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> ExpireDelegationTokenRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ExpireDelegationTokenRequest<'static> {
         ExpireDelegationTokenRequest {
             hmac: own(self.hmac),
@@ -74,7 +76,7 @@ pub struct ExpireDelegationTokenResponse {
     pub throttle_time_ms: i32,
 }
 impl ExpireDelegationTokenResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -89,7 +91,7 @@ impl ExpireDelegationTokenResponse {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

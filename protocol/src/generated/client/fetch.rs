@@ -1,4 +1,6 @@
-//! `FetchRequest` and `FetchResponse`. From `schema/client/001-fetch.txt` by `protocol-codegen`; not to be edited.
+//! `FetchRequest` and `FetchResponse`.
+//! From `schema/client/001-fetch.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -52,7 +54,7 @@ impl Default for FetchRequest<'_> {
     }
 }
 impl<'a> FetchRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(4..=18).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -93,7 +95,7 @@ impl<'a> FetchRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(4..=18).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -139,7 +141,7 @@ impl<'a> FetchRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FetchRequest<'static> {
         FetchRequest {
             cluster_id: self.cluster_id.map(own),
@@ -173,7 +175,7 @@ impl Default for ReplicaState {
     }
 }
 impl ReplicaState {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.replica_id = r.i32()?;
@@ -181,7 +183,7 @@ impl ReplicaState {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.replica_id);
         put_i64(out, self.replica_epoch);
@@ -199,7 +201,7 @@ pub struct FetchTopic<'a> {
     pub partitions: Vec<FetchPartition>,
 }
 impl<'a> FetchTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 12;
         let mut x = Self::default();
@@ -215,7 +217,7 @@ impl<'a> FetchTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 12;
         if v <= 12 {
@@ -230,7 +232,7 @@ impl<'a> FetchTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FetchTopic<'static> {
         FetchTopic { topic: own(self.topic), topic_id: self.topic_id, partitions: self.partitions }
     }
@@ -267,7 +269,7 @@ impl Default for FetchPartition {
     }
 }
 impl FetchPartition {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 12;
         let mut x = Self::default();
@@ -297,7 +299,7 @@ impl FetchPartition {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 12;
         put_i32(out, self.partition);
@@ -343,7 +345,7 @@ pub struct ForgottenTopic<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> ForgottenTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 12;
         let mut x = Self::default();
@@ -359,7 +361,7 @@ impl<'a> ForgottenTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 12;
         if v <= 12 {
@@ -377,7 +379,7 @@ impl<'a> ForgottenTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ForgottenTopic<'static> {
         ForgottenTopic { topic: own(self.topic), topic_id: self.topic_id, partitions: self.partitions }
     }
@@ -400,7 +402,7 @@ impl<'a> Request<'a> for FetchRequest<'a> {
     const KEY: ApiKey = ApiKey::Fetch;
     type Response<'r> = FetchResponse<'r>;
 }
-/// `FetchRequest` as it lies in the frame: validated once, read without allocation.
+/// `FetchRequest` borrowed from the frame: validated once, read without allocation.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct FetchRequestView<'a> {
     pub cluster_id: Option<Str<'a>>,
@@ -478,12 +480,12 @@ impl<'a> View<'a> for FetchRequestView<'a> {
     }
 }
 impl<'a> FetchRequestView<'a> {
-    /// Reads and validates one in version `v`.
+    /// Decodes and validates version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         Self::read(r, v)
     }
 }
-/// `ReplicaState` as it lies in the frame: validated once, read without allocation.
+/// `ReplicaState` borrowed from the frame: validated once, read without allocation.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ReplicaStateView {
     pub replica_id: i32,
@@ -507,7 +509,7 @@ impl<'a> View<'a> for ReplicaStateView {
         Ok(x)
     }
 }
-/// `FetchTopic` as it lies in the frame: validated once, read without allocation.
+/// `FetchTopic` borrowed from the frame: validated once, read without allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Default)]
 pub struct FetchTopicView<'a> {
     pub topic: Str<'a>,
@@ -532,7 +534,7 @@ impl<'a> View<'a> for FetchTopicView<'a> {
         Ok(x)
     }
 }
-/// `FetchPartition` as it lies in the frame: validated once, read without allocation.
+/// `FetchPartition` borrowed from the frame: validated once, read without allocation.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct FetchPartitionView {
     pub partition: i32,
@@ -590,7 +592,7 @@ impl<'a> View<'a> for FetchPartitionView {
         Ok(x)
     }
 }
-/// `ForgottenTopic` as it lies in the frame: validated once, read without allocation.
+/// `ForgottenTopic` borrowed from the frame: validated once, read without allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Default)]
 pub struct ForgottenTopicView<'a> {
     pub topic: Str<'a>,
@@ -628,7 +630,7 @@ pub struct FetchResponse<'a> {
     pub node_endpoints: Vec<NodeEndpoint<'a>>,
 }
 impl<'a> FetchResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(4..=18).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -655,7 +657,7 @@ impl<'a> FetchResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(4..=18).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -685,7 +687,7 @@ impl<'a> FetchResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FetchResponse<'static> {
         FetchResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -706,7 +708,7 @@ pub struct FetchableTopicResponse<'a> {
     pub partitions: Vec<PartitionData<'a>>,
 }
 impl<'a> FetchableTopicResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 12;
         let mut x = Self::default();
@@ -722,7 +724,7 @@ impl<'a> FetchableTopicResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 12;
         if v <= 12 {
@@ -737,7 +739,7 @@ impl<'a> FetchableTopicResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FetchableTopicResponse<'static> {
         FetchableTopicResponse {
             topic: own(self.topic),
@@ -784,7 +786,7 @@ impl Default for PartitionData<'_> {
     }
 }
 impl<'a> PartitionData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 12;
         let mut x = Self::default();
@@ -813,7 +815,7 @@ impl<'a> PartitionData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 12;
         put_i32(out, self.partition_index);
@@ -854,7 +856,7 @@ impl<'a> PartitionData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionData<'static> {
         PartitionData {
             partition_index: self.partition_index,
@@ -883,7 +885,7 @@ impl Default for EpochEndOffset {
     }
 }
 impl EpochEndOffset {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.epoch = r.i32()?;
@@ -891,7 +893,7 @@ impl EpochEndOffset {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.epoch);
         put_i64(out, self.end_offset);
@@ -911,7 +913,7 @@ impl Default for LeaderIdAndEpoch {
     }
 }
 impl LeaderIdAndEpoch {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.leader_id = r.i32()?;
@@ -919,7 +921,7 @@ impl LeaderIdAndEpoch {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.leader_id);
         put_i32(out, self.leader_epoch);
@@ -939,7 +941,7 @@ impl Default for SnapshotId {
     }
 }
 impl SnapshotId {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.end_offset = r.i64()?;
@@ -947,7 +949,7 @@ impl SnapshotId {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i64(out, self.end_offset);
         put_i32(out, self.epoch);
@@ -962,7 +964,7 @@ pub struct AbortedTransaction {
     pub first_offset: i64,
 }
 impl AbortedTransaction {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 12;
         let mut x = Self::default();
@@ -973,7 +975,7 @@ impl AbortedTransaction {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 12;
         put_i64(out, self.producer_id);
@@ -993,7 +995,7 @@ pub struct NodeEndpoint<'a> {
     pub rack: Option<Cow<'a, str>>,
 }
 impl<'a> NodeEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -1004,7 +1006,7 @@ impl<'a> NodeEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.node_id);
@@ -1014,7 +1016,7 @@ impl<'a> NodeEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,

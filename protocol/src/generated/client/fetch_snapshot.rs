@@ -1,4 +1,6 @@
-//! `FetchSnapshotRequest` and `FetchSnapshotResponse`. From `schema/client/059-fetch_snapshot.txt` by `protocol-codegen`; not to be edited.
+//! `FetchSnapshotRequest` and `FetchSnapshotResponse`.
+//! From `schema/client/059-fetch_snapshot.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -23,7 +25,7 @@ impl Default for FetchSnapshotRequest<'_> {
     }
 }
 impl<'a> FetchSnapshotRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -43,7 +45,7 @@ impl<'a> FetchSnapshotRequest<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -58,7 +60,7 @@ impl<'a> FetchSnapshotRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FetchSnapshotRequest<'static> {
         FetchSnapshotRequest {
             cluster_id: self.cluster_id.map(own),
@@ -75,7 +77,7 @@ pub struct RequestTopicSnapshot<'a> {
     pub partitions: Vec<RequestPartitionSnapshot>,
 }
 impl<'a> RequestTopicSnapshot<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -84,7 +86,7 @@ impl<'a> RequestTopicSnapshot<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -92,7 +94,7 @@ impl<'a> RequestTopicSnapshot<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RequestTopicSnapshot<'static> {
         RequestTopicSnapshot { name: own(self.name), partitions: self.partitions }
     }
@@ -108,7 +110,7 @@ pub struct RequestPartitionSnapshot {
     pub replica_directory_id: Uuid,
 }
 impl RequestPartitionSnapshot {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition = r.i32()?;
@@ -125,7 +127,7 @@ impl RequestPartitionSnapshot {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition);
         put_i32(out, self.current_leader_epoch);
@@ -148,7 +150,7 @@ pub struct SnapshotId {
     pub epoch: i32,
 }
 impl SnapshotId {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.end_offset = r.i64()?;
@@ -156,7 +158,7 @@ impl SnapshotId {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i64(out, self.end_offset);
         put_i32(out, self.epoch);
@@ -192,7 +194,7 @@ pub struct FetchSnapshotResponse<'a> {
     pub node_endpoints: Vec<NodeEndpoint<'a>>,
 }
 impl<'a> FetchSnapshotResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -212,7 +214,7 @@ impl<'a> FetchSnapshotResponse<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -230,7 +232,7 @@ impl<'a> FetchSnapshotResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FetchSnapshotResponse<'static> {
         FetchSnapshotResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -247,7 +249,7 @@ pub struct ResponseTopicSnapshot<'a> {
     pub partitions: Vec<ResponsePartitionSnapshot<'a>>,
 }
 impl<'a> ResponseTopicSnapshot<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -256,7 +258,7 @@ impl<'a> ResponseTopicSnapshot<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -264,7 +266,7 @@ impl<'a> ResponseTopicSnapshot<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ResponseTopicSnapshot<'static> {
         ResponseTopicSnapshot {
             name: own(self.name),
@@ -284,7 +286,7 @@ pub struct ResponsePartitionSnapshot<'a> {
     pub unaligned_records: Cow<'a, [u8]>,
 }
 impl<'a> ResponsePartitionSnapshot<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -303,7 +305,7 @@ impl<'a> ResponsePartitionSnapshot<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.index);
@@ -318,7 +320,7 @@ impl<'a> ResponsePartitionSnapshot<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ResponsePartitionSnapshot<'static> {
         ResponsePartitionSnapshot {
             index: self.index,
@@ -338,7 +340,7 @@ pub struct LeaderIdAndEpoch {
     pub leader_epoch: i32,
 }
 impl LeaderIdAndEpoch {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.leader_id = r.i32()?;
@@ -346,7 +348,7 @@ impl LeaderIdAndEpoch {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.leader_id);
         put_i32(out, self.leader_epoch);
@@ -362,7 +364,7 @@ pub struct NodeEndpoint<'a> {
     pub port: u16,
 }
 impl<'a> NodeEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -372,7 +374,7 @@ impl<'a> NodeEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.node_id);
@@ -381,7 +383,7 @@ impl<'a> NodeEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint { node_id: self.node_id, host: own(self.host), port: self.port }
     }

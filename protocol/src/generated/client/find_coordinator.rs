@@ -1,4 +1,6 @@
-//! `FindCoordinatorRequest` and `FindCoordinatorResponse`. From `schema/client/010-find_coordinator.txt` by `protocol-codegen`; not to be edited.
+//! `FindCoordinatorRequest` and `FindCoordinatorResponse`.
+//! From `schema/client/010-find_coordinator.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -18,7 +20,7 @@ pub struct FindCoordinatorRequest<'a> {
     pub coordinator_keys: Vec<Cow<'a, str>>,
 }
 impl<'a> FindCoordinatorRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> FindCoordinatorRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -69,7 +71,7 @@ impl<'a> FindCoordinatorRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FindCoordinatorRequest<'static> {
         FindCoordinatorRequest {
             key: own(self.key),
@@ -128,7 +130,7 @@ impl Default for FindCoordinatorResponse<'_> {
     }
 }
 impl<'a> FindCoordinatorResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -161,7 +163,7 @@ impl<'a> FindCoordinatorResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -208,7 +210,7 @@ impl<'a> FindCoordinatorResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FindCoordinatorResponse<'static> {
         FindCoordinatorResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -244,7 +246,7 @@ impl Default for Coordinator<'_> {
     }
 }
 impl<'a> Coordinator<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -257,7 +259,7 @@ impl<'a> Coordinator<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.key, flex)?;
@@ -269,7 +271,7 @@ impl<'a> Coordinator<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Coordinator<'static> {
         Coordinator {
             key: own(self.key),

@@ -1,4 +1,6 @@
-//! `GetTelemetrySubscriptionsRequest` and `GetTelemetrySubscriptionsResponse`. From `schema/client/071-get_telemetry_subscriptions.txt` by `protocol-codegen`; not to be edited.
+//! `GetTelemetrySubscriptionsRequest` and `GetTelemetrySubscriptionsResponse`.
+//! From `schema/client/071-get_telemetry_subscriptions.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -15,7 +17,7 @@ pub struct GetTelemetrySubscriptionsRequest {
     pub client_instance_id: Uuid,
 }
 impl GetTelemetrySubscriptionsRequest {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -26,7 +28,7 @@ impl GetTelemetrySubscriptionsRequest {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -68,7 +70,7 @@ pub struct GetTelemetrySubscriptionsResponse<'a> {
     pub requested_metrics: Vec<Cow<'a, str>>,
 }
 impl<'a> GetTelemetrySubscriptionsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -87,7 +89,7 @@ impl<'a> GetTelemetrySubscriptionsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -108,7 +110,7 @@ impl<'a> GetTelemetrySubscriptionsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> GetTelemetrySubscriptionsResponse<'static> {
         GetTelemetrySubscriptionsResponse {
             throttle_time_ms: self.throttle_time_ms,

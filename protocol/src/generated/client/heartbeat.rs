@@ -1,4 +1,6 @@
-//! `HeartbeatRequest` and `HeartbeatResponse`. From `schema/client/012-heartbeat.txt` by `protocol-codegen`; not to be edited.
+//! `HeartbeatRequest` and `HeartbeatResponse`.
+//! From `schema/client/012-heartbeat.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -15,7 +17,7 @@ pub struct HeartbeatRequest<'a> {
     pub group_instance_id: Option<Cow<'a, str>>,
 }
 impl<'a> HeartbeatRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -34,7 +36,7 @@ impl<'a> HeartbeatRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -54,7 +56,7 @@ impl<'a> HeartbeatRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> HeartbeatRequest<'static> {
         HeartbeatRequest {
             group_id: own(self.group_id),
@@ -90,7 +92,7 @@ pub struct HeartbeatResponse {
     pub error_code: i16,
 }
 impl HeartbeatResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -106,7 +108,7 @@ impl HeartbeatResponse {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `IncrementalAlterConfigsRequest` and `IncrementalAlterConfigsResponse`. From `schema/client/044-incremental_alter_configs.txt` by `protocol-codegen`; not to be edited.
+//! `IncrementalAlterConfigsRequest` and `IncrementalAlterConfigsResponse`.
+//! From `schema/client/044-incremental_alter_configs.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -15,7 +17,7 @@ pub struct IncrementalAlterConfigsRequest<'a> {
     pub validate_only: bool,
 }
 impl<'a> IncrementalAlterConfigsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -30,7 +32,7 @@ impl<'a> IncrementalAlterConfigsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -43,7 +45,7 @@ impl<'a> IncrementalAlterConfigsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> IncrementalAlterConfigsRequest<'static> {
         IncrementalAlterConfigsRequest {
             resources: self.resources.into_iter().map(AlterConfigsResource::into_owned).collect(),
@@ -59,7 +61,7 @@ pub struct AlterConfigsResource<'a> {
     pub configs: Vec<AlterableConfig<'a>>,
 }
 impl<'a> AlterConfigsResource<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -71,7 +73,7 @@ impl<'a> AlterConfigsResource<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_i8(out, self.resource_type);
@@ -82,7 +84,7 @@ impl<'a> AlterConfigsResource<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterConfigsResource<'static> {
         AlterConfigsResource {
             resource_type: self.resource_type,
@@ -104,7 +106,7 @@ impl Default for AlterableConfig<'_> {
     }
 }
 impl<'a> AlterableConfig<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -116,7 +118,7 @@ impl<'a> AlterableConfig<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.name, flex)?;
@@ -127,7 +129,7 @@ impl<'a> AlterableConfig<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterableConfig<'static> {
         AlterableConfig {
             name: own(self.name),
@@ -161,7 +163,7 @@ pub struct IncrementalAlterConfigsResponse<'a> {
     pub responses: Vec<AlterConfigsResourceResponse<'a>>,
 }
 impl<'a> IncrementalAlterConfigsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -175,7 +177,7 @@ impl<'a> IncrementalAlterConfigsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -188,7 +190,7 @@ impl<'a> IncrementalAlterConfigsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> IncrementalAlterConfigsResponse<'static> {
         IncrementalAlterConfigsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -215,7 +217,7 @@ impl Default for AlterConfigsResourceResponse<'_> {
     }
 }
 impl<'a> AlterConfigsResourceResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -228,7 +230,7 @@ impl<'a> AlterConfigsResourceResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_i16(out, self.error_code);
@@ -240,7 +242,7 @@ impl<'a> AlterConfigsResourceResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AlterConfigsResourceResponse<'static> {
         AlterConfigsResourceResponse {
             error_code: self.error_code,

@@ -1,4 +1,6 @@
-//! `InitProducerIdRequest` and `InitProducerIdResponse`. From `schema/client/022-init_producer_id.txt` by `protocol-codegen`; not to be edited.
+//! `InitProducerIdRequest` and `InitProducerIdResponse`.
+//! From `schema/client/022-init_producer_id.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -34,7 +36,7 @@ impl Default for InitProducerIdRequest<'_> {
     }
 }
 impl<'a> InitProducerIdRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -61,7 +63,7 @@ impl<'a> InitProducerIdRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -98,7 +100,7 @@ impl<'a> InitProducerIdRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> InitProducerIdRequest<'static> {
         InitProducerIdRequest {
             transactional_id: self.transactional_id.map(own),
@@ -153,7 +155,7 @@ impl Default for InitProducerIdResponse {
     }
 }
 impl InitProducerIdResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -175,7 +177,7 @@ impl InitProducerIdResponse {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

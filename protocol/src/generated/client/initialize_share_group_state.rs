@@ -1,4 +1,6 @@
-//! `InitializeShareGroupStateRequest` and `InitializeShareGroupStateResponse`. From `schema/client/083-initialize_share_group_state.txt` by `protocol-codegen`; not to be edited.
+//! `InitializeShareGroupStateRequest` and `InitializeShareGroupStateResponse`.
+//! From `schema/client/083-initialize_share_group_state.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -16,7 +18,7 @@ pub struct InitializeShareGroupStateRequest<'a> {
     pub topics: Vec<InitializeStateData>,
 }
 impl<'a> InitializeShareGroupStateRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -29,7 +31,7 @@ impl<'a> InitializeShareGroupStateRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> InitializeShareGroupStateRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> InitializeShareGroupStateRequest<'static> {
         InitializeShareGroupStateRequest { group_id: own(self.group_id), topics: self.topics }
     }
@@ -52,7 +54,7 @@ pub struct InitializeStateData {
     pub partitions: Vec<PartitionData>,
 }
 impl InitializeStateData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -61,7 +63,7 @@ impl InitializeStateData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -78,7 +80,7 @@ pub struct PartitionData {
     pub start_offset: i64,
 }
 impl PartitionData {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition = r.i32()?;
@@ -87,7 +89,7 @@ impl PartitionData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition);
         put_i32(out, self.state_epoch);
@@ -120,7 +122,7 @@ pub struct InitializeShareGroupStateResponse<'a> {
     pub results: Vec<InitializeStateResult<'a>>,
 }
 impl<'a> InitializeShareGroupStateResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -131,7 +133,7 @@ impl<'a> InitializeShareGroupStateResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -141,7 +143,7 @@ impl<'a> InitializeShareGroupStateResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> InitializeShareGroupStateResponse<'static> {
         InitializeShareGroupStateResponse {
             results: self.results.into_iter().map(InitializeStateResult::into_owned).collect(),
@@ -155,7 +157,7 @@ pub struct InitializeStateResult<'a> {
     pub partitions: Vec<PartitionResult<'a>>,
 }
 impl<'a> InitializeStateResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -164,7 +166,7 @@ impl<'a> InitializeStateResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -172,7 +174,7 @@ impl<'a> InitializeStateResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> InitializeStateResult<'static> {
         InitializeStateResult {
             topic_id: self.topic_id,
@@ -188,7 +190,7 @@ pub struct PartitionResult<'a> {
     pub error_message: Option<Cow<'a, str>>,
 }
 impl<'a> PartitionResult<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -198,7 +200,7 @@ impl<'a> PartitionResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition);
@@ -207,7 +209,7 @@ impl<'a> PartitionResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,

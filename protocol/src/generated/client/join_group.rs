@@ -1,4 +1,6 @@
-//! `JoinGroupRequest` and `JoinGroupResponse`. From `schema/client/011-join_group.txt` by `protocol-codegen`; not to be edited.
+//! `JoinGroupRequest` and `JoinGroupResponse`.
+//! From `schema/client/011-join_group.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -38,7 +40,7 @@ impl Default for JoinGroupRequest<'_> {
     }
 }
 impl<'a> JoinGroupRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=9).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -65,7 +67,7 @@ impl<'a> JoinGroupRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=9).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -93,7 +95,7 @@ impl<'a> JoinGroupRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> JoinGroupRequest<'static> {
         JoinGroupRequest {
             group_id: own(self.group_id),
@@ -114,7 +116,7 @@ pub struct JoinGroupRequestProtocol<'a> {
     pub metadata: Cow<'a, [u8]>,
 }
 impl<'a> JoinGroupRequestProtocol<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 6;
         let mut x = Self::default();
@@ -125,7 +127,7 @@ impl<'a> JoinGroupRequestProtocol<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 6;
         put_string(out, &self.name, flex)?;
@@ -135,7 +137,7 @@ impl<'a> JoinGroupRequestProtocol<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> JoinGroupRequestProtocol<'static> {
         JoinGroupRequestProtocol { name: own(self.name), metadata: own(self.metadata) }
     }
@@ -191,7 +193,7 @@ impl Default for JoinGroupResponse<'_> {
     }
 }
 impl<'a> JoinGroupResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=9).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -218,7 +220,7 @@ impl<'a> JoinGroupResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=9).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -252,7 +254,7 @@ impl<'a> JoinGroupResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> JoinGroupResponse<'static> {
         JoinGroupResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -276,7 +278,7 @@ pub struct JoinGroupResponseMember<'a> {
     pub metadata: Cow<'a, [u8]>,
 }
 impl<'a> JoinGroupResponseMember<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 6;
         let mut x = Self::default();
@@ -290,7 +292,7 @@ impl<'a> JoinGroupResponseMember<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 6;
         put_string(out, &self.member_id, flex)?;
@@ -303,7 +305,7 @@ impl<'a> JoinGroupResponseMember<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> JoinGroupResponseMember<'static> {
         JoinGroupResponseMember {
             member_id: own(self.member_id),

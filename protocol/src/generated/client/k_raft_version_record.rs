@@ -1,4 +1,6 @@
-//! `KRaftVersionRecord`. From `schema/client/k_raft_version_record.txt` by `protocol-codegen`; not to be edited.
+//! `KRaftVersionRecord`.
+//! From `schema/client/k_raft_version_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i16};
@@ -10,7 +12,7 @@ pub struct KRaftVersionRecord {
     pub k_raft_version: i16,
 }
 impl KRaftVersionRecord {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -21,7 +23,7 @@ impl KRaftVersionRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `LeaderChangeMessage`. From `schema/client/leader_change_message.txt` by `protocol-codegen`; not to be edited.
+//! `LeaderChangeMessage`.
+//! From `schema/client/leader_change_message.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -13,7 +15,7 @@ pub struct LeaderChangeMessage {
     pub granting_voters: Vec<Voter>,
 }
 impl LeaderChangeMessage {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl LeaderChangeMessage {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -49,7 +51,7 @@ pub struct Voter {
     pub voter_directory_id: Uuid,
 }
 impl Voter {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.voter_id = r.i32()?;
@@ -59,7 +61,7 @@ impl Voter {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.voter_id);
         if v < 1 && self.voter_directory_id != Uuid::ZERO {

@@ -1,4 +1,6 @@
-//! `LeaveGroupRequest` and `LeaveGroupResponse`. From `schema/client/013-leave_group.txt` by `protocol-codegen`; not to be edited.
+//! `LeaveGroupRequest` and `LeaveGroupResponse`.
+//! From `schema/client/013-leave_group.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -17,7 +19,7 @@ pub struct LeaveGroupRequest<'a> {
     pub members: Vec<MemberIdentity<'a>>,
 }
 impl<'a> LeaveGroupRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -37,7 +39,7 @@ impl<'a> LeaveGroupRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -61,7 +63,7 @@ impl<'a> LeaveGroupRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> LeaveGroupRequest<'static> {
         LeaveGroupRequest {
             group_id: own(self.group_id),
@@ -79,7 +81,7 @@ pub struct MemberIdentity<'a> {
     pub reason: Option<Cow<'a, str>>,
 }
 impl<'a> MemberIdentity<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 4;
         let mut x = Self::default();
@@ -93,7 +95,7 @@ impl<'a> MemberIdentity<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 4;
         put_string(out, &self.member_id, flex)?;
@@ -106,7 +108,7 @@ impl<'a> MemberIdentity<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> MemberIdentity<'static> {
         MemberIdentity {
             member_id: own(self.member_id),
@@ -143,7 +145,7 @@ pub struct LeaveGroupResponse<'a> {
     pub members: Vec<MemberResponse<'a>>,
 }
 impl<'a> LeaveGroupResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -162,7 +164,7 @@ impl<'a> LeaveGroupResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -183,7 +185,7 @@ impl<'a> LeaveGroupResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> LeaveGroupResponse<'static> {
         LeaveGroupResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -205,7 +207,7 @@ impl Default for MemberResponse<'_> {
     }
 }
 impl<'a> MemberResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 4;
         let mut x = Self::default();
@@ -217,7 +219,7 @@ impl<'a> MemberResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 4;
         put_string(out, &self.member_id, flex)?;
@@ -228,7 +230,7 @@ impl<'a> MemberResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> MemberResponse<'static> {
         MemberResponse {
             member_id: own(self.member_id),

@@ -1,4 +1,6 @@
-//! `ListConfigResourcesRequest` and `ListConfigResourcesResponse`. From `schema/client/074-list_config_resources.txt` by `protocol-codegen`; not to be edited.
+//! `ListConfigResourcesRequest` and `ListConfigResourcesResponse`.
+//! From `schema/client/074-list_config_resources.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -12,7 +14,7 @@ pub struct ListConfigResourcesRequest {
     pub resource_types: Vec<i8>,
 }
 impl ListConfigResourcesRequest {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -26,7 +28,7 @@ impl ListConfigResourcesRequest {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -71,7 +73,7 @@ pub struct ListConfigResourcesResponse<'a> {
     pub config_resources: Vec<ConfigResource<'a>>,
 }
 impl<'a> ListConfigResourcesResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -84,7 +86,7 @@ impl<'a> ListConfigResourcesResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -96,7 +98,7 @@ impl<'a> ListConfigResourcesResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListConfigResourcesResponse<'static> {
         ListConfigResourcesResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -118,7 +120,7 @@ impl Default for ConfigResource<'_> {
     }
 }
 impl<'a> ConfigResource<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -129,7 +131,7 @@ impl<'a> ConfigResource<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.resource_name, flex)?;
@@ -139,7 +141,7 @@ impl<'a> ConfigResource<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConfigResource<'static> {
         ConfigResource { resource_name: own(self.resource_name), resource_type: self.resource_type }
     }

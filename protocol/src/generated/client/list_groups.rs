@@ -1,4 +1,6 @@
-//! `ListGroupsRequest` and `ListGroupsResponse`. From `schema/client/016-list_groups.txt` by `protocol-codegen`; not to be edited.
+//! `ListGroupsRequest` and `ListGroupsResponse`.
+//! From `schema/client/016-list_groups.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -14,7 +16,7 @@ pub struct ListGroupsRequest<'a> {
     pub types_filter: Vec<Cow<'a, str>>,
 }
 impl<'a> ListGroupsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> ListGroupsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -56,7 +58,7 @@ impl<'a> ListGroupsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListGroupsRequest<'static> {
         ListGroupsRequest {
             states_filter: self.states_filter.into_iter().map(own).collect(),
@@ -91,7 +93,7 @@ pub struct ListGroupsResponse<'a> {
     pub groups: Vec<ListedGroup<'a>>,
 }
 impl<'a> ListGroupsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -108,7 +110,7 @@ impl<'a> ListGroupsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -124,7 +126,7 @@ impl<'a> ListGroupsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListGroupsResponse<'static> {
         ListGroupsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -144,7 +146,7 @@ pub struct ListedGroup<'a> {
     pub group_type: Cow<'a, str>,
 }
 impl<'a> ListedGroup<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 3;
         let mut x = Self::default();
@@ -161,7 +163,7 @@ impl<'a> ListedGroup<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 3;
         put_string(out, &self.group_id, flex)?;
@@ -177,7 +179,7 @@ impl<'a> ListedGroup<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListedGroup<'static> {
         ListedGroup {
             group_id: own(self.group_id),

@@ -1,4 +1,6 @@
-//! `ListOffsetsRequest` and `ListOffsetsResponse`. From `schema/client/002-list_offsets.txt` by `protocol-codegen`; not to be edited.
+//! `ListOffsetsRequest` and `ListOffsetsResponse`.
+//! From `schema/client/002-list_offsets.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -18,7 +20,7 @@ pub struct ListOffsetsRequest<'a> {
     pub timeout_ms: i32,
 }
 impl<'a> ListOffsetsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=11).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> ListOffsetsRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=11).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -61,7 +63,7 @@ impl<'a> ListOffsetsRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListOffsetsRequest<'static> {
         ListOffsetsRequest {
             replica_id: self.replica_id,
@@ -78,7 +80,7 @@ pub struct ListOffsetsTopic<'a> {
     pub partitions: Vec<ListOffsetsPartition>,
 }
 impl<'a> ListOffsetsTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 6;
         let mut x = Self::default();
@@ -89,7 +91,7 @@ impl<'a> ListOffsetsTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 6;
         put_string(out, &self.name, flex)?;
@@ -99,7 +101,7 @@ impl<'a> ListOffsetsTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListOffsetsTopic<'static> {
         ListOffsetsTopic { name: own(self.name), partitions: self.partitions }
     }
@@ -118,7 +120,7 @@ impl Default for ListOffsetsPartition {
     }
 }
 impl ListOffsetsPartition {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 6;
         let mut x = Self::default();
@@ -132,7 +134,7 @@ impl ListOffsetsPartition {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 6;
         put_i32(out, self.partition_index);
@@ -172,7 +174,7 @@ pub struct ListOffsetsResponse<'a> {
     pub topics: Vec<ListOffsetsTopicResponse<'a>>,
 }
 impl<'a> ListOffsetsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=11).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -188,7 +190,7 @@ impl<'a> ListOffsetsResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=11).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -203,7 +205,7 @@ impl<'a> ListOffsetsResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListOffsetsResponse<'static> {
         ListOffsetsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -218,7 +220,7 @@ pub struct ListOffsetsTopicResponse<'a> {
     pub partitions: Vec<ListOffsetsPartitionResponse>,
 }
 impl<'a> ListOffsetsTopicResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 6;
         let mut x = Self::default();
@@ -229,7 +231,7 @@ impl<'a> ListOffsetsTopicResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 6;
         put_string(out, &self.name, flex)?;
@@ -239,7 +241,7 @@ impl<'a> ListOffsetsTopicResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListOffsetsTopicResponse<'static> {
         ListOffsetsTopicResponse { name: own(self.name), partitions: self.partitions }
     }
@@ -260,7 +262,7 @@ impl Default for ListOffsetsPartitionResponse {
     }
 }
 impl ListOffsetsPartitionResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 6;
         let mut x = Self::default();
@@ -276,7 +278,7 @@ impl ListOffsetsPartitionResponse {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 6;
         put_i32(out, self.partition_index);

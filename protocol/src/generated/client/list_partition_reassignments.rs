@@ -1,4 +1,6 @@
-//! `ListPartitionReassignmentsRequest` and `ListPartitionReassignmentsResponse`. From `schema/client/046-list_partition_reassignments.txt` by `protocol-codegen`; not to be edited.
+//! `ListPartitionReassignmentsRequest` and `ListPartitionReassignmentsResponse`.
+//! From `schema/client/046-list_partition_reassignments.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -20,7 +22,7 @@ impl Default for ListPartitionReassignmentsRequest<'_> {
     }
 }
 impl<'a> ListPartitionReassignmentsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> ListPartitionReassignmentsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -44,7 +46,7 @@ impl<'a> ListPartitionReassignmentsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListPartitionReassignmentsRequest<'static> {
         ListPartitionReassignmentsRequest {
             timeout_ms: self.timeout_ms,
@@ -61,7 +63,7 @@ pub struct ListPartitionReassignmentsTopics<'a> {
     pub partition_indexes: Vec<i32>,
 }
 impl<'a> ListPartitionReassignmentsTopics<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -70,7 +72,7 @@ impl<'a> ListPartitionReassignmentsTopics<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -81,7 +83,7 @@ impl<'a> ListPartitionReassignmentsTopics<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListPartitionReassignmentsTopics<'static> {
         ListPartitionReassignmentsTopics { name: own(self.name), partition_indexes: self.partition_indexes }
     }
@@ -123,7 +125,7 @@ impl Default for ListPartitionReassignmentsResponse<'_> {
     }
 }
 impl<'a> ListPartitionReassignmentsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -137,7 +139,7 @@ impl<'a> ListPartitionReassignmentsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -150,7 +152,7 @@ impl<'a> ListPartitionReassignmentsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListPartitionReassignmentsResponse<'static> {
         ListPartitionReassignmentsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -167,7 +169,7 @@ pub struct OngoingTopicReassignment<'a> {
     pub partitions: Vec<OngoingPartitionReassignment>,
 }
 impl<'a> OngoingTopicReassignment<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -176,7 +178,7 @@ impl<'a> OngoingTopicReassignment<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -184,7 +186,7 @@ impl<'a> OngoingTopicReassignment<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OngoingTopicReassignment<'static> {
         OngoingTopicReassignment { name: own(self.name), partitions: self.partitions }
     }
@@ -198,7 +200,7 @@ pub struct OngoingPartitionReassignment {
     pub removing_replicas: Vec<i32>,
 }
 impl OngoingPartitionReassignment {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -209,7 +211,7 @@ impl OngoingPartitionReassignment {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);

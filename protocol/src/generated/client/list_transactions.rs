@@ -1,4 +1,6 @@
-//! `ListTransactionsRequest` and `ListTransactionsResponse`. From `schema/client/066-list_transactions.txt` by `protocol-codegen`; not to be edited.
+//! `ListTransactionsRequest` and `ListTransactionsResponse`.
+//! From `schema/client/066-list_transactions.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -28,7 +30,7 @@ impl Default for ListTransactionsRequest<'_> {
     }
 }
 impl<'a> ListTransactionsRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -47,7 +49,7 @@ impl<'a> ListTransactionsRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -73,7 +75,7 @@ impl<'a> ListTransactionsRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListTransactionsRequest<'static> {
         ListTransactionsRequest {
             state_filters: self.state_filters.into_iter().map(own).collect(),
@@ -110,7 +112,7 @@ pub struct ListTransactionsResponse<'a> {
     pub transaction_states: Vec<TransactionState<'a>>,
 }
 impl<'a> ListTransactionsResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -124,7 +126,7 @@ impl<'a> ListTransactionsResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -137,7 +139,7 @@ impl<'a> ListTransactionsResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ListTransactionsResponse<'static> {
         ListTransactionsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -159,7 +161,7 @@ pub struct TransactionState<'a> {
     pub transaction_state: Cow<'a, str>,
 }
 impl<'a> TransactionState<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -169,7 +171,7 @@ impl<'a> TransactionState<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.transactional_id, flex)?;
@@ -178,7 +180,7 @@ impl<'a> TransactionState<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TransactionState<'static> {
         TransactionState {
             transactional_id: own(self.transactional_id),

@@ -1,4 +1,6 @@
-//! `MetadataRequest` and `MetadataResponse`. From `schema/client/003-metadata.txt` by `protocol-codegen`; not to be edited.
+//! `MetadataRequest` and `MetadataResponse`.
+//! From `schema/client/003-metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -32,7 +34,7 @@ impl Default for MetadataRequest<'_> {
     }
 }
 impl<'a> MetadataRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=13).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -59,7 +61,7 @@ impl<'a> MetadataRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=13).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -94,7 +96,7 @@ impl<'a> MetadataRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> MetadataRequest<'static> {
         MetadataRequest {
             topics: self.topics.map(|x| x.into_iter().map(MetadataRequestTopic::into_owned).collect()),
@@ -118,7 +120,7 @@ impl Default for MetadataRequestTopic<'_> {
     }
 }
 impl<'a> MetadataRequestTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -131,7 +133,7 @@ impl<'a> MetadataRequestTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 9;
         if v >= 10 {
@@ -148,7 +150,7 @@ impl<'a> MetadataRequestTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> MetadataRequestTopic<'static> {
         MetadataRequestTopic { topic_id: self.topic_id, name: self.name.map(own) }
     }
@@ -201,7 +203,7 @@ impl Default for MetadataResponse<'_> {
     }
 }
 impl<'a> MetadataResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=13).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -230,7 +232,7 @@ impl<'a> MetadataResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=13).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -261,7 +263,7 @@ impl<'a> MetadataResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> MetadataResponse<'static> {
         MetadataResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -284,7 +286,7 @@ pub struct MetadataResponseBroker<'a> {
     pub rack: Option<Cow<'a, str>>,
 }
 impl<'a> MetadataResponseBroker<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -299,7 +301,7 @@ impl<'a> MetadataResponseBroker<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 9;
         put_i32(out, self.node_id);
@@ -313,7 +315,7 @@ impl<'a> MetadataResponseBroker<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> MetadataResponseBroker<'static> {
         MetadataResponseBroker {
             node_id: self.node_id,
@@ -350,7 +352,7 @@ impl Default for MetadataResponseTopic<'_> {
     }
 }
 impl<'a> MetadataResponseTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -371,7 +373,7 @@ impl<'a> MetadataResponseTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 9;
         put_i16(out, self.error_code);
@@ -399,7 +401,7 @@ impl<'a> MetadataResponseTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> MetadataResponseTopic<'static> {
         MetadataResponseTopic {
             error_code: self.error_code,
@@ -438,7 +440,7 @@ impl Default for MetadataResponsePartition {
     }
 }
 impl MetadataResponsePartition {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -458,7 +460,7 @@ impl MetadataResponsePartition {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 9;
         put_i16(out, self.error_code);

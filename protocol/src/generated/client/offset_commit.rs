@@ -1,4 +1,6 @@
-//! `OffsetCommitRequest` and `OffsetCommitResponse`. From `schema/client/008-offset_commit.txt` by `protocol-codegen`; not to be edited.
+//! `OffsetCommitRequest` and `OffsetCommitResponse`.
+//! From `schema/client/008-offset_commit.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -34,7 +36,7 @@ impl Default for OffsetCommitRequest<'_> {
     }
 }
 impl<'a> OffsetCommitRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(2..=10).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -57,7 +59,7 @@ impl<'a> OffsetCommitRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(2..=10).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -81,7 +83,7 @@ impl<'a> OffsetCommitRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetCommitRequest<'static> {
         OffsetCommitRequest {
             group_id: own(self.group_id),
@@ -103,7 +105,7 @@ pub struct OffsetCommitRequestTopic<'a> {
     pub partitions: Vec<OffsetCommitRequestPartition<'a>>,
 }
 impl<'a> OffsetCommitRequestTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 8;
         let mut x = Self::default();
@@ -119,7 +121,7 @@ impl<'a> OffsetCommitRequestTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 8;
         if v <= 9 {
@@ -134,7 +136,7 @@ impl<'a> OffsetCommitRequestTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetCommitRequestTopic<'static> {
         OffsetCommitRequestTopic {
             name: own(self.name),
@@ -163,7 +165,7 @@ impl Default for OffsetCommitRequestPartition<'_> {
     }
 }
 impl<'a> OffsetCommitRequestPartition<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 8;
         let mut x = Self::default();
@@ -178,7 +180,7 @@ impl<'a> OffsetCommitRequestPartition<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 8;
         put_i32(out, self.partition_index);
@@ -192,7 +194,7 @@ impl<'a> OffsetCommitRequestPartition<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetCommitRequestPartition<'static> {
         OffsetCommitRequestPartition {
             partition_index: self.partition_index,
@@ -228,7 +230,7 @@ pub struct OffsetCommitResponse<'a> {
     pub topics: Vec<OffsetCommitResponseTopic<'a>>,
 }
 impl<'a> OffsetCommitResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(2..=10).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -244,7 +246,7 @@ impl<'a> OffsetCommitResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(2..=10).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -259,7 +261,7 @@ impl<'a> OffsetCommitResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetCommitResponse<'static> {
         OffsetCommitResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -277,7 +279,7 @@ pub struct OffsetCommitResponseTopic<'a> {
     pub partitions: Vec<OffsetCommitResponsePartition>,
 }
 impl<'a> OffsetCommitResponseTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 8;
         let mut x = Self::default();
@@ -293,7 +295,7 @@ impl<'a> OffsetCommitResponseTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 8;
         if v <= 9 {
@@ -308,7 +310,7 @@ impl<'a> OffsetCommitResponseTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetCommitResponseTopic<'static> {
         OffsetCommitResponseTopic {
             name: own(self.name),
@@ -324,7 +326,7 @@ pub struct OffsetCommitResponsePartition {
     pub error_code: i16,
 }
 impl OffsetCommitResponsePartition {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 8;
         let mut x = Self::default();
@@ -335,7 +337,7 @@ impl OffsetCommitResponsePartition {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 8;
         put_i32(out, self.partition_index);

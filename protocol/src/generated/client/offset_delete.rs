@@ -1,4 +1,6 @@
-//! `OffsetDeleteRequest` and `OffsetDeleteResponse`. From `schema/client/047-offset_delete.txt` by `protocol-codegen`; not to be edited.
+//! `OffsetDeleteRequest` and `OffsetDeleteResponse`.
+//! From `schema/client/047-offset_delete.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -12,7 +14,7 @@ pub struct OffsetDeleteRequest<'a> {
     pub topics: Vec<OffsetDeleteRequestTopic<'a>>,
 }
 impl<'a> OffsetDeleteRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -24,7 +26,7 @@ impl<'a> OffsetDeleteRequest<'a> {
         x.topics = r.array(flex, 6, |r| OffsetDeleteRequestTopic::decode(r, v))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -34,7 +36,7 @@ impl<'a> OffsetDeleteRequest<'a> {
         put_array(out, &self.topics, flex, |out, x| x.encode(out, v))?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetDeleteRequest<'static> {
         OffsetDeleteRequest {
             group_id: own(self.group_id),
@@ -49,7 +51,7 @@ pub struct OffsetDeleteRequestTopic<'a> {
     pub partitions: Vec<OffsetDeleteRequestPartition>,
 }
 impl<'a> OffsetDeleteRequestTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = false;
         let mut x = Self::default();
@@ -57,14 +59,14 @@ impl<'a> OffsetDeleteRequestTopic<'a> {
         x.partitions = r.array(flex, 4, |r| OffsetDeleteRequestPartition::decode(r, v))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = false;
         put_string(out, &self.name, flex)?;
         put_array(out, &self.partitions, flex, |out, x| x.encode(out, v))?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetDeleteRequestTopic<'static> {
         OffsetDeleteRequestTopic { name: own(self.name), partitions: self.partitions }
     }
@@ -75,13 +77,13 @@ pub struct OffsetDeleteRequestPartition {
     pub partition_index: i32,
 }
 impl OffsetDeleteRequestPartition {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition_index = r.i32()?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition_index);
         Ok(())
@@ -113,7 +115,7 @@ pub struct OffsetDeleteResponse<'a> {
     pub topics: Vec<OffsetDeleteResponseTopic<'a>>,
 }
 impl<'a> OffsetDeleteResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -125,7 +127,7 @@ impl<'a> OffsetDeleteResponse<'a> {
         x.topics = r.array(flex, 6, |r| OffsetDeleteResponseTopic::decode(r, v))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -136,7 +138,7 @@ impl<'a> OffsetDeleteResponse<'a> {
         put_array(out, &self.topics, flex, |out, x| x.encode(out, v))?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetDeleteResponse<'static> {
         OffsetDeleteResponse {
             error_code: self.error_code,
@@ -152,7 +154,7 @@ pub struct OffsetDeleteResponseTopic<'a> {
     pub partitions: Vec<OffsetDeleteResponsePartition>,
 }
 impl<'a> OffsetDeleteResponseTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = false;
         let mut x = Self::default();
@@ -160,14 +162,14 @@ impl<'a> OffsetDeleteResponseTopic<'a> {
         x.partitions = r.array(flex, 6, |r| OffsetDeleteResponsePartition::decode(r, v))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = false;
         put_string(out, &self.name, flex)?;
         put_array(out, &self.partitions, flex, |out, x| x.encode(out, v))?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetDeleteResponseTopic<'static> {
         OffsetDeleteResponseTopic { name: own(self.name), partitions: self.partitions }
     }
@@ -179,14 +181,14 @@ pub struct OffsetDeleteResponsePartition {
     pub error_code: i16,
 }
 impl OffsetDeleteResponsePartition {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition_index = r.i32()?;
         x.error_code = r.i16()?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition_index);
         put_i16(out, self.error_code);

@@ -1,4 +1,6 @@
-//! `OffsetFetchRequest` and `OffsetFetchResponse`. From `schema/client/009-offset_fetch.txt` by `protocol-codegen`; not to be edited.
+//! `OffsetFetchRequest` and `OffsetFetchResponse`.
+//! From `schema/client/009-offset_fetch.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -32,7 +34,7 @@ impl Default for OffsetFetchRequest<'_> {
     }
 }
 impl<'a> OffsetFetchRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=10).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -61,7 +63,7 @@ impl<'a> OffsetFetchRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=10).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -101,7 +103,7 @@ impl<'a> OffsetFetchRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchRequest<'static> {
         OffsetFetchRequest {
             group_id: own(self.group_id),
@@ -118,7 +120,7 @@ pub struct OffsetFetchRequestTopic<'a> {
     pub partition_indexes: Vec<i32>,
 }
 impl<'a> OffsetFetchRequestTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 6;
         let mut x = Self::default();
@@ -129,7 +131,7 @@ impl<'a> OffsetFetchRequestTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 6;
         put_string(out, &self.name, flex)?;
@@ -142,7 +144,7 @@ impl<'a> OffsetFetchRequestTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchRequestTopic<'static> {
         OffsetFetchRequestTopic { name: own(self.name), partition_indexes: self.partition_indexes }
     }
@@ -163,7 +165,7 @@ impl Default for OffsetFetchRequestGroup<'_> {
     }
 }
 impl<'a> OffsetFetchRequestGroup<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -178,7 +180,7 @@ impl<'a> OffsetFetchRequestGroup<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.group_id, flex)?;
@@ -192,7 +194,7 @@ impl<'a> OffsetFetchRequestGroup<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchRequestGroup<'static> {
         OffsetFetchRequestGroup {
             group_id: own(self.group_id),
@@ -212,7 +214,7 @@ pub struct OffsetFetchRequestTopics<'a> {
     pub partition_indexes: Vec<i32>,
 }
 impl<'a> OffsetFetchRequestTopics<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -226,7 +228,7 @@ impl<'a> OffsetFetchRequestTopics<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         if v <= 9 {
@@ -242,7 +244,7 @@ impl<'a> OffsetFetchRequestTopics<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchRequestTopics<'static> {
         OffsetFetchRequestTopics {
             name: own(self.name),
@@ -282,7 +284,7 @@ pub struct OffsetFetchResponse<'a> {
     pub groups: Vec<OffsetFetchResponseGroup<'a>>,
 }
 impl<'a> OffsetFetchResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=10).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -306,7 +308,7 @@ impl<'a> OffsetFetchResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=10).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -335,7 +337,7 @@ impl<'a> OffsetFetchResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchResponse<'static> {
         OffsetFetchResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -352,7 +354,7 @@ pub struct OffsetFetchResponseTopic<'a> {
     pub partitions: Vec<OffsetFetchResponsePartition<'a>>,
 }
 impl<'a> OffsetFetchResponseTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 6;
         let mut x = Self::default();
@@ -363,7 +365,7 @@ impl<'a> OffsetFetchResponseTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 6;
         put_string(out, &self.name, flex)?;
@@ -373,7 +375,7 @@ impl<'a> OffsetFetchResponseTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchResponseTopic<'static> {
         OffsetFetchResponseTopic {
             name: own(self.name),
@@ -403,7 +405,7 @@ impl Default for OffsetFetchResponsePartition<'_> {
     }
 }
 impl<'a> OffsetFetchResponsePartition<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 6;
         let mut x = Self::default();
@@ -419,7 +421,7 @@ impl<'a> OffsetFetchResponsePartition<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 6;
         put_i32(out, self.partition_index);
@@ -434,7 +436,7 @@ impl<'a> OffsetFetchResponsePartition<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchResponsePartition<'static> {
         OffsetFetchResponsePartition {
             partition_index: self.partition_index,
@@ -453,7 +455,7 @@ pub struct OffsetFetchResponseGroup<'a> {
     pub error_code: i16,
 }
 impl<'a> OffsetFetchResponseGroup<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -463,7 +465,7 @@ impl<'a> OffsetFetchResponseGroup<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.group_id, flex)?;
@@ -472,7 +474,7 @@ impl<'a> OffsetFetchResponseGroup<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchResponseGroup<'static> {
         OffsetFetchResponseGroup {
             group_id: own(self.group_id),
@@ -491,7 +493,7 @@ pub struct OffsetFetchResponseTopics<'a> {
     pub partitions: Vec<OffsetFetchResponsePartitions<'a>>,
 }
 impl<'a> OffsetFetchResponseTopics<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -505,7 +507,7 @@ impl<'a> OffsetFetchResponseTopics<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         if v <= 9 {
@@ -518,7 +520,7 @@ impl<'a> OffsetFetchResponseTopics<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchResponseTopics<'static> {
         OffsetFetchResponseTopics {
             name: own(self.name),
@@ -548,7 +550,7 @@ impl Default for OffsetFetchResponsePartitions<'_> {
     }
 }
 impl<'a> OffsetFetchResponsePartitions<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -560,7 +562,7 @@ impl<'a> OffsetFetchResponsePartitions<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -571,7 +573,7 @@ impl<'a> OffsetFetchResponsePartitions<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetFetchResponsePartitions<'static> {
         OffsetFetchResponsePartitions {
             partition_index: self.partition_index,

@@ -1,4 +1,6 @@
-//! `OffsetForLeaderEpochRequest` and `OffsetForLeaderEpochResponse`. From `schema/client/023-offset_for_leader_epoch.txt` by `protocol-codegen`; not to be edited.
+//! `OffsetForLeaderEpochRequest` and `OffsetForLeaderEpochResponse`.
+//! From `schema/client/023-offset_for_leader_epoch.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -18,7 +20,7 @@ impl Default for OffsetForLeaderEpochRequest<'_> {
     }
 }
 impl<'a> OffsetForLeaderEpochRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(2..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> OffsetForLeaderEpochRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(2..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -50,7 +52,7 @@ impl<'a> OffsetForLeaderEpochRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetForLeaderEpochRequest<'static> {
         OffsetForLeaderEpochRequest {
             replica_id: self.replica_id,
@@ -65,7 +67,7 @@ pub struct OffsetForLeaderTopic<'a> {
     pub partitions: Vec<OffsetForLeaderPartition>,
 }
 impl<'a> OffsetForLeaderTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 4;
         let mut x = Self::default();
@@ -76,7 +78,7 @@ impl<'a> OffsetForLeaderTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 4;
         put_string(out, &self.topic, flex)?;
@@ -86,7 +88,7 @@ impl<'a> OffsetForLeaderTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetForLeaderTopic<'static> {
         OffsetForLeaderTopic { topic: own(self.topic), partitions: self.partitions }
     }
@@ -104,7 +106,7 @@ impl Default for OffsetForLeaderPartition {
     }
 }
 impl OffsetForLeaderPartition {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 4;
         let mut x = Self::default();
@@ -116,7 +118,7 @@ impl OffsetForLeaderPartition {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 4;
         put_i32(out, self.partition);
@@ -153,7 +155,7 @@ pub struct OffsetForLeaderEpochResponse<'a> {
     pub topics: Vec<OffsetForLeaderTopicResult<'a>>,
 }
 impl<'a> OffsetForLeaderEpochResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(2..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -167,7 +169,7 @@ impl<'a> OffsetForLeaderEpochResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(2..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -180,7 +182,7 @@ impl<'a> OffsetForLeaderEpochResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetForLeaderEpochResponse<'static> {
         OffsetForLeaderEpochResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -195,7 +197,7 @@ pub struct OffsetForLeaderTopicResult<'a> {
     pub partitions: Vec<EpochEndOffset>,
 }
 impl<'a> OffsetForLeaderTopicResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 4;
         let mut x = Self::default();
@@ -206,7 +208,7 @@ impl<'a> OffsetForLeaderTopicResult<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 4;
         put_string(out, &self.topic, flex)?;
@@ -216,7 +218,7 @@ impl<'a> OffsetForLeaderTopicResult<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetForLeaderTopicResult<'static> {
         OffsetForLeaderTopicResult { topic: own(self.topic), partitions: self.partitions }
     }
@@ -235,7 +237,7 @@ impl Default for EpochEndOffset {
     }
 }
 impl EpochEndOffset {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 4;
         let mut x = Self::default();
@@ -248,7 +250,7 @@ impl EpochEndOffset {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 4;
         put_i16(out, self.error_code);

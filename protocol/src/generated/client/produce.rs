@@ -1,4 +1,6 @@
-//! `ProduceRequest` and `ProduceResponse`. From `schema/client/000-produce.txt` by `protocol-codegen`; not to be edited.
+//! `ProduceRequest` and `ProduceResponse`.
+//! From `schema/client/000-produce.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -19,7 +21,7 @@ pub struct ProduceRequest<'a> {
     pub topic_data: Vec<TopicProduceData<'a>>,
 }
 impl<'a> ProduceRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(3..=13).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -36,7 +38,7 @@ impl<'a> ProduceRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(3..=13).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -51,7 +53,7 @@ impl<'a> ProduceRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ProduceRequest<'static> {
         ProduceRequest {
             transactional_id: self.transactional_id.map(own),
@@ -71,7 +73,7 @@ pub struct TopicProduceData<'a> {
     pub partition_data: Vec<PartitionProduceData<'a>>,
 }
 impl<'a> TopicProduceData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -87,7 +89,7 @@ impl<'a> TopicProduceData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 9;
         if v <= 12 {
@@ -102,7 +104,7 @@ impl<'a> TopicProduceData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicProduceData<'static> {
         TopicProduceData {
             name: own(self.name),
@@ -118,7 +120,7 @@ pub struct PartitionProduceData<'a> {
     pub records: Option<Cow<'a, [u8]>>,
 }
 impl<'a> PartitionProduceData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -129,7 +131,7 @@ impl<'a> PartitionProduceData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 9;
         put_i32(out, self.index);
@@ -139,7 +141,7 @@ impl<'a> PartitionProduceData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionProduceData<'static> {
         PartitionProduceData { index: self.index, records: self.records.map(own) }
     }
@@ -162,7 +164,7 @@ impl<'a> Request<'a> for ProduceRequest<'a> {
     const KEY: ApiKey = ApiKey::Produce;
     type Response<'r> = ProduceResponse<'r>;
 }
-/// `ProduceRequest` as it lies in the frame: validated once, read without allocation.
+/// `ProduceRequest` borrowed from the frame: validated once, read without allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Default)]
 pub struct ProduceRequestView<'a> {
     pub transactional_id: Option<Str<'a>>,
@@ -190,12 +192,12 @@ impl<'a> View<'a> for ProduceRequestView<'a> {
     }
 }
 impl<'a> ProduceRequestView<'a> {
-    /// Reads and validates one in version `v`.
+    /// Decodes and validates version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         Self::read(r, v)
     }
 }
-/// `TopicProduceData` as it lies in the frame: validated once, read without allocation.
+/// `TopicProduceData` borrowed from the frame: validated once, read without allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Default)]
 pub struct TopicProduceDataView<'a> {
     pub name: Str<'a>,
@@ -220,7 +222,7 @@ impl<'a> View<'a> for TopicProduceDataView<'a> {
         Ok(x)
     }
 }
-/// `PartitionProduceData` as it lies in the frame: validated once, read without allocation.
+/// `PartitionProduceData` borrowed from the frame: validated once, read without allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Default)]
 pub struct PartitionProduceDataView<'a> {
     pub index: i32,
@@ -248,7 +250,7 @@ pub struct ProduceResponse<'a> {
     pub node_endpoints: Vec<NodeEndpoint<'a>>,
 }
 impl<'a> ProduceResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(3..=13).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -269,7 +271,7 @@ impl<'a> ProduceResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(3..=13).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -290,7 +292,7 @@ impl<'a> ProduceResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ProduceResponse<'static> {
         ProduceResponse {
             responses: self.responses.into_iter().map(TopicProduceResponse::into_owned).collect(),
@@ -309,7 +311,7 @@ pub struct TopicProduceResponse<'a> {
     pub partition_responses: Vec<PartitionProduceResponse<'a>>,
 }
 impl<'a> TopicProduceResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -325,7 +327,7 @@ impl<'a> TopicProduceResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 9;
         if v <= 12 {
@@ -340,7 +342,7 @@ impl<'a> TopicProduceResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicProduceResponse<'static> {
         TopicProduceResponse {
             name: own(self.name),
@@ -384,7 +386,7 @@ impl Default for PartitionProduceResponse<'_> {
     }
 }
 impl<'a> PartitionProduceResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -413,7 +415,7 @@ impl<'a> PartitionProduceResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 9;
         put_i32(out, self.index);
@@ -440,7 +442,7 @@ impl<'a> PartitionProduceResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionProduceResponse<'static> {
         PartitionProduceResponse {
             index: self.index,
@@ -465,7 +467,7 @@ pub struct BatchIndexAndErrorMessage<'a> {
     pub batch_index_error_message: Option<Cow<'a, str>>,
 }
 impl<'a> BatchIndexAndErrorMessage<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -476,7 +478,7 @@ impl<'a> BatchIndexAndErrorMessage<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 9;
         put_i32(out, self.batch_index);
@@ -486,7 +488,7 @@ impl<'a> BatchIndexAndErrorMessage<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> BatchIndexAndErrorMessage<'static> {
         BatchIndexAndErrorMessage {
             batch_index: self.batch_index,
@@ -506,7 +508,7 @@ impl Default for LeaderIdAndEpoch {
     }
 }
 impl LeaderIdAndEpoch {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.leader_id = r.i32()?;
@@ -514,7 +516,7 @@ impl LeaderIdAndEpoch {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.leader_id);
         put_i32(out, self.leader_epoch);
@@ -531,7 +533,7 @@ pub struct NodeEndpoint<'a> {
     pub rack: Option<Cow<'a, str>>,
 }
 impl<'a> NodeEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -542,7 +544,7 @@ impl<'a> NodeEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.node_id);
@@ -552,7 +554,7 @@ impl<'a> NodeEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,

@@ -1,4 +1,6 @@
-//! `PushTelemetryRequest` and `PushTelemetryResponse`. From `schema/client/072-push_telemetry.txt` by `protocol-codegen`; not to be edited.
+//! `PushTelemetryRequest` and `PushTelemetryResponse`.
+//! From `schema/client/072-push_telemetry.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -18,7 +20,7 @@ pub struct PushTelemetryRequest<'a> {
     pub metrics: Cow<'a, [u8]>,
 }
 impl<'a> PushTelemetryRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -34,7 +36,7 @@ impl<'a> PushTelemetryRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -48,7 +50,7 @@ impl<'a> PushTelemetryRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PushTelemetryRequest<'static> {
         PushTelemetryRequest {
             client_instance_id: self.client_instance_id,
@@ -84,7 +86,7 @@ pub struct PushTelemetryResponse {
     pub error_code: i16,
 }
 impl PushTelemetryResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -95,7 +97,7 @@ impl PushTelemetryResponse {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

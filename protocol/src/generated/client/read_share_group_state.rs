@@ -1,4 +1,6 @@
-//! `ReadShareGroupStateRequest` and `ReadShareGroupStateResponse`. From `schema/client/084-read_share_group_state.txt` by `protocol-codegen`; not to be edited.
+//! `ReadShareGroupStateRequest` and `ReadShareGroupStateResponse`.
+//! From `schema/client/084-read_share_group_state.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -16,7 +18,7 @@ pub struct ReadShareGroupStateRequest<'a> {
     pub topics: Vec<ReadStateData>,
 }
 impl<'a> ReadShareGroupStateRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -29,7 +31,7 @@ impl<'a> ReadShareGroupStateRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> ReadShareGroupStateRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReadShareGroupStateRequest<'static> {
         ReadShareGroupStateRequest { group_id: own(self.group_id), topics: self.topics }
     }
@@ -52,7 +54,7 @@ pub struct ReadStateData {
     pub partitions: Vec<PartitionData>,
 }
 impl ReadStateData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -61,7 +63,7 @@ impl ReadStateData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -77,7 +79,7 @@ pub struct PartitionData {
     pub leader_epoch: i32,
 }
 impl PartitionData {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition = r.i32()?;
@@ -85,7 +87,7 @@ impl PartitionData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition);
         put_i32(out, self.leader_epoch);
@@ -117,7 +119,7 @@ pub struct ReadShareGroupStateResponse<'a> {
     pub results: Vec<ReadStateResult<'a>>,
 }
 impl<'a> ReadShareGroupStateResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -128,7 +130,7 @@ impl<'a> ReadShareGroupStateResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -138,7 +140,7 @@ impl<'a> ReadShareGroupStateResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReadShareGroupStateResponse<'static> {
         ReadShareGroupStateResponse {
             results: self.results.into_iter().map(ReadStateResult::into_owned).collect(),
@@ -152,7 +154,7 @@ pub struct ReadStateResult<'a> {
     pub partitions: Vec<PartitionResult<'a>>,
 }
 impl<'a> ReadStateResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -161,7 +163,7 @@ impl<'a> ReadStateResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -169,7 +171,7 @@ impl<'a> ReadStateResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReadStateResult<'static> {
         ReadStateResult {
             topic_id: self.topic_id,
@@ -188,7 +190,7 @@ pub struct PartitionResult<'a> {
     pub state_batches: Vec<StateBatch>,
 }
 impl<'a> PartitionResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -201,7 +203,7 @@ impl<'a> PartitionResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition);
@@ -213,7 +215,7 @@ impl<'a> PartitionResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,
@@ -234,7 +236,7 @@ pub struct StateBatch {
     pub delivery_count: i16,
 }
 impl StateBatch {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.first_offset = r.i64()?;
@@ -244,7 +246,7 @@ impl StateBatch {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i64(out, self.first_offset);
         put_i64(out, self.last_offset);

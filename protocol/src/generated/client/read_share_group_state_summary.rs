@@ -1,4 +1,6 @@
-//! `ReadShareGroupStateSummaryRequest` and `ReadShareGroupStateSummaryResponse`. From `schema/client/087-read_share_group_state_summary.txt` by `protocol-codegen`; not to be edited.
+//! `ReadShareGroupStateSummaryRequest` and `ReadShareGroupStateSummaryResponse`.
+//! From `schema/client/087-read_share_group_state_summary.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -16,7 +18,7 @@ pub struct ReadShareGroupStateSummaryRequest<'a> {
     pub topics: Vec<ReadStateSummaryData>,
 }
 impl<'a> ReadShareGroupStateSummaryRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -29,7 +31,7 @@ impl<'a> ReadShareGroupStateSummaryRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> ReadShareGroupStateSummaryRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReadShareGroupStateSummaryRequest<'static> {
         ReadShareGroupStateSummaryRequest { group_id: own(self.group_id), topics: self.topics }
     }
@@ -52,7 +54,7 @@ pub struct ReadStateSummaryData {
     pub partitions: Vec<PartitionData>,
 }
 impl ReadStateSummaryData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -61,7 +63,7 @@ impl ReadStateSummaryData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -77,7 +79,7 @@ pub struct PartitionData {
     pub leader_epoch: i32,
 }
 impl PartitionData {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition = r.i32()?;
@@ -85,7 +87,7 @@ impl PartitionData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition);
         put_i32(out, self.leader_epoch);
@@ -117,7 +119,7 @@ pub struct ReadShareGroupStateSummaryResponse<'a> {
     pub results: Vec<ReadStateSummaryResult<'a>>,
 }
 impl<'a> ReadShareGroupStateSummaryResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -128,7 +130,7 @@ impl<'a> ReadShareGroupStateSummaryResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -138,7 +140,7 @@ impl<'a> ReadShareGroupStateSummaryResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReadShareGroupStateSummaryResponse<'static> {
         ReadShareGroupStateSummaryResponse {
             results: self.results.into_iter().map(ReadStateSummaryResult::into_owned).collect(),
@@ -152,7 +154,7 @@ pub struct ReadStateSummaryResult<'a> {
     pub partitions: Vec<PartitionResult<'a>>,
 }
 impl<'a> ReadStateSummaryResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -161,7 +163,7 @@ impl<'a> ReadStateSummaryResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -169,7 +171,7 @@ impl<'a> ReadStateSummaryResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ReadStateSummaryResult<'static> {
         ReadStateSummaryResult {
             topic_id: self.topic_id,
@@ -203,7 +205,7 @@ impl Default for PartitionResult<'_> {
     }
 }
 impl<'a> PartitionResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -219,7 +221,7 @@ impl<'a> PartitionResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition);
@@ -234,7 +236,7 @@ impl<'a> PartitionResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,

@@ -1,4 +1,6 @@
-//! `RemoveRaftVoterRequest` and `RemoveRaftVoterResponse`. From `schema/client/081-remove_raft_voter.txt` by `protocol-codegen`; not to be edited.
+//! `RemoveRaftVoterRequest` and `RemoveRaftVoterResponse`.
+//! From `schema/client/081-remove_raft_voter.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -19,7 +21,7 @@ impl Default for RemoveRaftVoterRequest<'_> {
     }
 }
 impl<'a> RemoveRaftVoterRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> RemoveRaftVoterRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -45,7 +47,7 @@ impl<'a> RemoveRaftVoterRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RemoveRaftVoterRequest<'static> {
         RemoveRaftVoterRequest {
             cluster_id: self.cluster_id.map(own),
@@ -85,7 +87,7 @@ impl Default for RemoveRaftVoterResponse<'_> {
     }
 }
 impl<'a> RemoveRaftVoterResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -98,7 +100,7 @@ impl<'a> RemoveRaftVoterResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -110,7 +112,7 @@ impl<'a> RemoveRaftVoterResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RemoveRaftVoterResponse<'static> {
         RemoveRaftVoterResponse {
             throttle_time_ms: self.throttle_time_ms,

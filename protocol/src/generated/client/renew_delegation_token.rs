@@ -1,4 +1,6 @@
-//! `RenewDelegationTokenRequest` and `RenewDelegationTokenResponse`. From `schema/client/039-renew_delegation_token.txt` by `protocol-codegen`; not to be edited.
+//! `RenewDelegationTokenRequest` and `RenewDelegationTokenResponse`.
+//! From `schema/client/039-renew_delegation_token.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -12,7 +14,7 @@ pub struct RenewDelegationTokenRequest<'a> {
     pub renew_period_ms: i64,
 }
 impl<'a> RenewDelegationTokenRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> RenewDelegationTokenRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> RenewDelegationTokenRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RenewDelegationTokenRequest<'static> {
         RenewDelegationTokenRequest { hmac: own(self.hmac), renew_period_ms: self.renew_period_ms }
     }
@@ -71,7 +73,7 @@ pub struct RenewDelegationTokenResponse {
     pub throttle_time_ms: i32,
 }
 impl RenewDelegationTokenResponse {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -86,7 +88,7 @@ impl RenewDelegationTokenResponse {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

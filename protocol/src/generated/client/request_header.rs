@@ -1,4 +1,6 @@
-//! `RequestHeader`. From `schema/client/request_header.txt` by `protocol-codegen`; not to be edited.
+//! `RequestHeader`.
+//! From `schema/client/request_header.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_i16, put_i32, put_string_opt};
@@ -23,7 +25,7 @@ impl Default for RequestHeader<'_> {
     }
 }
 impl<'a> RequestHeader<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> RequestHeader<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -54,7 +56,7 @@ impl<'a> RequestHeader<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RequestHeader<'static> {
         RequestHeader {
             request_api_key: self.request_api_key,

@@ -1,4 +1,6 @@
-//! `ResponseHeader`. From `schema/client/response_header.txt` by `protocol-codegen`; not to be edited.
+//! `ResponseHeader`.
+//! From `schema/client/response_header.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i32};
@@ -9,7 +11,7 @@ pub struct ResponseHeader {
     pub correlation_id: i32,
 }
 impl ResponseHeader {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl ResponseHeader {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `SaslAuthenticateRequest` and `SaslAuthenticateResponse`. From `schema/client/036-sasl_authenticate.txt` by `protocol-codegen`; not to be edited.
+//! `SaslAuthenticateRequest` and `SaslAuthenticateResponse`.
+//! From `schema/client/036-sasl_authenticate.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -11,7 +13,7 @@ pub struct SaslAuthenticateRequest<'a> {
     pub auth_bytes: Cow<'a, [u8]>,
 }
 impl<'a> SaslAuthenticateRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -25,7 +27,7 @@ impl<'a> SaslAuthenticateRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -37,7 +39,7 @@ impl<'a> SaslAuthenticateRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> SaslAuthenticateRequest<'static> {
         SaslAuthenticateRequest { auth_bytes: own(self.auth_bytes) }
     }
@@ -80,7 +82,7 @@ impl Default for SaslAuthenticateResponse<'_> {
     }
 }
 impl<'a> SaslAuthenticateResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -98,7 +100,7 @@ impl<'a> SaslAuthenticateResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -115,7 +117,7 @@ impl<'a> SaslAuthenticateResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> SaslAuthenticateResponse<'static> {
         SaslAuthenticateResponse {
             error_code: self.error_code,

@@ -1,4 +1,6 @@
-//! `SaslHandshakeRequest` and `SaslHandshakeResponse`. From `schema/client/017-sasl_handshake.txt` by `protocol-codegen`; not to be edited.
+//! `SaslHandshakeRequest` and `SaslHandshakeResponse`.
+//! From `schema/client/017-sasl_handshake.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -11,7 +13,7 @@ pub struct SaslHandshakeRequest<'a> {
     pub mechanism: Cow<'a, str>,
 }
 impl<'a> SaslHandshakeRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl<'a> SaslHandshakeRequest<'a> {
         x.mechanism = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> SaslHandshakeRequest<'a> {
         put_string(out, &self.mechanism, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> SaslHandshakeRequest<'static> {
         SaslHandshakeRequest { mechanism: own(self.mechanism) }
     }
@@ -61,7 +63,7 @@ pub struct SaslHandshakeResponse<'a> {
     pub mechanisms: Vec<Cow<'a, str>>,
 }
 impl<'a> SaslHandshakeResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -72,7 +74,7 @@ impl<'a> SaslHandshakeResponse<'a> {
         x.mechanisms = r.array(flex, 2, |r| r.string(flex))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -82,7 +84,7 @@ impl<'a> SaslHandshakeResponse<'a> {
         put_array(out, &self.mechanisms, flex, |out, x| put_string(out, x, flex))?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> SaslHandshakeResponse<'static> {
         SaslHandshakeResponse {
             error_code: self.error_code,

@@ -1,4 +1,6 @@
-//! `ShareFetchRequest` and `ShareFetchResponse`. From `schema/client/078-share_fetch.txt` by `protocol-codegen`; not to be edited.
+//! `ShareFetchRequest` and `ShareFetchResponse`.
+//! From `schema/client/078-share_fetch.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -46,7 +48,7 @@ impl Default for ShareFetchRequest<'_> {
     }
 }
 impl<'a> ShareFetchRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -73,7 +75,7 @@ impl<'a> ShareFetchRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -101,7 +103,7 @@ impl<'a> ShareFetchRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareFetchRequest<'static> {
         ShareFetchRequest {
             group_id: self.group_id.map(own),
@@ -126,7 +128,7 @@ pub struct FetchTopic {
     pub partitions: Vec<FetchPartition>,
 }
 impl FetchTopic {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -135,7 +137,7 @@ impl FetchTopic {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -151,7 +153,7 @@ pub struct FetchPartition {
     pub acknowledgement_batches: Vec<AcknowledgementBatch>,
 }
 impl FetchPartition {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -160,7 +162,7 @@ impl FetchPartition {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -177,7 +179,7 @@ pub struct AcknowledgementBatch {
     pub acknowledge_types: Vec<i8>,
 }
 impl AcknowledgementBatch {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -187,7 +189,7 @@ impl AcknowledgementBatch {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i64(out, self.first_offset);
@@ -207,7 +209,7 @@ pub struct ForgottenTopic {
     pub partitions: Vec<i32>,
 }
 impl ForgottenTopic {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -216,7 +218,7 @@ impl ForgottenTopic {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -257,7 +259,7 @@ pub struct ShareFetchResponse<'a> {
     pub node_endpoints: Vec<NodeEndpoint<'a>>,
 }
 impl<'a> ShareFetchResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -273,7 +275,7 @@ impl<'a> ShareFetchResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -288,7 +290,7 @@ impl<'a> ShareFetchResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareFetchResponse<'static> {
         ShareFetchResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -307,7 +309,7 @@ pub struct ShareFetchableTopicResponse<'a> {
     pub partitions: Vec<PartitionData<'a>>,
 }
 impl<'a> ShareFetchableTopicResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -316,7 +318,7 @@ impl<'a> ShareFetchableTopicResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -324,7 +326,7 @@ impl<'a> ShareFetchableTopicResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareFetchableTopicResponse<'static> {
         ShareFetchableTopicResponse {
             topic_id: self.topic_id,
@@ -345,7 +347,7 @@ pub struct PartitionData<'a> {
     pub acquired_records: Vec<AcquiredRecords>,
 }
 impl<'a> PartitionData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -360,7 +362,7 @@ impl<'a> PartitionData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition_index);
@@ -374,7 +376,7 @@ impl<'a> PartitionData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionData<'static> {
         PartitionData {
             partition_index: self.partition_index,
@@ -395,7 +397,7 @@ pub struct LeaderIdAndEpoch {
     pub leader_epoch: i32,
 }
 impl LeaderIdAndEpoch {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.leader_id = r.i32()?;
@@ -403,7 +405,7 @@ impl LeaderIdAndEpoch {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.leader_id);
         put_i32(out, self.leader_epoch);
@@ -419,7 +421,7 @@ pub struct AcquiredRecords {
     pub delivery_count: i16,
 }
 impl AcquiredRecords {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.first_offset = r.i64()?;
@@ -428,7 +430,7 @@ impl AcquiredRecords {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i64(out, self.first_offset);
         put_i64(out, self.last_offset);
@@ -446,7 +448,7 @@ pub struct NodeEndpoint<'a> {
     pub rack: Option<Cow<'a, str>>,
 }
 impl<'a> NodeEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -457,7 +459,7 @@ impl<'a> NodeEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.node_id);
@@ -467,7 +469,7 @@ impl<'a> NodeEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,

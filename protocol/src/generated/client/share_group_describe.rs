@@ -1,4 +1,6 @@
-//! `ShareGroupDescribeRequest` and `ShareGroupDescribeResponse`. From `schema/client/077-share_group_describe.txt` by `protocol-codegen`; not to be edited.
+//! `ShareGroupDescribeRequest` and `ShareGroupDescribeResponse`.
+//! From `schema/client/077-share_group_describe.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -16,7 +18,7 @@ pub struct ShareGroupDescribeRequest<'a> {
     pub include_authorized_operations: bool,
 }
 impl<'a> ShareGroupDescribeRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 1 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -29,7 +31,7 @@ impl<'a> ShareGroupDescribeRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 1 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> ShareGroupDescribeRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupDescribeRequest<'static> {
         ShareGroupDescribeRequest {
             group_ids: self.group_ids.into_iter().map(own).collect(),
@@ -73,7 +75,7 @@ pub struct ShareGroupDescribeResponse<'a> {
     pub groups: Vec<DescribedGroup<'a>>,
 }
 impl<'a> ShareGroupDescribeResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 1 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -85,7 +87,7 @@ impl<'a> ShareGroupDescribeResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 1 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -96,7 +98,7 @@ impl<'a> ShareGroupDescribeResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupDescribeResponse<'static> {
         ShareGroupDescribeResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -133,7 +135,7 @@ impl Default for DescribedGroup<'_> {
     }
 }
 impl<'a> DescribedGroup<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -149,7 +151,7 @@ impl<'a> DescribedGroup<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i16(out, self.error_code);
@@ -164,7 +166,7 @@ impl<'a> DescribedGroup<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribedGroup<'static> {
         DescribedGroup {
             error_code: self.error_code,
@@ -191,7 +193,7 @@ pub struct Member<'a> {
     pub assignment: Assignment<'a>,
 }
 impl<'a> Member<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -205,7 +207,7 @@ impl<'a> Member<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.member_id, flex)?;
@@ -218,7 +220,7 @@ impl<'a> Member<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Member<'static> {
         Member {
             member_id: own(self.member_id),
@@ -239,7 +241,7 @@ pub struct TopicPartitions<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TopicPartitions<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -249,7 +251,7 @@ impl<'a> TopicPartitions<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -261,7 +263,7 @@ impl<'a> TopicPartitions<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicPartitions<'static> {
         TopicPartitions {
             topic_id: self.topic_id,
@@ -276,7 +278,7 @@ pub struct Assignment<'a> {
     pub topic_partitions: Vec<TopicPartitions<'a>>,
 }
 impl<'a> Assignment<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -284,14 +286,14 @@ impl<'a> Assignment<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_array(out, &self.topic_partitions, flex, |out, x| x.encode(out, v))?;
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Assignment<'static> {
         Assignment {
             topic_partitions: self.topic_partitions.into_iter().map(TopicPartitions::into_owned).collect(),

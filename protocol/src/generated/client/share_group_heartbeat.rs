@@ -1,4 +1,6 @@
-//! `ShareGroupHeartbeatRequest` and `ShareGroupHeartbeatResponse`. From `schema/client/076-share_group_heartbeat.txt` by `protocol-codegen`; not to be edited.
+//! `ShareGroupHeartbeatRequest` and `ShareGroupHeartbeatResponse`.
+//! From `schema/client/076-share_group_heartbeat.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -19,7 +21,7 @@ pub struct ShareGroupHeartbeatRequest<'a> {
     pub subscribed_topic_names: Option<Vec<Cow<'a, str>>>,
 }
 impl<'a> ShareGroupHeartbeatRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 1 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> ShareGroupHeartbeatRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 1 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -49,7 +51,7 @@ impl<'a> ShareGroupHeartbeatRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupHeartbeatRequest<'static> {
         ShareGroupHeartbeatRequest {
             group_id: own(self.group_id),
@@ -90,7 +92,7 @@ pub struct ShareGroupHeartbeatResponse<'a> {
     pub assignment: Option<Assignment>,
 }
 impl<'a> ShareGroupHeartbeatResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 1 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -107,7 +109,7 @@ impl<'a> ShareGroupHeartbeatResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 1 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -129,7 +131,7 @@ impl<'a> ShareGroupHeartbeatResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupHeartbeatResponse<'static> {
         ShareGroupHeartbeatResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -148,7 +150,7 @@ pub struct Assignment {
     pub topic_partitions: Vec<TopicPartitions>,
 }
 impl Assignment {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -156,7 +158,7 @@ impl Assignment {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_array(out, &self.topic_partitions, flex, |out, x| x.encode(out, v))?;
@@ -171,7 +173,7 @@ pub struct TopicPartitions {
     pub partitions: Vec<i32>,
 }
 impl TopicPartitions {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -180,7 +182,7 @@ impl TopicPartitions {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);

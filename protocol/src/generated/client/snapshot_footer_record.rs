@@ -1,4 +1,6 @@
-//! `SnapshotFooterRecord`. From `schema/client/snapshot_footer_record.txt` by `protocol-codegen`; not to be edited.
+//! `SnapshotFooterRecord`.
+//! From `schema/client/snapshot_footer_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i16};
@@ -9,7 +11,7 @@ pub struct SnapshotFooterRecord {
     pub version: i16,
 }
 impl SnapshotFooterRecord {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -19,7 +21,7 @@ impl SnapshotFooterRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `StreamsGroupDescribeRequest` and `StreamsGroupDescribeResponse`. From `schema/client/089-streams_group_describe.txt` by `protocol-codegen`; not to be edited.
+//! `StreamsGroupDescribeRequest` and `StreamsGroupDescribeResponse`.
+//! From `schema/client/089-streams_group_describe.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -17,7 +19,7 @@ pub struct StreamsGroupDescribeRequest<'a> {
     pub include_topology_description: bool,
 }
 impl<'a> StreamsGroupDescribeRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> StreamsGroupDescribeRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -50,7 +52,7 @@ impl<'a> StreamsGroupDescribeRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupDescribeRequest<'static> {
         StreamsGroupDescribeRequest {
             group_ids: self.group_ids.into_iter().map(own).collect(),
@@ -84,7 +86,7 @@ pub struct StreamsGroupDescribeResponse<'a> {
     pub groups: Vec<DescribedGroup<'a>>,
 }
 impl<'a> StreamsGroupDescribeResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -96,7 +98,7 @@ impl<'a> StreamsGroupDescribeResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -107,7 +109,7 @@ impl<'a> StreamsGroupDescribeResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupDescribeResponse<'static> {
         StreamsGroupDescribeResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -153,7 +155,7 @@ impl Default for DescribedGroup<'_> {
     }
 }
 impl<'a> DescribedGroup<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -179,7 +181,7 @@ impl<'a> DescribedGroup<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i16(out, self.error_code);
@@ -221,7 +223,7 @@ impl<'a> DescribedGroup<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DescribedGroup<'static> {
         DescribedGroup {
             error_code: self.error_code,
@@ -246,7 +248,7 @@ pub struct Topology<'a> {
     pub subtopologies: Option<Vec<Subtopology<'a>>>,
 }
 impl<'a> Topology<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -255,7 +257,7 @@ impl<'a> Topology<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.epoch);
@@ -263,7 +265,7 @@ impl<'a> Topology<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Topology<'static> {
         Topology {
             epoch: self.epoch,
@@ -281,7 +283,7 @@ pub struct Subtopology<'a> {
     pub repartition_source_topics: Vec<TopicInfo<'a>>,
 }
 impl<'a> Subtopology<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -293,7 +295,7 @@ impl<'a> Subtopology<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -304,7 +306,7 @@ impl<'a> Subtopology<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Subtopology<'static> {
         Subtopology {
             subtopology_id: own(self.subtopology_id),
@@ -343,7 +345,7 @@ pub struct Member<'a> {
     pub is_classic: bool,
 }
 impl<'a> Member<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -365,7 +367,7 @@ impl<'a> Member<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.member_id, flex)?;
@@ -392,7 +394,7 @@ impl<'a> Member<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Member<'static> {
         Member {
             member_id: own(self.member_id),
@@ -420,7 +422,7 @@ pub struct Endpoint<'a> {
     pub port: u16,
 }
 impl<'a> Endpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -429,7 +431,7 @@ impl<'a> Endpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.host, flex)?;
@@ -437,7 +439,7 @@ impl<'a> Endpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Endpoint<'static> {
         Endpoint { host: own(self.host), port: self.port }
     }
@@ -450,7 +452,7 @@ pub struct TaskOffset<'a> {
     pub offset: i64,
 }
 impl<'a> TaskOffset<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -460,7 +462,7 @@ impl<'a> TaskOffset<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -469,7 +471,7 @@ impl<'a> TaskOffset<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TaskOffset<'static> {
         TaskOffset {
             subtopology_id: own(self.subtopology_id),
@@ -486,7 +488,7 @@ pub struct Assignment<'a> {
     pub warmup_tasks: Vec<TaskIds<'a>>,
 }
 impl<'a> Assignment<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -496,7 +498,7 @@ impl<'a> Assignment<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_array(out, &self.active_tasks, flex, |out, x| x.encode(out, v))?;
@@ -505,7 +507,7 @@ impl<'a> Assignment<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Assignment<'static> {
         Assignment {
             active_tasks: self.active_tasks.into_iter().map(TaskIds::into_owned).collect(),
@@ -521,7 +523,7 @@ pub struct TaskIds<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TaskIds<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -530,7 +532,7 @@ impl<'a> TaskIds<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -541,7 +543,7 @@ impl<'a> TaskIds<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TaskIds<'static> {
         TaskIds { subtopology_id: own(self.subtopology_id), partitions: self.partitions }
     }
@@ -553,7 +555,7 @@ pub struct KeyValue<'a> {
     pub value: Cow<'a, str>,
 }
 impl<'a> KeyValue<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -562,7 +564,7 @@ impl<'a> KeyValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.key, flex)?;
@@ -570,7 +572,7 @@ impl<'a> KeyValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> KeyValue<'static> {
         KeyValue { key: own(self.key), value: own(self.value) }
     }
@@ -584,7 +586,7 @@ pub struct TopicInfo<'a> {
     pub topic_configs: Vec<KeyValue<'a>>,
 }
 impl<'a> TopicInfo<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -595,7 +597,7 @@ impl<'a> TopicInfo<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -605,7 +607,7 @@ impl<'a> TopicInfo<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicInfo<'static> {
         TopicInfo {
             name: own(self.name),
@@ -622,7 +624,7 @@ pub struct TopologyDescription<'a> {
     pub global_stores: Vec<TopologyDescriptionGlobalStore<'a>>,
 }
 impl<'a> TopologyDescription<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -631,7 +633,7 @@ impl<'a> TopologyDescription<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_array(out, &self.subtopologies, flex, |out, x| x.encode(out, v))?;
@@ -639,7 +641,7 @@ impl<'a> TopologyDescription<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopologyDescription<'static> {
         TopologyDescription {
             subtopologies: self
@@ -662,7 +664,7 @@ pub struct TopologyDescriptionSubtopology<'a> {
     pub nodes: Vec<TopologyDescriptionNode<'a>>,
 }
 impl<'a> TopologyDescriptionSubtopology<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -671,7 +673,7 @@ impl<'a> TopologyDescriptionSubtopology<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -679,7 +681,7 @@ impl<'a> TopologyDescriptionSubtopology<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopologyDescriptionSubtopology<'static> {
         TopologyDescriptionSubtopology {
             subtopology_id: own(self.subtopology_id),
@@ -698,7 +700,7 @@ pub struct TopologyDescriptionNode<'a> {
     pub successors: Vec<Cow<'a, str>>,
 }
 impl<'a> TopologyDescriptionNode<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -711,7 +713,7 @@ impl<'a> TopologyDescriptionNode<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -723,7 +725,7 @@ impl<'a> TopologyDescriptionNode<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopologyDescriptionNode<'static> {
         TopologyDescriptionNode {
             name: own(self.name),
@@ -742,7 +744,7 @@ pub struct TopologyDescriptionGlobalStore<'a> {
     pub processor: TopologyDescriptionNode<'a>,
 }
 impl<'a> TopologyDescriptionGlobalStore<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.source = TopologyDescriptionNode::decode(r, v)?;
@@ -750,14 +752,14 @@ impl<'a> TopologyDescriptionGlobalStore<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         self.source.encode(out, v)?;
         self.processor.encode(out, v)?;
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopologyDescriptionGlobalStore<'static> {
         TopologyDescriptionGlobalStore {
             source: self.source.into_owned(),

@@ -1,4 +1,6 @@
-//! `StreamsGroupHeartbeatRequest` and `StreamsGroupHeartbeatResponse`. From `schema/client/088-streams_group_heartbeat.txt` by `protocol-codegen`; not to be edited.
+//! `StreamsGroupHeartbeatRequest` and `StreamsGroupHeartbeatResponse`.
+//! From `schema/client/088-streams_group_heartbeat.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -53,7 +55,7 @@ impl Default for StreamsGroupHeartbeatRequest<'_> {
     }
 }
 impl<'a> StreamsGroupHeartbeatRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -81,7 +83,7 @@ impl<'a> StreamsGroupHeartbeatRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -119,7 +121,7 @@ impl<'a> StreamsGroupHeartbeatRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupHeartbeatRequest<'static> {
         StreamsGroupHeartbeatRequest {
             group_id: own(self.group_id),
@@ -151,7 +153,7 @@ pub struct Topology<'a> {
     pub subtopologies: Vec<Subtopology<'a>>,
 }
 impl<'a> Topology<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -160,7 +162,7 @@ impl<'a> Topology<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.epoch);
@@ -168,7 +170,7 @@ impl<'a> Topology<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Topology<'static> {
         Topology {
             epoch: self.epoch,
@@ -188,7 +190,7 @@ pub struct Subtopology<'a> {
     pub copartition_groups: Vec<CopartitionGroup>,
 }
 impl<'a> Subtopology<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -202,7 +204,7 @@ impl<'a> Subtopology<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -215,7 +217,7 @@ impl<'a> Subtopology<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Subtopology<'static> {
         Subtopology {
             subtopology_id: own(self.subtopology_id),
@@ -244,7 +246,7 @@ pub struct CopartitionGroup {
     pub repartition_source_topics: Vec<i16>,
 }
 impl CopartitionGroup {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -254,7 +256,7 @@ impl CopartitionGroup {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_array(out, &self.source_topics, flex, |out, x| {
@@ -280,7 +282,7 @@ pub struct KeyValue<'a> {
     pub value: Cow<'a, str>,
 }
 impl<'a> KeyValue<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -289,7 +291,7 @@ impl<'a> KeyValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.key, flex)?;
@@ -297,7 +299,7 @@ impl<'a> KeyValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> KeyValue<'static> {
         KeyValue { key: own(self.key), value: own(self.value) }
     }
@@ -311,7 +313,7 @@ pub struct TopicInfo<'a> {
     pub topic_configs: Vec<KeyValue<'a>>,
 }
 impl<'a> TopicInfo<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -322,7 +324,7 @@ impl<'a> TopicInfo<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -332,7 +334,7 @@ impl<'a> TopicInfo<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicInfo<'static> {
         TopicInfo {
             name: own(self.name),
@@ -349,7 +351,7 @@ pub struct Endpoint<'a> {
     pub port: u16,
 }
 impl<'a> Endpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -358,7 +360,7 @@ impl<'a> Endpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.host, flex)?;
@@ -366,7 +368,7 @@ impl<'a> Endpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Endpoint<'static> {
         Endpoint { host: own(self.host), port: self.port }
     }
@@ -379,7 +381,7 @@ pub struct TaskOffset<'a> {
     pub offset: i64,
 }
 impl<'a> TaskOffset<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -389,7 +391,7 @@ impl<'a> TaskOffset<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -398,7 +400,7 @@ impl<'a> TaskOffset<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TaskOffset<'static> {
         TaskOffset {
             subtopology_id: own(self.subtopology_id),
@@ -414,7 +416,7 @@ pub struct TaskIds<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TaskIds<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -423,7 +425,7 @@ impl<'a> TaskIds<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -434,7 +436,7 @@ impl<'a> TaskIds<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TaskIds<'static> {
         TaskIds { subtopology_id: own(self.subtopology_id), partitions: self.partitions }
     }
@@ -503,7 +505,7 @@ impl Default for StreamsGroupHeartbeatResponse<'_> {
     }
 }
 impl<'a> StreamsGroupHeartbeatResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -535,7 +537,7 @@ impl<'a> StreamsGroupHeartbeatResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -572,7 +574,7 @@ impl<'a> StreamsGroupHeartbeatResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupHeartbeatResponse<'static> {
         StreamsGroupHeartbeatResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -604,7 +606,7 @@ pub struct EndpointToPartitions<'a> {
     pub standby_partitions: Vec<TopicPartition<'a>>,
 }
 impl<'a> EndpointToPartitions<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -614,7 +616,7 @@ impl<'a> EndpointToPartitions<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         self.user_endpoint.encode(out, v)?;
@@ -623,7 +625,7 @@ impl<'a> EndpointToPartitions<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EndpointToPartitions<'static> {
         EndpointToPartitions {
             user_endpoint: self.user_endpoint.into_owned(),
@@ -639,7 +641,7 @@ pub struct Status<'a> {
     pub status_detail: Cow<'a, str>,
 }
 impl<'a> Status<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -648,7 +650,7 @@ impl<'a> Status<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i8(out, self.status_code);
@@ -656,7 +658,7 @@ impl<'a> Status<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Status<'static> {
         Status { status_code: self.status_code, status_detail: own(self.status_detail) }
     }
@@ -668,7 +670,7 @@ pub struct TopicPartition<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TopicPartition<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -677,7 +679,7 @@ impl<'a> TopicPartition<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic, flex)?;
@@ -688,7 +690,7 @@ impl<'a> TopicPartition<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicPartition<'static> {
         TopicPartition { topic: own(self.topic), partitions: self.partitions }
     }

@@ -1,4 +1,6 @@
-//! `StreamsGroupTopologyDescriptionUpdateRequest` and `StreamsGroupTopologyDescriptionUpdateResponse`. From `schema/client/093-streams_group_topology_description_update.txt` by `protocol-codegen`; not to be edited.
+//! `StreamsGroupTopologyDescriptionUpdateRequest` and `StreamsGroupTopologyDescriptionUpdateResponse`.
+//! From `schema/client/093-streams_group_topology_description_update.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -16,7 +18,7 @@ pub struct StreamsGroupTopologyDescriptionUpdateRequest<'a> {
     pub topology_description: TopologyDescription<'a>,
 }
 impl<'a> StreamsGroupTopologyDescriptionUpdateRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> StreamsGroupTopologyDescriptionUpdateRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -44,7 +46,7 @@ impl<'a> StreamsGroupTopologyDescriptionUpdateRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupTopologyDescriptionUpdateRequest<'static> {
         StreamsGroupTopologyDescriptionUpdateRequest {
             group_id: own(self.group_id),
@@ -61,7 +63,7 @@ pub struct TopologyDescription<'a> {
     pub global_stores: Vec<TopologyDescriptionGlobalStore<'a>>,
 }
 impl<'a> TopologyDescription<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -70,7 +72,7 @@ impl<'a> TopologyDescription<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_array(out, &self.subtopologies, flex, |out, x| x.encode(out, v))?;
@@ -78,7 +80,7 @@ impl<'a> TopologyDescription<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopologyDescription<'static> {
         TopologyDescription {
             subtopologies: self
@@ -101,7 +103,7 @@ pub struct TopologyDescriptionSubtopology<'a> {
     pub nodes: Vec<TopologyDescriptionNode<'a>>,
 }
 impl<'a> TopologyDescriptionSubtopology<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -110,7 +112,7 @@ impl<'a> TopologyDescriptionSubtopology<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -118,7 +120,7 @@ impl<'a> TopologyDescriptionSubtopology<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopologyDescriptionSubtopology<'static> {
         TopologyDescriptionSubtopology {
             subtopology_id: own(self.subtopology_id),
@@ -137,7 +139,7 @@ pub struct TopologyDescriptionNode<'a> {
     pub successors: Vec<Cow<'a, str>>,
 }
 impl<'a> TopologyDescriptionNode<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -150,7 +152,7 @@ impl<'a> TopologyDescriptionNode<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -162,7 +164,7 @@ impl<'a> TopologyDescriptionNode<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopologyDescriptionNode<'static> {
         TopologyDescriptionNode {
             name: own(self.name),
@@ -181,7 +183,7 @@ pub struct TopologyDescriptionGlobalStore<'a> {
     pub processor: TopologyDescriptionNode<'a>,
 }
 impl<'a> TopologyDescriptionGlobalStore<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.source = TopologyDescriptionNode::decode(r, v)?;
@@ -189,14 +191,14 @@ impl<'a> TopologyDescriptionGlobalStore<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         self.source.encode(out, v)?;
         self.processor.encode(out, v)?;
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopologyDescriptionGlobalStore<'static> {
         TopologyDescriptionGlobalStore {
             source: self.source.into_owned(),
@@ -230,7 +232,7 @@ pub struct StreamsGroupTopologyDescriptionUpdateResponse<'a> {
     pub error_message: Option<Cow<'a, str>>,
 }
 impl<'a> StreamsGroupTopologyDescriptionUpdateResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -243,7 +245,7 @@ impl<'a> StreamsGroupTopologyDescriptionUpdateResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -255,7 +257,7 @@ impl<'a> StreamsGroupTopologyDescriptionUpdateResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupTopologyDescriptionUpdateResponse<'static> {
         StreamsGroupTopologyDescriptionUpdateResponse {
             throttle_time_ms: self.throttle_time_ms,

@@ -1,4 +1,6 @@
-//! `SyncGroupRequest` and `SyncGroupResponse`. From `schema/client/014-sync_group.txt` by `protocol-codegen`; not to be edited.
+//! `SyncGroupRequest` and `SyncGroupResponse`.
+//! From `schema/client/014-sync_group.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -22,7 +24,7 @@ pub struct SyncGroupRequest<'a> {
     pub assignments: Vec<SyncGroupRequestAssignment<'a>>,
 }
 impl<'a> SyncGroupRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -48,7 +50,7 @@ impl<'a> SyncGroupRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -75,7 +77,7 @@ impl<'a> SyncGroupRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> SyncGroupRequest<'static> {
         SyncGroupRequest {
             group_id: own(self.group_id),
@@ -95,7 +97,7 @@ pub struct SyncGroupRequestAssignment<'a> {
     pub assignment: Cow<'a, [u8]>,
 }
 impl<'a> SyncGroupRequestAssignment<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 4;
         let mut x = Self::default();
@@ -106,7 +108,7 @@ impl<'a> SyncGroupRequestAssignment<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 4;
         put_string(out, &self.member_id, flex)?;
@@ -116,7 +118,7 @@ impl<'a> SyncGroupRequestAssignment<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> SyncGroupRequestAssignment<'static> {
         SyncGroupRequestAssignment { member_id: own(self.member_id), assignment: own(self.assignment) }
     }
@@ -152,7 +154,7 @@ pub struct SyncGroupResponse<'a> {
     pub assignment: Cow<'a, [u8]>,
 }
 impl<'a> SyncGroupResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=5).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -175,7 +177,7 @@ impl<'a> SyncGroupResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=5).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -197,7 +199,7 @@ impl<'a> SyncGroupResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> SyncGroupResponse<'static> {
         SyncGroupResponse {
             throttle_time_ms: self.throttle_time_ms,

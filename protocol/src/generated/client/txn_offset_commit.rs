@@ -1,4 +1,6 @@
-//! `TxnOffsetCommitRequest` and `TxnOffsetCommitResponse`. From `schema/client/028-txn_offset_commit.txt` by `protocol-codegen`; not to be edited.
+//! `TxnOffsetCommitRequest` and `TxnOffsetCommitResponse`.
+//! From `schema/client/028-txn_offset_commit.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -39,7 +41,7 @@ impl Default for TxnOffsetCommitRequest<'_> {
     }
 }
 impl<'a> TxnOffsetCommitRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -66,7 +68,7 @@ impl<'a> TxnOffsetCommitRequest<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -100,7 +102,7 @@ impl<'a> TxnOffsetCommitRequest<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TxnOffsetCommitRequest<'static> {
         TxnOffsetCommitRequest {
             transactional_id: own(self.transactional_id),
@@ -124,7 +126,7 @@ pub struct TxnOffsetCommitRequestTopic<'a> {
     pub partitions: Vec<TxnOffsetCommitRequestPartition<'a>>,
 }
 impl<'a> TxnOffsetCommitRequestTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 3;
         let mut x = Self::default();
@@ -140,7 +142,7 @@ impl<'a> TxnOffsetCommitRequestTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 3;
         if v <= 5 {
@@ -155,7 +157,7 @@ impl<'a> TxnOffsetCommitRequestTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TxnOffsetCommitRequestTopic<'static> {
         TxnOffsetCommitRequestTopic {
             name: own(self.name),
@@ -188,7 +190,7 @@ impl Default for TxnOffsetCommitRequestPartition<'_> {
     }
 }
 impl<'a> TxnOffsetCommitRequestPartition<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 3;
         let mut x = Self::default();
@@ -203,7 +205,7 @@ impl<'a> TxnOffsetCommitRequestPartition<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 3;
         put_i32(out, self.partition_index);
@@ -217,7 +219,7 @@ impl<'a> TxnOffsetCommitRequestPartition<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TxnOffsetCommitRequestPartition<'static> {
         TxnOffsetCommitRequestPartition {
             partition_index: self.partition_index,
@@ -252,7 +254,7 @@ pub struct TxnOffsetCommitResponse<'a> {
     pub topics: Vec<TxnOffsetCommitResponseTopic<'a>>,
 }
 impl<'a> TxnOffsetCommitResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=6).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -266,7 +268,7 @@ impl<'a> TxnOffsetCommitResponse<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=6).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -279,7 +281,7 @@ impl<'a> TxnOffsetCommitResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TxnOffsetCommitResponse<'static> {
         TxnOffsetCommitResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -297,7 +299,7 @@ pub struct TxnOffsetCommitResponseTopic<'a> {
     pub partitions: Vec<TxnOffsetCommitResponsePartition>,
 }
 impl<'a> TxnOffsetCommitResponseTopic<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 3;
         let mut x = Self::default();
@@ -313,7 +315,7 @@ impl<'a> TxnOffsetCommitResponseTopic<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 3;
         if v <= 5 {
@@ -328,7 +330,7 @@ impl<'a> TxnOffsetCommitResponseTopic<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TxnOffsetCommitResponseTopic<'static> {
         TxnOffsetCommitResponseTopic {
             name: own(self.name),
@@ -344,7 +346,7 @@ pub struct TxnOffsetCommitResponsePartition {
     pub error_code: i16,
 }
 impl TxnOffsetCommitResponsePartition {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 3;
         let mut x = Self::default();
@@ -355,7 +357,7 @@ impl TxnOffsetCommitResponsePartition {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v >= 3;
         put_i32(out, self.partition_index);

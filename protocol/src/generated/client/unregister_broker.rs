@@ -1,4 +1,6 @@
-//! `UnregisterBrokerRequest` and `UnregisterBrokerResponse`. From `schema/client/064-unregister_broker.txt` by `protocol-codegen`; not to be edited.
+//! `UnregisterBrokerRequest` and `UnregisterBrokerResponse`.
+//! From `schema/client/064-unregister_broker.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -11,7 +13,7 @@ pub struct UnregisterBrokerRequest {
     pub broker_id: i32,
 }
 impl UnregisterBrokerRequest {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl UnregisterBrokerRequest {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -63,7 +65,7 @@ impl Default for UnregisterBrokerResponse<'_> {
     }
 }
 impl<'a> UnregisterBrokerResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -76,7 +78,7 @@ impl<'a> UnregisterBrokerResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -88,7 +90,7 @@ impl<'a> UnregisterBrokerResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> UnregisterBrokerResponse<'static> {
         UnregisterBrokerResponse {
             throttle_time_ms: self.throttle_time_ms,

@@ -1,4 +1,6 @@
-//! `UnregisterControllerRequest` and `UnregisterControllerResponse`. From `schema/client/094-unregister_controller.txt` by `protocol-codegen`; not to be edited.
+//! `UnregisterControllerRequest` and `UnregisterControllerResponse`.
+//! From `schema/client/094-unregister_controller.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -11,7 +13,7 @@ pub struct UnregisterControllerRequest {
     pub controller_id: i32,
 }
 impl UnregisterControllerRequest {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl UnregisterControllerRequest {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -63,7 +65,7 @@ impl Default for UnregisterControllerResponse<'_> {
     }
 }
 impl<'a> UnregisterControllerResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -76,7 +78,7 @@ impl<'a> UnregisterControllerResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -88,7 +90,7 @@ impl<'a> UnregisterControllerResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> UnregisterControllerResponse<'static> {
         UnregisterControllerResponse {
             throttle_time_ms: self.throttle_time_ms,

@@ -1,4 +1,6 @@
-//! `UpdateFeaturesRequest` and `UpdateFeaturesResponse`. From `schema/client/057-update_features.txt` by `protocol-codegen`; not to be edited.
+//! `UpdateFeaturesRequest` and `UpdateFeaturesResponse`.
+//! From `schema/client/057-update_features.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -22,7 +24,7 @@ impl Default for UpdateFeaturesRequest<'_> {
     }
 }
 impl<'a> UpdateFeaturesRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -38,7 +40,7 @@ impl<'a> UpdateFeaturesRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -55,7 +57,7 @@ impl<'a> UpdateFeaturesRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> UpdateFeaturesRequest<'static> {
         UpdateFeaturesRequest {
             timeout_ms: self.timeout_ms,
@@ -80,7 +82,7 @@ impl Default for FeatureUpdateKey<'_> {
     }
 }
 impl<'a> FeatureUpdateKey<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -95,7 +97,7 @@ impl<'a> FeatureUpdateKey<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.feature, flex)?;
@@ -115,7 +117,7 @@ impl<'a> FeatureUpdateKey<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FeatureUpdateKey<'static> {
         FeatureUpdateKey {
             feature: own(self.feature),
@@ -163,7 +165,7 @@ impl Default for UpdateFeaturesResponse<'_> {
     }
 }
 impl<'a> UpdateFeaturesResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -179,7 +181,7 @@ impl<'a> UpdateFeaturesResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -194,7 +196,7 @@ impl<'a> UpdateFeaturesResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> UpdateFeaturesResponse<'static> {
         UpdateFeaturesResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -217,7 +219,7 @@ impl Default for UpdatableFeatureResult<'_> {
     }
 }
 impl<'a> UpdatableFeatureResult<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -227,7 +229,7 @@ impl<'a> UpdatableFeatureResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.feature, flex)?;
@@ -236,7 +238,7 @@ impl<'a> UpdatableFeatureResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> UpdatableFeatureResult<'static> {
         UpdatableFeatureResult {
             feature: own(self.feature),

@@ -1,4 +1,6 @@
-//! `UpdateRaftVoterRequest` and `UpdateRaftVoterResponse`. From `schema/client/082-update_raft_voter.txt` by `protocol-codegen`; not to be edited.
+//! `UpdateRaftVoterRequest` and `UpdateRaftVoterResponse`.
+//! From `schema/client/082-update_raft_voter.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -32,7 +34,7 @@ impl Default for UpdateRaftVoterRequest<'_> {
     }
 }
 impl<'a> UpdateRaftVoterRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -49,7 +51,7 @@ impl<'a> UpdateRaftVoterRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -64,7 +66,7 @@ impl<'a> UpdateRaftVoterRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> UpdateRaftVoterRequest<'static> {
         UpdateRaftVoterRequest {
             cluster_id: self.cluster_id.map(own),
@@ -84,7 +86,7 @@ pub struct Listener<'a> {
     pub port: u16,
 }
 impl<'a> Listener<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -94,7 +96,7 @@ impl<'a> Listener<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -103,7 +105,7 @@ impl<'a> Listener<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Listener<'static> {
         Listener { name: own(self.name), host: own(self.host), port: self.port }
     }
@@ -115,7 +117,7 @@ pub struct KRaftVersionFeature {
     pub max_supported_version: i16,
 }
 impl KRaftVersionFeature {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.min_supported_version = r.i16()?;
@@ -123,7 +125,7 @@ impl KRaftVersionFeature {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i16(out, self.min_supported_version);
         put_i16(out, self.max_supported_version);
@@ -157,7 +159,7 @@ pub struct UpdateRaftVoterResponse<'a> {
     pub current_leader: CurrentLeader<'a>,
 }
 impl<'a> UpdateRaftVoterResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -174,7 +176,7 @@ impl<'a> UpdateRaftVoterResponse<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -187,7 +189,7 @@ impl<'a> UpdateRaftVoterResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> UpdateRaftVoterResponse<'static> {
         UpdateRaftVoterResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -210,7 +212,7 @@ impl Default for CurrentLeader<'_> {
     }
 }
 impl<'a> CurrentLeader<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -221,7 +223,7 @@ impl<'a> CurrentLeader<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.leader_id);
@@ -231,7 +233,7 @@ impl<'a> CurrentLeader<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> CurrentLeader<'static> {
         CurrentLeader {
             leader_id: self.leader_id,

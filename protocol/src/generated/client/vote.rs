@@ -1,4 +1,6 @@
-//! `VoteRequest` and `VoteResponse`. From `schema/client/052-vote.txt` by `protocol-codegen`; not to be edited.
+//! `VoteRequest` and `VoteResponse`.
+//! From `schema/client/052-vote.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -23,7 +25,7 @@ impl Default for VoteRequest<'_> {
     }
 }
 impl<'a> VoteRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> VoteRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -53,7 +55,7 @@ impl<'a> VoteRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> VoteRequest<'static> {
         VoteRequest {
             cluster_id: self.cluster_id.map(own),
@@ -69,7 +71,7 @@ pub struct RequestTopicData<'a> {
     pub partitions: Vec<RequestPartitionData>,
 }
 impl<'a> RequestTopicData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -78,7 +80,7 @@ impl<'a> RequestTopicData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -86,7 +88,7 @@ impl<'a> RequestTopicData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RequestTopicData<'static> {
         RequestTopicData { topic_name: own(self.topic_name), partitions: self.partitions }
     }
@@ -107,7 +109,7 @@ pub struct RequestPartitionData {
     pub pre_vote: bool,
 }
 impl RequestPartitionData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition_index = r.i32()?;
@@ -127,7 +129,7 @@ impl RequestPartitionData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition_index);
         put_i32(out, self.replica_epoch);
@@ -177,7 +179,7 @@ pub struct VoteResponse<'a> {
     pub node_endpoints: Vec<NodeEndpoint<'a>>,
 }
 impl<'a> VoteResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -196,7 +198,7 @@ impl<'a> VoteResponse<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -213,7 +215,7 @@ impl<'a> VoteResponse<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> VoteResponse<'static> {
         VoteResponse {
             error_code: self.error_code,
@@ -229,7 +231,7 @@ pub struct ResponseTopicData<'a> {
     pub partitions: Vec<ResponsePartitionData>,
 }
 impl<'a> ResponseTopicData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -238,7 +240,7 @@ impl<'a> ResponseTopicData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.topic_name, flex)?;
@@ -246,7 +248,7 @@ impl<'a> ResponseTopicData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ResponseTopicData<'static> {
         ResponseTopicData { topic_name: own(self.topic_name), partitions: self.partitions }
     }
@@ -261,7 +263,7 @@ pub struct ResponsePartitionData {
     pub vote_granted: bool,
 }
 impl ResponsePartitionData {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition_index = r.i32()?;
@@ -272,7 +274,7 @@ impl ResponsePartitionData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition_index);
         put_i16(out, self.error_code);
@@ -291,7 +293,7 @@ pub struct NodeEndpoint<'a> {
     pub port: u16,
 }
 impl<'a> NodeEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -301,7 +303,7 @@ impl<'a> NodeEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.node_id);
@@ -310,7 +312,7 @@ impl<'a> NodeEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint { node_id: self.node_id, host: own(self.host), port: self.port }
     }

@@ -1,4 +1,6 @@
-//! `VotersRecord`. From `schema/client/voters_record.txt` by `protocol-codegen`; not to be edited.
+//! `VotersRecord`.
+//! From `schema/client/voters_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -14,7 +16,7 @@ pub struct VotersRecord<'a> {
     pub voters: Vec<Voter<'a>>,
 }
 impl<'a> VotersRecord<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -26,7 +28,7 @@ impl<'a> VotersRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -37,7 +39,7 @@ impl<'a> VotersRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> VotersRecord<'static> {
         VotersRecord {
             version: self.version,
@@ -54,7 +56,7 @@ pub struct Voter<'a> {
     pub k_raft_version_feature: KRaftVersionFeature,
 }
 impl<'a> Voter<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -65,7 +67,7 @@ impl<'a> Voter<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.voter_id);
@@ -75,7 +77,7 @@ impl<'a> Voter<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Voter<'static> {
         Voter {
             voter_id: self.voter_id,
@@ -93,7 +95,7 @@ pub struct Endpoint<'a> {
     pub port: u16,
 }
 impl<'a> Endpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -103,7 +105,7 @@ impl<'a> Endpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -112,7 +114,7 @@ impl<'a> Endpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Endpoint<'static> {
         Endpoint { name: own(self.name), host: own(self.host), port: self.port }
     }
@@ -124,7 +126,7 @@ pub struct KRaftVersionFeature {
     pub max_supported_version: i16,
 }
 impl KRaftVersionFeature {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.min_supported_version = r.i16()?;
@@ -132,7 +134,7 @@ impl KRaftVersionFeature {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i16(out, self.min_supported_version);
         put_i16(out, self.max_supported_version);

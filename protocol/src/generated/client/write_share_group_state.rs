@@ -1,4 +1,6 @@
-//! `WriteShareGroupStateRequest` and `WriteShareGroupStateResponse`. From `schema/client/085-write_share_group_state.txt` by `protocol-codegen`; not to be edited.
+//! `WriteShareGroupStateRequest` and `WriteShareGroupStateResponse`.
+//! From `schema/client/085-write_share_group_state.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::api::ApiKey;
@@ -16,7 +18,7 @@ pub struct WriteShareGroupStateRequest<'a> {
     pub topics: Vec<WriteStateData>,
 }
 impl<'a> WriteShareGroupStateRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -29,7 +31,7 @@ impl<'a> WriteShareGroupStateRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -40,7 +42,7 @@ impl<'a> WriteShareGroupStateRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> WriteShareGroupStateRequest<'static> {
         WriteShareGroupStateRequest { group_id: own(self.group_id), topics: self.topics }
     }
@@ -52,7 +54,7 @@ pub struct WriteStateData {
     pub partitions: Vec<PartitionData>,
 }
 impl WriteStateData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -61,7 +63,7 @@ impl WriteStateData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -94,7 +96,7 @@ impl Default for PartitionData {
     }
 }
 impl PartitionData {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -109,7 +111,7 @@ impl PartitionData {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition);
@@ -133,7 +135,7 @@ pub struct StateBatch {
     pub delivery_count: i16,
 }
 impl StateBatch {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.first_offset = r.i64()?;
@@ -143,7 +145,7 @@ impl StateBatch {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i64(out, self.first_offset);
         put_i64(out, self.last_offset);
@@ -177,7 +179,7 @@ pub struct WriteShareGroupStateResponse<'a> {
     pub results: Vec<WriteStateResult<'a>>,
 }
 impl<'a> WriteShareGroupStateResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -188,7 +190,7 @@ impl<'a> WriteShareGroupStateResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -198,7 +200,7 @@ impl<'a> WriteShareGroupStateResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> WriteShareGroupStateResponse<'static> {
         WriteShareGroupStateResponse {
             results: self.results.into_iter().map(WriteStateResult::into_owned).collect(),
@@ -212,7 +214,7 @@ pub struct WriteStateResult<'a> {
     pub partitions: Vec<PartitionResult<'a>>,
 }
 impl<'a> WriteStateResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -221,7 +223,7 @@ impl<'a> WriteStateResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -229,7 +231,7 @@ impl<'a> WriteStateResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> WriteStateResult<'static> {
         WriteStateResult {
             topic_id: self.topic_id,
@@ -245,7 +247,7 @@ pub struct PartitionResult<'a> {
     pub error_message: Option<Cow<'a, str>>,
 }
 impl<'a> PartitionResult<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -255,7 +257,7 @@ impl<'a> PartitionResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition);
@@ -264,7 +266,7 @@ impl<'a> PartitionResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,

@@ -1,4 +1,6 @@
-//! `WriteTxnMarkersRequest` and `WriteTxnMarkersResponse`. From `schema/client/027-write_txn_markers.txt` by `protocol-codegen`; not to be edited.
+//! `WriteTxnMarkersRequest` and `WriteTxnMarkersResponse`.
+//! From `schema/client/027-write_txn_markers.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
@@ -13,7 +15,7 @@ pub struct WriteTxnMarkersRequest<'a> {
     pub markers: Vec<WritableTxnMarker<'a>>,
 }
 impl<'a> WriteTxnMarkersRequest<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -25,7 +27,7 @@ impl<'a> WriteTxnMarkersRequest<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> WriteTxnMarkersRequest<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> WriteTxnMarkersRequest<'static> {
         WriteTxnMarkersRequest {
             markers: self.markers.into_iter().map(WritableTxnMarker::into_owned).collect(),
@@ -54,7 +56,7 @@ pub struct WritableTxnMarker<'a> {
     pub transaction_version: i8,
 }
 impl<'a> WritableTxnMarker<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -69,7 +71,7 @@ impl<'a> WritableTxnMarker<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i64(out, self.producer_id);
@@ -83,7 +85,7 @@ impl<'a> WritableTxnMarker<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> WritableTxnMarker<'static> {
         WritableTxnMarker {
             producer_id: self.producer_id,
@@ -102,7 +104,7 @@ pub struct WritableTxnMarkerTopic<'a> {
     pub partition_indexes: Vec<i32>,
 }
 impl<'a> WritableTxnMarkerTopic<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -111,7 +113,7 @@ impl<'a> WritableTxnMarkerTopic<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -122,7 +124,7 @@ impl<'a> WritableTxnMarkerTopic<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> WritableTxnMarkerTopic<'static> {
         WritableTxnMarkerTopic { name: own(self.name), partition_indexes: self.partition_indexes }
     }
@@ -151,7 +153,7 @@ pub struct WriteTxnMarkersResponse<'a> {
     pub markers: Vec<WritableTxnMarkerResult<'a>>,
 }
 impl<'a> WriteTxnMarkersResponse<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -162,7 +164,7 @@ impl<'a> WriteTxnMarkersResponse<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -172,7 +174,7 @@ impl<'a> WriteTxnMarkersResponse<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> WriteTxnMarkersResponse<'static> {
         WriteTxnMarkersResponse {
             markers: self.markers.into_iter().map(WritableTxnMarkerResult::into_owned).collect(),
@@ -186,7 +188,7 @@ pub struct WritableTxnMarkerResult<'a> {
     pub topics: Vec<WritableTxnMarkerTopicResult<'a>>,
 }
 impl<'a> WritableTxnMarkerResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -195,7 +197,7 @@ impl<'a> WritableTxnMarkerResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i64(out, self.producer_id);
@@ -203,7 +205,7 @@ impl<'a> WritableTxnMarkerResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> WritableTxnMarkerResult<'static> {
         WritableTxnMarkerResult {
             producer_id: self.producer_id,
@@ -218,7 +220,7 @@ pub struct WritableTxnMarkerTopicResult<'a> {
     pub partitions: Vec<WritableTxnMarkerPartitionResult>,
 }
 impl<'a> WritableTxnMarkerTopicResult<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -227,7 +229,7 @@ impl<'a> WritableTxnMarkerTopicResult<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -235,7 +237,7 @@ impl<'a> WritableTxnMarkerTopicResult<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> WritableTxnMarkerTopicResult<'static> {
         WritableTxnMarkerTopicResult { name: own(self.name), partitions: self.partitions }
     }
@@ -247,7 +249,7 @@ pub struct WritableTxnMarkerPartitionResult {
     pub error_code: i16,
 }
 impl WritableTxnMarkerPartitionResult {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition_index = r.i32()?;
@@ -255,7 +257,7 @@ impl WritableTxnMarkerPartitionResult {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition_index);
         put_i16(out, self.error_code);

@@ -1,4 +1,6 @@
-//! `ConsumerGroupCurrentMemberAssignmentKey` and `ConsumerGroupCurrentMemberAssignmentValue`. From `schema/group/008-consumer_group_current_member_assignment.txt` by `protocol-codegen`; not to be edited.
+//! `ConsumerGroupCurrentMemberAssignmentKey` and `ConsumerGroupCurrentMemberAssignmentValue`.
+//! From `schema/group/008-consumer_group_current_member_assignment.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -15,9 +17,9 @@ pub struct ConsumerGroupCurrentMemberAssignmentKey<'a> {
     pub member_id: Cow<'a, str>,
 }
 impl<'a> ConsumerGroupCurrentMemberAssignmentKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 8;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -28,7 +30,7 @@ impl<'a> ConsumerGroupCurrentMemberAssignmentKey<'a> {
         x.member_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -38,7 +40,7 @@ impl<'a> ConsumerGroupCurrentMemberAssignmentKey<'a> {
         put_string(out, &self.member_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupCurrentMemberAssignmentKey<'static> {
         ConsumerGroupCurrentMemberAssignmentKey {
             group_id: own(self.group_id),
@@ -70,9 +72,9 @@ pub struct ConsumerGroupCurrentMemberAssignmentValue {
     pub partitions_pending_revocation: Vec<TopicPartitions>,
 }
 impl ConsumerGroupCurrentMemberAssignmentValue {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 8;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -87,7 +89,7 @@ impl ConsumerGroupCurrentMemberAssignmentValue {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -115,7 +117,7 @@ impl Default for TopicPartitions {
     }
 }
 impl TopicPartitions {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -130,7 +132,7 @@ impl TopicPartitions {
         })?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);

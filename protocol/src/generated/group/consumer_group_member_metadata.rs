@@ -1,4 +1,6 @@
-//! `ConsumerGroupMemberMetadataKey` and `ConsumerGroupMemberMetadataValue`. From `schema/group/005-consumer_group_member_metadata.txt` by `protocol-codegen`; not to be edited.
+//! `ConsumerGroupMemberMetadataKey` and `ConsumerGroupMemberMetadataValue`.
+//! From `schema/group/005-consumer_group_member_metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{
@@ -13,9 +15,9 @@ pub struct ConsumerGroupMemberMetadataKey<'a> {
     pub member_id: Cow<'a, str>,
 }
 impl<'a> ConsumerGroupMemberMetadataKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 5;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -26,7 +28,7 @@ impl<'a> ConsumerGroupMemberMetadataKey<'a> {
         x.member_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -36,7 +38,7 @@ impl<'a> ConsumerGroupMemberMetadataKey<'a> {
         put_string(out, &self.member_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupMemberMetadataKey<'static> {
         ConsumerGroupMemberMetadataKey { group_id: own(self.group_id), member_id: own(self.member_id) }
     }
@@ -84,9 +86,9 @@ impl Default for ConsumerGroupMemberMetadataValue<'_> {
     }
 }
 impl<'a> ConsumerGroupMemberMetadataValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 5;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -116,7 +118,7 @@ impl<'a> ConsumerGroupMemberMetadataValue<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -145,7 +147,7 @@ impl<'a> ConsumerGroupMemberMetadataValue<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupMemberMetadataValue<'static> {
         ConsumerGroupMemberMetadataValue {
             instance_id: self.instance_id.map(own),
@@ -167,7 +169,7 @@ pub struct ClassicMemberMetadata<'a> {
     pub supported_protocols: Vec<ClassicProtocol<'a>>,
 }
 impl<'a> ClassicMemberMetadata<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -176,7 +178,7 @@ impl<'a> ClassicMemberMetadata<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.session_timeout_ms);
@@ -184,7 +186,7 @@ impl<'a> ClassicMemberMetadata<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ClassicMemberMetadata<'static> {
         ClassicMemberMetadata {
             session_timeout_ms: self.session_timeout_ms,
@@ -203,7 +205,7 @@ pub struct ClassicProtocol<'a> {
     pub metadata: Cow<'a, [u8]>,
 }
 impl<'a> ClassicProtocol<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -212,7 +214,7 @@ impl<'a> ClassicProtocol<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -220,7 +222,7 @@ impl<'a> ClassicProtocol<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ClassicProtocol<'static> {
         ClassicProtocol { name: own(self.name), metadata: own(self.metadata) }
     }

@@ -1,4 +1,6 @@
-//! `ConsumerGroupPartitionMetadataKey` and `ConsumerGroupPartitionMetadataValue`. From `schema/group/004-consumer_group_partition_metadata.txt` by `protocol-codegen`; not to be edited.
+//! `ConsumerGroupPartitionMetadataKey` and `ConsumerGroupPartitionMetadataValue`.
+//! From `schema/group/004-consumer_group_partition_metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -11,9 +13,9 @@ pub struct ConsumerGroupPartitionMetadataKey<'a> {
     pub group_id: Cow<'a, str>,
 }
 impl<'a> ConsumerGroupPartitionMetadataKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 4;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -23,7 +25,7 @@ impl<'a> ConsumerGroupPartitionMetadataKey<'a> {
         x.group_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -32,7 +34,7 @@ impl<'a> ConsumerGroupPartitionMetadataKey<'a> {
         put_string(out, &self.group_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupPartitionMetadataKey<'static> {
         ConsumerGroupPartitionMetadataKey { group_id: own(self.group_id) }
     }
@@ -57,9 +59,9 @@ pub struct ConsumerGroupPartitionMetadataValue<'a> {
     pub topics: Vec<TopicMetadata<'a>>,
 }
 impl<'a> ConsumerGroupPartitionMetadataValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 4;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -70,7 +72,7 @@ impl<'a> ConsumerGroupPartitionMetadataValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -80,7 +82,7 @@ impl<'a> ConsumerGroupPartitionMetadataValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupPartitionMetadataValue<'static> {
         ConsumerGroupPartitionMetadataValue {
             topics: self.topics.into_iter().map(TopicMetadata::into_owned).collect(),
@@ -96,7 +98,7 @@ pub struct TopicMetadata<'a> {
     pub partition_metadata: Vec<PartitionMetadata<'a>>,
 }
 impl<'a> TopicMetadata<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -107,7 +109,7 @@ impl<'a> TopicMetadata<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -117,7 +119,7 @@ impl<'a> TopicMetadata<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicMetadata<'static> {
         TopicMetadata {
             topic_id: self.topic_id,
@@ -138,7 +140,7 @@ pub struct PartitionMetadata<'a> {
     pub racks: Vec<Cow<'a, str>>,
 }
 impl<'a> PartitionMetadata<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -147,7 +149,7 @@ impl<'a> PartitionMetadata<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_i32(out, self.partition);
@@ -155,7 +157,7 @@ impl<'a> PartitionMetadata<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionMetadata<'static> {
         PartitionMetadata { partition: self.partition, racks: self.racks.into_iter().map(own).collect() }
     }

@@ -1,4 +1,6 @@
-//! `ConsumerGroupRegularExpressionKey` and `ConsumerGroupRegularExpressionValue`. From `schema/group/016-consumer_group_regular_expression.txt` by `protocol-codegen`; not to be edited.
+//! `ConsumerGroupRegularExpressionKey` and `ConsumerGroupRegularExpressionValue`.
+//! From `schema/group/016-consumer_group_regular_expression.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_array, put_i64, put_string};
@@ -11,9 +13,9 @@ pub struct ConsumerGroupRegularExpressionKey<'a> {
     pub regular_expression: Cow<'a, str>,
 }
 impl<'a> ConsumerGroupRegularExpressionKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 16;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -24,7 +26,7 @@ impl<'a> ConsumerGroupRegularExpressionKey<'a> {
         x.regular_expression = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -34,7 +36,7 @@ impl<'a> ConsumerGroupRegularExpressionKey<'a> {
         put_string(out, &self.regular_expression, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupRegularExpressionKey<'static> {
         ConsumerGroupRegularExpressionKey {
             group_id: own(self.group_id),
@@ -64,9 +66,9 @@ pub struct ConsumerGroupRegularExpressionValue<'a> {
     pub timestamp: i64,
 }
 impl<'a> ConsumerGroupRegularExpressionValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 16;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -79,7 +81,7 @@ impl<'a> ConsumerGroupRegularExpressionValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -91,7 +93,7 @@ impl<'a> ConsumerGroupRegularExpressionValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupRegularExpressionValue<'static> {
         ConsumerGroupRegularExpressionValue {
             topics: self.topics.into_iter().map(own).collect(),

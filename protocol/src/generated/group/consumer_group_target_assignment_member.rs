@@ -1,4 +1,6 @@
-//! `ConsumerGroupTargetAssignmentMemberKey` and `ConsumerGroupTargetAssignmentMemberValue`. From `schema/group/007-consumer_group_target_assignment_member.txt` by `protocol-codegen`; not to be edited.
+//! `ConsumerGroupTargetAssignmentMemberKey` and `ConsumerGroupTargetAssignmentMemberValue`.
+//! From `schema/group/007-consumer_group_target_assignment_member.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -12,9 +14,9 @@ pub struct ConsumerGroupTargetAssignmentMemberKey<'a> {
     pub member_id: Cow<'a, str>,
 }
 impl<'a> ConsumerGroupTargetAssignmentMemberKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 7;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -25,7 +27,7 @@ impl<'a> ConsumerGroupTargetAssignmentMemberKey<'a> {
         x.member_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> ConsumerGroupTargetAssignmentMemberKey<'a> {
         put_string(out, &self.member_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConsumerGroupTargetAssignmentMemberKey<'static> {
         ConsumerGroupTargetAssignmentMemberKey {
             group_id: own(self.group_id),
@@ -63,9 +65,9 @@ pub struct ConsumerGroupTargetAssignmentMemberValue {
     pub topic_partitions: Vec<TopicPartition>,
 }
 impl ConsumerGroupTargetAssignmentMemberValue {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 7;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -76,7 +78,7 @@ impl ConsumerGroupTargetAssignmentMemberValue {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -94,7 +96,7 @@ pub struct TopicPartition {
     pub partitions: Vec<i32>,
 }
 impl TopicPartition {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -103,7 +105,7 @@ impl TopicPartition {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);

@@ -1,4 +1,6 @@
-//! `GroupMetadataKey` and `GroupMetadataValue`. From `schema/group/002-group_metadata.txt` by `protocol-codegen`; not to be edited.
+//! `GroupMetadataKey` and `GroupMetadataValue`.
+//! From `schema/group/002-group_metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{
@@ -12,9 +14,9 @@ pub struct GroupMetadataKey<'a> {
     pub group: Cow<'a, str>,
 }
 impl<'a> GroupMetadataKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 2;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -24,7 +26,7 @@ impl<'a> GroupMetadataKey<'a> {
         x.group = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> GroupMetadataKey<'a> {
         put_string(out, &self.group, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> GroupMetadataKey<'static> {
         GroupMetadataKey { group: own(self.group) }
     }
@@ -76,9 +78,9 @@ impl Default for GroupMetadataValue<'_> {
     }
 }
 impl<'a> GroupMetadataValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 2;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -98,7 +100,7 @@ impl<'a> GroupMetadataValue<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -117,7 +119,7 @@ impl<'a> GroupMetadataValue<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> GroupMetadataValue<'static> {
         GroupMetadataValue {
             protocol_type: own(self.protocol_type),
@@ -158,7 +160,7 @@ impl Default for MemberMetadata<'_> {
     }
 }
 impl<'a> MemberMetadata<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 4;
         let mut x = Self::default();
@@ -179,7 +181,7 @@ impl<'a> MemberMetadata<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 4;
         put_string(out, &self.member_id, flex)?;
@@ -199,7 +201,7 @@ impl<'a> MemberMetadata<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> MemberMetadata<'static> {
         MemberMetadata {
             member_id: own(self.member_id),

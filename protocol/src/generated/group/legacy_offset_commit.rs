@@ -1,4 +1,6 @@
-//! `LegacyOffsetCommitKey` and `LegacyOffsetCommitValue`. From `schema/group/000-legacy_offset_commit.txt` by `protocol-codegen`; not to be edited.
+//! `LegacyOffsetCommitKey` and `LegacyOffsetCommitValue`.
+//! From `schema/group/000-legacy_offset_commit.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_i32, put_i64, put_string};
@@ -12,9 +14,9 @@ pub struct LegacyOffsetCommitKey<'a> {
     pub partition: i32,
 }
 impl<'a> LegacyOffsetCommitKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 0;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -26,7 +28,7 @@ impl<'a> LegacyOffsetCommitKey<'a> {
         x.partition = r.i32()?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -37,7 +39,7 @@ impl<'a> LegacyOffsetCommitKey<'a> {
         put_i32(out, self.partition);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> LegacyOffsetCommitKey<'static> {
         LegacyOffsetCommitKey { group: own(self.group), topic: own(self.topic), partition: self.partition }
     }
@@ -64,9 +66,9 @@ pub struct LegacyOffsetCommitValue<'a> {
     pub commit_timestamp: i64,
 }
 impl<'a> LegacyOffsetCommitValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 0;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -78,7 +80,7 @@ impl<'a> LegacyOffsetCommitValue<'a> {
         x.commit_timestamp = r.i64()?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -89,7 +91,7 @@ impl<'a> LegacyOffsetCommitValue<'a> {
         put_i64(out, self.commit_timestamp);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> LegacyOffsetCommitValue<'static> {
         LegacyOffsetCommitValue {
             offset: self.offset,

@@ -71,7 +71,7 @@ pub enum Key<'a> {
     StreamsGroupTopology(streams_group_topology::StreamsGroupTopologyKey<'a>),
 }
 impl<'a> Key<'a> {
-    /// The number of its type.
+    /// The record type id.
     #[must_use]
     pub fn type_id(&self) -> i16 {
         match self {
@@ -129,7 +129,7 @@ impl<'a> Key<'a> {
             Self::StreamsGroupTopology(_) => streams_group_topology::StreamsGroupTopologyKey::TYPE,
         }
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     #[must_use]
     pub fn into_owned(self) -> Key<'static> {
         match self {
@@ -454,7 +454,7 @@ pub enum Value<'a> {
     StreamsGroupTopology(streams_group_topology::StreamsGroupTopologyValue<'a>),
 }
 impl<'a> Value<'a> {
-    /// The number of its type.
+    /// The record type id.
     #[must_use]
     pub fn type_id(&self) -> i16 {
         match self {
@@ -512,7 +512,7 @@ impl<'a> Value<'a> {
             Self::StreamsGroupTopology(_) => streams_group_topology::StreamsGroupTopologyValue::TYPE,
         }
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     #[must_use]
     pub fn into_owned(self) -> Value<'static> {
         match self {
@@ -575,7 +575,7 @@ impl<'a> Value<'a> {
             _ => return None,
         })
     }
-    /// Reads a record's value, version and body, by the type in its key. Also gives the version.
+    /// Reads a record's value, version and body, by the type in its key. Also returns the version.
     pub fn decode_framed(type_id: i16, bytes: &'a [u8]) -> Result<(Self, i16), DecodeError> {
         let r = &mut Reader::new(bytes);
         let version = r.i16()?;

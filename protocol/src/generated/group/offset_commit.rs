@@ -1,4 +1,6 @@
-//! `OffsetCommitKey` and `OffsetCommitValue`. From `schema/group/001-offset_commit.txt` by `protocol-codegen`; not to be edited.
+//! `OffsetCommitKey` and `OffsetCommitValue`.
+//! From `schema/group/001-offset_commit.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -13,9 +15,9 @@ pub struct OffsetCommitKey<'a> {
     pub partition: i32,
 }
 impl<'a> OffsetCommitKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 1;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> OffsetCommitKey<'a> {
         x.partition = r.i32()?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -38,7 +40,7 @@ impl<'a> OffsetCommitKey<'a> {
         put_i32(out, self.partition);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetCommitKey<'static> {
         OffsetCommitKey { group: own(self.group), topic: own(self.topic), partition: self.partition }
     }
@@ -83,9 +85,9 @@ impl Default for OffsetCommitValue<'_> {
     }
 }
 impl<'a> OffsetCommitValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 1;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -112,7 +114,7 @@ impl<'a> OffsetCommitValue<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -138,7 +140,7 @@ impl<'a> OffsetCommitValue<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> OffsetCommitValue<'static> {
         OffsetCommitValue {
             offset: self.offset,

@@ -1,4 +1,6 @@
-//! `ShareGroupCurrentMemberAssignmentKey` and `ShareGroupCurrentMemberAssignmentValue`. From `schema/group/014-share_group_current_member_assignment.txt` by `protocol-codegen`; not to be edited.
+//! `ShareGroupCurrentMemberAssignmentKey` and `ShareGroupCurrentMemberAssignmentValue`.
+//! From `schema/group/014-share_group_current_member_assignment.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -12,9 +14,9 @@ pub struct ShareGroupCurrentMemberAssignmentKey<'a> {
     pub member_id: Cow<'a, str>,
 }
 impl<'a> ShareGroupCurrentMemberAssignmentKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 14;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -25,7 +27,7 @@ impl<'a> ShareGroupCurrentMemberAssignmentKey<'a> {
         x.member_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> ShareGroupCurrentMemberAssignmentKey<'a> {
         put_string(out, &self.member_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupCurrentMemberAssignmentKey<'static> {
         ShareGroupCurrentMemberAssignmentKey { group_id: own(self.group_id), member_id: own(self.member_id) }
     }
@@ -63,9 +65,9 @@ pub struct ShareGroupCurrentMemberAssignmentValue {
     pub assigned_partitions: Vec<TopicPartitions>,
 }
 impl ShareGroupCurrentMemberAssignmentValue {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 14;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -79,7 +81,7 @@ impl ShareGroupCurrentMemberAssignmentValue {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -100,7 +102,7 @@ pub struct TopicPartitions {
     pub partitions: Vec<i32>,
 }
 impl TopicPartitions {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -109,7 +111,7 @@ impl TopicPartitions {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);

@@ -1,4 +1,6 @@
-//! `ShareGroupMemberMetadataKey` and `ShareGroupMemberMetadataValue`. From `schema/group/010-share_group_member_metadata.txt` by `protocol-codegen`; not to be edited.
+//! `ShareGroupMemberMetadataKey` and `ShareGroupMemberMetadataValue`.
+//! From `schema/group/010-share_group_member_metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_array, put_string, put_string_opt};
@@ -11,9 +13,9 @@ pub struct ShareGroupMemberMetadataKey<'a> {
     pub member_id: Cow<'a, str>,
 }
 impl<'a> ShareGroupMemberMetadataKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 10;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -24,7 +26,7 @@ impl<'a> ShareGroupMemberMetadataKey<'a> {
         x.member_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -34,7 +36,7 @@ impl<'a> ShareGroupMemberMetadataKey<'a> {
         put_string(out, &self.member_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupMemberMetadataKey<'static> {
         ShareGroupMemberMetadataKey { group_id: own(self.group_id), member_id: own(self.member_id) }
     }
@@ -72,9 +74,9 @@ impl Default for ShareGroupMemberMetadataValue<'_> {
     }
 }
 impl<'a> ShareGroupMemberMetadataValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 10;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -88,7 +90,7 @@ impl<'a> ShareGroupMemberMetadataValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -101,7 +103,7 @@ impl<'a> ShareGroupMemberMetadataValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupMemberMetadataValue<'static> {
         ShareGroupMemberMetadataValue {
             rack_id: self.rack_id.map(own),

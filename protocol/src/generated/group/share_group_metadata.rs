@@ -1,4 +1,6 @@
-//! `ShareGroupMetadataKey` and `ShareGroupMetadataValue`. From `schema/group/011-share_group_metadata.txt` by `protocol-codegen`; not to be edited.
+//! `ShareGroupMetadataKey` and `ShareGroupMetadataValue`.
+//! From `schema/group/011-share_group_metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_i32, put_i64, put_string};
@@ -10,9 +12,9 @@ pub struct ShareGroupMetadataKey<'a> {
     pub group_id: Cow<'a, str>,
 }
 impl<'a> ShareGroupMetadataKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 11;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl<'a> ShareGroupMetadataKey<'a> {
         x.group_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> ShareGroupMetadataKey<'a> {
         put_string(out, &self.group_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupMetadataKey<'static> {
         ShareGroupMetadataKey { group_id: own(self.group_id) }
     }
@@ -57,9 +59,9 @@ pub struct ShareGroupMetadataValue {
     pub metadata_hash: i64,
 }
 impl ShareGroupMetadataValue {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 11;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -70,7 +72,7 @@ impl ShareGroupMetadataValue {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `ShareGroupStatePartitionMetadataKey` and `ShareGroupStatePartitionMetadataValue`. From `schema/group/015-share_group_state_partition_metadata.txt` by `protocol-codegen`; not to be edited.
+//! `ShareGroupStatePartitionMetadataKey` and `ShareGroupStatePartitionMetadataValue`.
+//! From `schema/group/015-share_group_state_partition_metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -11,9 +13,9 @@ pub struct ShareGroupStatePartitionMetadataKey<'a> {
     pub group_id: Cow<'a, str>,
 }
 impl<'a> ShareGroupStatePartitionMetadataKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 15;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -23,7 +25,7 @@ impl<'a> ShareGroupStatePartitionMetadataKey<'a> {
         x.group_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -32,7 +34,7 @@ impl<'a> ShareGroupStatePartitionMetadataKey<'a> {
         put_string(out, &self.group_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupStatePartitionMetadataKey<'static> {
         ShareGroupStatePartitionMetadataKey { group_id: own(self.group_id) }
     }
@@ -59,9 +61,9 @@ pub struct ShareGroupStatePartitionMetadataValue<'a> {
     pub deleting_topics: Vec<TopicInfo<'a>>,
 }
 impl<'a> ShareGroupStatePartitionMetadataValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 15;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -74,7 +76,7 @@ impl<'a> ShareGroupStatePartitionMetadataValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -86,7 +88,7 @@ impl<'a> ShareGroupStatePartitionMetadataValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupStatePartitionMetadataValue<'static> {
         ShareGroupStatePartitionMetadataValue {
             initializing_topics: self
@@ -111,7 +113,7 @@ pub struct TopicPartitionsInfo<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TopicPartitionsInfo<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -121,7 +123,7 @@ impl<'a> TopicPartitionsInfo<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -133,7 +135,7 @@ impl<'a> TopicPartitionsInfo<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicPartitionsInfo<'static> {
         TopicPartitionsInfo {
             topic_id: self.topic_id,
@@ -149,7 +151,7 @@ pub struct TopicInfo<'a> {
     pub topic_name: Cow<'a, str>,
 }
 impl<'a> TopicInfo<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -158,7 +160,7 @@ impl<'a> TopicInfo<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_uuid(out, self.topic_id);
@@ -166,7 +168,7 @@ impl<'a> TopicInfo<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicInfo<'static> {
         TopicInfo { topic_id: self.topic_id, topic_name: own(self.topic_name) }
     }

@@ -1,4 +1,6 @@
-//! `ShareGroupTargetAssignmentMetadataKey` and `ShareGroupTargetAssignmentMetadataValue`. From `schema/group/012-share_group_target_assignment_metadata.txt` by `protocol-codegen`; not to be edited.
+//! `ShareGroupTargetAssignmentMetadataKey` and `ShareGroupTargetAssignmentMetadataValue`.
+//! From `schema/group/012-share_group_target_assignment_metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, Tags, own, put_i32, put_i64, put_string};
@@ -10,9 +12,9 @@ pub struct ShareGroupTargetAssignmentMetadataKey<'a> {
     pub group_id: Cow<'a, str>,
 }
 impl<'a> ShareGroupTargetAssignmentMetadataKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 12;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl<'a> ShareGroupTargetAssignmentMetadataKey<'a> {
         x.group_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> ShareGroupTargetAssignmentMetadataKey<'a> {
         put_string(out, &self.group_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareGroupTargetAssignmentMetadataKey<'static> {
         ShareGroupTargetAssignmentMetadataKey { group_id: own(self.group_id) }
     }
@@ -57,9 +59,9 @@ pub struct ShareGroupTargetAssignmentMetadataValue {
     pub assignment_timestamp: i64,
 }
 impl ShareGroupTargetAssignmentMetadataValue {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 12;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -75,7 +77,7 @@ impl ShareGroupTargetAssignmentMetadataValue {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

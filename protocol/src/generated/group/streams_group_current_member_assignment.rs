@@ -1,4 +1,6 @@
-//! `StreamsGroupCurrentMemberAssignmentKey` and `StreamsGroupCurrentMemberAssignmentValue`. From `schema/group/022-streams_group_current_member_assignment.txt` by `protocol-codegen`; not to be edited.
+//! `StreamsGroupCurrentMemberAssignmentKey` and `StreamsGroupCurrentMemberAssignmentValue`.
+//! From `schema/group/022-streams_group_current_member_assignment.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{
@@ -13,9 +15,9 @@ pub struct StreamsGroupCurrentMemberAssignmentKey<'a> {
     pub member_id: Cow<'a, str>,
 }
 impl<'a> StreamsGroupCurrentMemberAssignmentKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 22;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -26,7 +28,7 @@ impl<'a> StreamsGroupCurrentMemberAssignmentKey<'a> {
         x.member_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -36,7 +38,7 @@ impl<'a> StreamsGroupCurrentMemberAssignmentKey<'a> {
         put_string(out, &self.member_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupCurrentMemberAssignmentKey<'static> {
         StreamsGroupCurrentMemberAssignmentKey {
             group_id: own(self.group_id),
@@ -72,9 +74,9 @@ pub struct StreamsGroupCurrentMemberAssignmentValue<'a> {
     pub warmup_tasks_pending_revocation: Vec<TaskIds<'a>>,
 }
 impl<'a> StreamsGroupCurrentMemberAssignmentValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 22;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -93,7 +95,7 @@ impl<'a> StreamsGroupCurrentMemberAssignmentValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -111,7 +113,7 @@ impl<'a> StreamsGroupCurrentMemberAssignmentValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupCurrentMemberAssignmentValue<'static> {
         StreamsGroupCurrentMemberAssignmentValue {
             member_epoch: self.member_epoch,
@@ -155,7 +157,7 @@ impl Default for TaskIds<'_> {
     }
 }
 impl<'a> TaskIds<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -170,7 +172,7 @@ impl<'a> TaskIds<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -189,7 +191,7 @@ impl<'a> TaskIds<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TaskIds<'static> {
         TaskIds {
             subtopology_id: own(self.subtopology_id),

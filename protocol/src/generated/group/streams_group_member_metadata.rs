@@ -1,4 +1,6 @@
-//! `StreamsGroupMemberMetadataKey` and `StreamsGroupMemberMetadataValue`. From `schema/group/019-streams_group_member_metadata.txt` by `protocol-codegen`; not to be edited.
+//! `StreamsGroupMemberMetadataKey` and `StreamsGroupMemberMetadataValue`.
+//! From `schema/group/019-streams_group_member_metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{
@@ -13,9 +15,9 @@ pub struct StreamsGroupMemberMetadataKey<'a> {
     pub member_id: Cow<'a, str>,
 }
 impl<'a> StreamsGroupMemberMetadataKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 19;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -26,7 +28,7 @@ impl<'a> StreamsGroupMemberMetadataKey<'a> {
         x.member_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -36,7 +38,7 @@ impl<'a> StreamsGroupMemberMetadataKey<'a> {
         put_string(out, &self.member_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupMemberMetadataKey<'static> {
         StreamsGroupMemberMetadataKey { group_id: own(self.group_id), member_id: own(self.member_id) }
     }
@@ -84,9 +86,9 @@ impl Default for StreamsGroupMemberMetadataValue<'_> {
     }
 }
 impl<'a> StreamsGroupMemberMetadataValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 19;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -105,7 +107,7 @@ impl<'a> StreamsGroupMemberMetadataValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -129,7 +131,7 @@ impl<'a> StreamsGroupMemberMetadataValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupMemberMetadataValue<'static> {
         StreamsGroupMemberMetadataValue {
             instance_id: self.instance_id.map(own),
@@ -151,7 +153,7 @@ pub struct Endpoint<'a> {
     pub port: u16,
 }
 impl<'a> Endpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -160,7 +162,7 @@ impl<'a> Endpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.host, flex)?;
@@ -168,7 +170,7 @@ impl<'a> Endpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Endpoint<'static> {
         Endpoint { host: own(self.host), port: self.port }
     }
@@ -180,7 +182,7 @@ pub struct KeyValue<'a> {
     pub value: Cow<'a, str>,
 }
 impl<'a> KeyValue<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -189,7 +191,7 @@ impl<'a> KeyValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.key, flex)?;
@@ -197,7 +199,7 @@ impl<'a> KeyValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> KeyValue<'static> {
         KeyValue { key: own(self.key), value: own(self.value) }
     }

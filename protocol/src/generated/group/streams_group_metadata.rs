@@ -1,4 +1,6 @@
-//! `StreamsGroupMetadataKey` and `StreamsGroupMetadataValue`. From `schema/group/017-streams_group_metadata.txt` by `protocol-codegen`; not to be edited.
+//! `StreamsGroupMetadataKey` and `StreamsGroupMetadataValue`.
+//! From `schema/group/017-streams_group_metadata.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, Tags, own, put_array_opt, put_i32, put_i64, put_string};
@@ -10,9 +12,9 @@ pub struct StreamsGroupMetadataKey<'a> {
     pub group_id: Cow<'a, str>,
 }
 impl<'a> StreamsGroupMetadataKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 17;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl<'a> StreamsGroupMetadataKey<'a> {
         x.group_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> StreamsGroupMetadataKey<'a> {
         put_string(out, &self.group_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupMetadataKey<'static> {
         StreamsGroupMetadataKey { group_id: own(self.group_id) }
     }
@@ -73,9 +75,9 @@ impl Default for StreamsGroupMetadataValue<'_> {
     }
 }
 impl<'a> StreamsGroupMetadataValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 17;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -98,7 +100,7 @@ impl<'a> StreamsGroupMetadataValue<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -131,7 +133,7 @@ impl<'a> StreamsGroupMetadataValue<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupMetadataValue<'static> {
         StreamsGroupMetadataValue {
             epoch: self.epoch,
@@ -152,7 +154,7 @@ pub struct LastAssignmentConfig<'a> {
     pub value: Cow<'a, str>,
 }
 impl<'a> LastAssignmentConfig<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -161,7 +163,7 @@ impl<'a> LastAssignmentConfig<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.key, flex)?;
@@ -169,7 +171,7 @@ impl<'a> LastAssignmentConfig<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> LastAssignmentConfig<'static> {
         LastAssignmentConfig { key: own(self.key), value: own(self.value) }
     }

@@ -1,4 +1,6 @@
-//! `StreamsGroupTargetAssignmentMemberKey` and `StreamsGroupTargetAssignmentMemberValue`. From `schema/group/021-streams_group_target_assignment_member.txt` by `protocol-codegen`; not to be edited.
+//! `StreamsGroupTargetAssignmentMemberKey` and `StreamsGroupTargetAssignmentMemberValue`.
+//! From `schema/group/021-streams_group_target_assignment_member.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_array, put_i32, put_string};
@@ -11,9 +13,9 @@ pub struct StreamsGroupTargetAssignmentMemberKey<'a> {
     pub member_id: Cow<'a, str>,
 }
 impl<'a> StreamsGroupTargetAssignmentMemberKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 21;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -24,7 +26,7 @@ impl<'a> StreamsGroupTargetAssignmentMemberKey<'a> {
         x.member_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -34,7 +36,7 @@ impl<'a> StreamsGroupTargetAssignmentMemberKey<'a> {
         put_string(out, &self.member_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupTargetAssignmentMemberKey<'static> {
         StreamsGroupTargetAssignmentMemberKey { group_id: own(self.group_id), member_id: own(self.member_id) }
     }
@@ -61,9 +63,9 @@ pub struct StreamsGroupTargetAssignmentMemberValue<'a> {
     pub warmup_tasks: Vec<TaskIds<'a>>,
 }
 impl<'a> StreamsGroupTargetAssignmentMemberValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 21;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -76,7 +78,7 @@ impl<'a> StreamsGroupTargetAssignmentMemberValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -88,7 +90,7 @@ impl<'a> StreamsGroupTargetAssignmentMemberValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupTargetAssignmentMemberValue<'static> {
         StreamsGroupTargetAssignmentMemberValue {
             active_tasks: self.active_tasks.into_iter().map(TaskIds::into_owned).collect(),
@@ -104,7 +106,7 @@ pub struct TaskIds<'a> {
     pub partitions: Vec<i32>,
 }
 impl<'a> TaskIds<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -113,7 +115,7 @@ impl<'a> TaskIds<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -124,7 +126,7 @@ impl<'a> TaskIds<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TaskIds<'static> {
         TaskIds { subtopology_id: own(self.subtopology_id), partitions: self.partitions }
     }

@@ -1,4 +1,6 @@
-//! `StreamsGroupTopologyKey` and `StreamsGroupTopologyValue`. From `schema/group/023-streams_group_topology.txt` by `protocol-codegen`; not to be edited.
+//! `StreamsGroupTopologyKey` and `StreamsGroupTopologyValue`.
+//! From `schema/group/023-streams_group_topology.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_array, put_i16, put_i32, put_string};
@@ -10,9 +12,9 @@ pub struct StreamsGroupTopologyKey<'a> {
     pub group_id: Cow<'a, str>,
 }
 impl<'a> StreamsGroupTopologyKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 23;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl<'a> StreamsGroupTopologyKey<'a> {
         x.group_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> StreamsGroupTopologyKey<'a> {
         put_string(out, &self.group_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupTopologyKey<'static> {
         StreamsGroupTopologyKey { group_id: own(self.group_id) }
     }
@@ -57,9 +59,9 @@ pub struct StreamsGroupTopologyValue<'a> {
     pub subtopologies: Vec<Subtopology<'a>>,
 }
 impl<'a> StreamsGroupTopologyValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 23;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -71,7 +73,7 @@ impl<'a> StreamsGroupTopologyValue<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -82,7 +84,7 @@ impl<'a> StreamsGroupTopologyValue<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> StreamsGroupTopologyValue<'static> {
         StreamsGroupTopologyValue {
             epoch: self.epoch,
@@ -102,7 +104,7 @@ pub struct Subtopology<'a> {
     pub copartition_groups: Vec<CopartitionGroup>,
 }
 impl<'a> Subtopology<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -116,7 +118,7 @@ impl<'a> Subtopology<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.subtopology_id, flex)?;
@@ -129,7 +131,7 @@ impl<'a> Subtopology<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> Subtopology<'static> {
         Subtopology {
             subtopology_id: own(self.subtopology_id),
@@ -158,7 +160,7 @@ pub struct CopartitionGroup {
     pub repartition_source_topics: Vec<i16>,
 }
 impl CopartitionGroup {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -168,7 +170,7 @@ impl CopartitionGroup {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_array(out, &self.source_topics, flex, |out, x| {
@@ -194,7 +196,7 @@ pub struct TopicConfig<'a> {
     pub value: Cow<'a, str>,
 }
 impl<'a> TopicConfig<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -203,7 +205,7 @@ impl<'a> TopicConfig<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.key, flex)?;
@@ -211,7 +213,7 @@ impl<'a> TopicConfig<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicConfig<'static> {
         TopicConfig { key: own(self.key), value: own(self.value) }
     }
@@ -225,7 +227,7 @@ pub struct TopicInfo<'a> {
     pub topic_configs: Vec<TopicConfig<'a>>,
 }
 impl<'a> TopicInfo<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -236,7 +238,7 @@ impl<'a> TopicInfo<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -246,7 +248,7 @@ impl<'a> TopicInfo<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicInfo<'static> {
         TopicInfo {
             name: own(self.name),

@@ -1,4 +1,6 @@
-//! `AbortTransactionRecord`. From `schema/metadata/025-abort_transaction_record.txt` by `protocol-codegen`; not to be edited.
+//! `AbortTransactionRecord`.
+//! From `schema/metadata/025-abort_transaction_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, Tags, own, put_string_opt};
@@ -10,9 +12,9 @@ pub struct AbortTransactionRecord<'a> {
     pub reason: Option<Cow<'a, str>>,
 }
 impl<'a> AbortTransactionRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 25;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> AbortTransactionRecord<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -38,7 +40,7 @@ impl<'a> AbortTransactionRecord<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AbortTransactionRecord<'static> {
         AbortTransactionRecord { reason: self.reason.map(own) }
     }

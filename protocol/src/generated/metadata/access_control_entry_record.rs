@@ -1,4 +1,6 @@
-//! `AccessControlEntryRecord`. From `schema/metadata/018-access_control_entry_record.txt` by `protocol-codegen`; not to be edited.
+//! `AccessControlEntryRecord`.
+//! From `schema/metadata/018-access_control_entry_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -18,9 +20,9 @@ pub struct AccessControlEntryRecord<'a> {
     pub permission_type: i8,
 }
 impl<'a> AccessControlEntryRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 18;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -38,7 +40,7 @@ impl<'a> AccessControlEntryRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -55,7 +57,7 @@ impl<'a> AccessControlEntryRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> AccessControlEntryRecord<'static> {
         AccessControlEntryRecord {
             id: self.id,

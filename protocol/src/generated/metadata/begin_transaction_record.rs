@@ -1,4 +1,6 @@
-//! `BeginTransactionRecord`. From `schema/metadata/023-begin_transaction_record.txt` by `protocol-codegen`; not to be edited.
+//! `BeginTransactionRecord`.
+//! From `schema/metadata/023-begin_transaction_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, Tags, own, put_string_opt};
@@ -10,9 +12,9 @@ pub struct BeginTransactionRecord<'a> {
     pub name: Option<Cow<'a, str>>,
 }
 impl<'a> BeginTransactionRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 23;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -27,7 +29,7 @@ impl<'a> BeginTransactionRecord<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -38,7 +40,7 @@ impl<'a> BeginTransactionRecord<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> BeginTransactionRecord<'static> {
         BeginTransactionRecord { name: self.name.map(own) }
     }

@@ -1,4 +1,6 @@
-//! `BrokerRegistrationChangeRecord`. From `schema/metadata/017-broker_registration_change_record.txt` by `protocol-codegen`; not to be edited.
+//! `BrokerRegistrationChangeRecord`.
+//! From `schema/metadata/017-broker_registration_change_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -20,9 +22,9 @@ pub struct BrokerRegistrationChangeRecord {
     pub cordoned_log_dirs: Option<Vec<Uuid>>,
 }
 impl BrokerRegistrationChangeRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 17;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=3).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -45,7 +47,7 @@ impl BrokerRegistrationChangeRecord {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=3).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

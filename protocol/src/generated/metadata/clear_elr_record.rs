@@ -1,4 +1,6 @@
-//! `ClearElrRecord`. From `schema/metadata/028-clear_elr_record.txt` by `protocol-codegen`; not to be edited.
+//! `ClearElrRecord`.
+//! From `schema/metadata/028-clear_elr_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_string};
@@ -10,9 +12,9 @@ pub struct ClearElrRecord<'a> {
     pub topic_name: Cow<'a, str>,
 }
 impl<'a> ClearElrRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 28;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -23,7 +25,7 @@ impl<'a> ClearElrRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> ClearElrRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ClearElrRecord<'static> {
         ClearElrRecord { topic_name: own(self.topic_name) }
     }

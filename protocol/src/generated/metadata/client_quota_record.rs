@@ -1,4 +1,6 @@
-//! `ClientQuotaRecord`. From `schema/metadata/014-client_quota_record.txt` by `protocol-codegen`; not to be edited.
+//! `ClientQuotaRecord`.
+//! From `schema/metadata/014-client_quota_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{
@@ -15,9 +17,9 @@ pub struct ClientQuotaRecord<'a> {
     pub remove: bool,
 }
 impl<'a> ClientQuotaRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 14;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -31,7 +33,7 @@ impl<'a> ClientQuotaRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -44,7 +46,7 @@ impl<'a> ClientQuotaRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ClientQuotaRecord<'static> {
         ClientQuotaRecord {
             entity: self.entity.into_iter().map(EntityData::into_owned).collect(),
@@ -66,7 +68,7 @@ impl Default for EntityData<'_> {
     }
 }
 impl<'a> EntityData<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -75,7 +77,7 @@ impl<'a> EntityData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.entity_type, flex)?;
@@ -83,7 +85,7 @@ impl<'a> EntityData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> EntityData<'static> {
         EntityData { entity_type: own(self.entity_type), entity_name: self.entity_name.map(own) }
     }

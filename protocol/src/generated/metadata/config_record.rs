@@ -1,4 +1,6 @@
-//! `ConfigRecord`. From `schema/metadata/004-config_record.txt` by `protocol-codegen`; not to be edited.
+//! `ConfigRecord`.
+//! From `schema/metadata/004-config_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_i8, put_string, put_string_opt};
@@ -23,9 +25,9 @@ impl Default for ConfigRecord<'_> {
     }
 }
 impl<'a> ConfigRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 4;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -39,7 +41,7 @@ impl<'a> ConfigRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -52,7 +54,7 @@ impl<'a> ConfigRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ConfigRecord<'static> {
         ConfigRecord {
             resource_type: self.resource_type,

@@ -1,4 +1,6 @@
-//! `DelegationTokenRecord`. From `schema/metadata/010-delegation_token_record.txt` by `protocol-codegen`; not to be edited.
+//! `DelegationTokenRecord`.
+//! From `schema/metadata/010-delegation_token_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_array, put_i64, put_string};
@@ -16,9 +18,9 @@ pub struct DelegationTokenRecord<'a> {
     pub token_id: Cow<'a, str>,
 }
 impl<'a> DelegationTokenRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 10;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> DelegationTokenRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -51,7 +53,7 @@ impl<'a> DelegationTokenRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> DelegationTokenRecord<'static> {
         DelegationTokenRecord {
             owner: own(self.owner),

@@ -1,4 +1,6 @@
-//! `EndTransactionRecord`. From `schema/metadata/024-end_transaction_record.txt` by `protocol-codegen`; not to be edited.
+//! `EndTransactionRecord`.
+//! From `schema/metadata/024-end_transaction_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader};
@@ -7,9 +9,9 @@ use crate::wire::{DecodeError, EncodeError, Reader};
 #[derive(Clone, Copy, Debug, PartialEq, Default)]
 pub struct EndTransactionRecord {}
 impl EndTransactionRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 24;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -17,7 +19,7 @@ impl EndTransactionRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(Self::default())
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `FeatureLevelRecord`. From `schema/metadata/012-feature_level_record.txt` by `protocol-codegen`; not to be edited.
+//! `FeatureLevelRecord`.
+//! From `schema/metadata/012-feature_level_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_i16, put_string};
@@ -11,9 +13,9 @@ pub struct FeatureLevelRecord<'a> {
     pub feature_level: i16,
 }
 impl<'a> FeatureLevelRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 12;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -25,7 +27,7 @@ impl<'a> FeatureLevelRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -36,7 +38,7 @@ impl<'a> FeatureLevelRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> FeatureLevelRecord<'static> {
         FeatureLevelRecord { name: own(self.name), feature_level: self.feature_level }
     }

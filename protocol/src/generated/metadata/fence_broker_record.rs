@@ -1,4 +1,6 @@
-//! `FenceBrokerRecord`. From `schema/metadata/007-fence_broker_record.txt` by `protocol-codegen`; not to be edited.
+//! `FenceBrokerRecord`.
+//! From `schema/metadata/007-fence_broker_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i32, put_i64};
@@ -10,9 +12,9 @@ pub struct FenceBrokerRecord {
     pub epoch: i64,
 }
 impl FenceBrokerRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 7;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -23,7 +25,7 @@ impl FenceBrokerRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

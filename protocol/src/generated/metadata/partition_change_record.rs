@@ -1,4 +1,6 @@
-//! `PartitionChangeRecord`. From `schema/metadata/005-partition_change_record.txt` by `protocol-codegen`; not to be edited.
+//! `PartitionChangeRecord`.
+//! From `schema/metadata/005-partition_change_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -40,9 +42,9 @@ impl Default for PartitionChangeRecord {
     }
 }
 impl PartitionChangeRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 5;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -70,7 +72,7 @@ impl PartitionChangeRecord {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `PartitionRecord`. From `schema/metadata/003-partition_record.txt` by `protocol-codegen`; not to be edited.
+//! `PartitionRecord`.
+//! From `schema/metadata/003-partition_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -46,9 +48,9 @@ impl Default for PartitionRecord {
     }
 }
 impl PartitionRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 3;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=2).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -80,7 +82,7 @@ impl PartitionRecord {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=2).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));

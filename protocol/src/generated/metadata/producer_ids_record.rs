@@ -1,4 +1,6 @@
-//! `ProducerIdsRecord`. From `schema/metadata/015-producer_ids_record.txt` by `protocol-codegen`; not to be edited.
+//! `ProducerIdsRecord`.
+//! From `schema/metadata/015-producer_ids_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i32, put_i64};
@@ -16,9 +18,9 @@ impl Default for ProducerIdsRecord {
     }
 }
 impl ProducerIdsRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 15;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -30,7 +32,7 @@ impl ProducerIdsRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `RegisterBrokerRecord`. From `schema/metadata/000-register_broker_record.txt` by `protocol-codegen`; not to be edited.
+//! `RegisterBrokerRecord`.
+//! From `schema/metadata/000-register_broker_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -45,9 +47,9 @@ impl Default for RegisterBrokerRecord<'_> {
     }
 }
 impl<'a> RegisterBrokerRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 0;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=4).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -79,7 +81,7 @@ impl<'a> RegisterBrokerRecord<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=4).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -129,7 +131,7 @@ impl<'a> RegisterBrokerRecord<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RegisterBrokerRecord<'static> {
         RegisterBrokerRecord {
             broker_id: self.broker_id,
@@ -155,7 +157,7 @@ pub struct BrokerEndpoint<'a> {
     pub security_protocol: i16,
 }
 impl<'a> BrokerEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -166,7 +168,7 @@ impl<'a> BrokerEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -176,7 +178,7 @@ impl<'a> BrokerEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> BrokerEndpoint<'static> {
         BrokerEndpoint {
             name: own(self.name),
@@ -194,7 +196,7 @@ pub struct BrokerFeature<'a> {
     pub max_supported_version: i16,
 }
 impl<'a> BrokerFeature<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -204,7 +206,7 @@ impl<'a> BrokerFeature<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -213,7 +215,7 @@ impl<'a> BrokerFeature<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> BrokerFeature<'static> {
         BrokerFeature {
             name: own(self.name),

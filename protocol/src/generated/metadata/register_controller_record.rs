@@ -1,4 +1,6 @@
-//! `RegisterControllerRecord`. From `schema/metadata/027-register_controller_record.txt` by `protocol-codegen`; not to be edited.
+//! `RegisterControllerRecord`.
+//! From `schema/metadata/027-register_controller_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -18,9 +20,9 @@ pub struct RegisterControllerRecord<'a> {
     pub features: Vec<ControllerFeature<'a>>,
 }
 impl<'a> RegisterControllerRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 27;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -35,7 +37,7 @@ impl<'a> RegisterControllerRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -49,7 +51,7 @@ impl<'a> RegisterControllerRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RegisterControllerRecord<'static> {
         RegisterControllerRecord {
             controller_id: self.controller_id,
@@ -69,7 +71,7 @@ pub struct ControllerEndpoint<'a> {
     pub security_protocol: i16,
 }
 impl<'a> ControllerEndpoint<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -80,7 +82,7 @@ impl<'a> ControllerEndpoint<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -90,7 +92,7 @@ impl<'a> ControllerEndpoint<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ControllerEndpoint<'static> {
         ControllerEndpoint {
             name: own(self.name),
@@ -108,7 +110,7 @@ pub struct ControllerFeature<'a> {
     pub max_supported_version: i16,
 }
 impl<'a> ControllerFeature<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -118,7 +120,7 @@ impl<'a> ControllerFeature<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -127,7 +129,7 @@ impl<'a> ControllerFeature<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ControllerFeature<'static> {
         ControllerFeature {
             name: own(self.name),

@@ -1,4 +1,6 @@
-//! `RemoveAccessControlEntryRecord`. From `schema/metadata/019-remove_access_control_entry_record.txt` by `protocol-codegen`; not to be edited.
+//! `RemoveAccessControlEntryRecord`.
+//! From `schema/metadata/019-remove_access_control_entry_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -10,9 +12,9 @@ pub struct RemoveAccessControlEntryRecord {
     pub id: Uuid,
 }
 impl RemoveAccessControlEntryRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 19;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl RemoveAccessControlEntryRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `RemoveDelegationTokenRecord`. From `schema/metadata/026-remove_delegation_token_record.txt` by `protocol-codegen`; not to be edited.
+//! `RemoveDelegationTokenRecord`.
+//! From `schema/metadata/026-remove_delegation_token_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_string};
@@ -10,9 +12,9 @@ pub struct RemoveDelegationTokenRecord<'a> {
     pub token_id: Cow<'a, str>,
 }
 impl<'a> RemoveDelegationTokenRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 26;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -23,7 +25,7 @@ impl<'a> RemoveDelegationTokenRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> RemoveDelegationTokenRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RemoveDelegationTokenRecord<'static> {
         RemoveDelegationTokenRecord { token_id: own(self.token_id) }
     }

@@ -1,4 +1,6 @@
-//! `RemoveTopicRecord`. From `schema/metadata/009-remove_topic_record.txt` by `protocol-codegen`; not to be edited.
+//! `RemoveTopicRecord`.
+//! From `schema/metadata/009-remove_topic_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -10,9 +12,9 @@ pub struct RemoveTopicRecord {
     pub topic_id: Uuid,
 }
 impl RemoveTopicRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 9;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -22,7 +24,7 @@ impl RemoveTopicRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `TopicRecord`. From `schema/metadata/002-topic_record.txt` by `protocol-codegen`; not to be edited.
+//! `TopicRecord`.
+//! From `schema/metadata/002-topic_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -12,9 +14,9 @@ pub struct TopicRecord<'a> {
     pub topic_id: Uuid,
 }
 impl<'a> TopicRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 2;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -26,7 +28,7 @@ impl<'a> TopicRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -37,7 +39,7 @@ impl<'a> TopicRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicRecord<'static> {
         TopicRecord { name: own(self.name), topic_id: self.topic_id }
     }

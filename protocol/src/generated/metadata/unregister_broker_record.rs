@@ -1,4 +1,6 @@
-//! `UnregisterBrokerRecord`. From `schema/metadata/001-unregister_broker_record.txt` by `protocol-codegen`; not to be edited.
+//! `UnregisterBrokerRecord`.
+//! From `schema/metadata/001-unregister_broker_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i32, put_i64};
@@ -10,9 +12,9 @@ pub struct UnregisterBrokerRecord {
     pub broker_epoch: i64,
 }
 impl UnregisterBrokerRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 1;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -23,7 +25,7 @@ impl UnregisterBrokerRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `UnregisterControllerRecord`. From `schema/metadata/029-unregister_controller_record.txt` by `protocol-codegen`; not to be edited.
+//! `UnregisterControllerRecord`.
+//! From `schema/metadata/029-unregister_controller_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i32};
@@ -9,9 +11,9 @@ pub struct UnregisterControllerRecord {
     pub controller_id: i32,
 }
 impl UnregisterControllerRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 29;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -21,7 +23,7 @@ impl UnregisterControllerRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `UserScramCredentialRecord`. From `schema/metadata/011-user_scram_credential_record.txt` by `protocol-codegen`; not to be edited.
+//! `UserScramCredentialRecord`.
+//! From `schema/metadata/011-user_scram_credential_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, own, put_bytes, put_i8, put_i32, put_string};
@@ -15,9 +17,9 @@ pub struct UserScramCredentialRecord<'a> {
     pub iterations: i32,
 }
 impl<'a> UserScramCredentialRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 11;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -33,7 +35,7 @@ impl<'a> UserScramCredentialRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -48,7 +50,7 @@ impl<'a> UserScramCredentialRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> UserScramCredentialRecord<'static> {
         UserScramCredentialRecord {
             name: own(self.name),

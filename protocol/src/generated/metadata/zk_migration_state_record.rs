@@ -1,4 +1,6 @@
-//! `ZkMigrationStateRecord`. From `schema/metadata/021-zk_migration_state_record.txt` by `protocol-codegen`; not to be edited.
+//! `ZkMigrationStateRecord`.
+//! From `schema/metadata/021-zk_migration_state_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_i8};
@@ -9,9 +11,9 @@ pub struct ZkMigrationStateRecord {
     pub zk_migration_state: i8,
 }
 impl ZkMigrationStateRecord {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 21;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -21,7 +23,7 @@ impl ZkMigrationStateRecord {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));

@@ -1,4 +1,6 @@
-//! `QuorumStateData`. From `schema/raft/quorum_state_data.txt` by `protocol-codegen`; not to be edited.
+//! `QuorumStateData`.
+//! From `schema/raft/quorum_state_data.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -36,7 +38,7 @@ impl Default for QuorumStateData<'_> {
     }
 }
 impl<'a> QuorumStateData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -61,7 +63,7 @@ impl<'a> QuorumStateData<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -97,7 +99,7 @@ impl<'a> QuorumStateData<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> QuorumStateData<'static> {
         QuorumStateData {
             cluster_id: own(self.cluster_id),
@@ -116,14 +118,14 @@ pub struct Voter {
     pub voter_id: i32,
 }
 impl Voter {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.voter_id = r.i32()?;
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.voter_id);
         out.push(0);

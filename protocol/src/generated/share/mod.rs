@@ -11,7 +11,7 @@ pub enum Key<'a> {
     ShareUpdate(share_update::ShareUpdateKey<'a>),
 }
 impl<'a> Key<'a> {
-    /// The number of its type.
+    /// The record type id.
     #[must_use]
     pub fn type_id(&self) -> i16 {
         match self {
@@ -19,7 +19,7 @@ impl<'a> Key<'a> {
             Self::ShareUpdate(_) => share_update::ShareUpdateKey::TYPE,
         }
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     #[must_use]
     pub fn into_owned(self) -> Key<'static> {
         match self {
@@ -62,7 +62,7 @@ pub enum Value {
     ShareUpdate(share_update::ShareUpdateValue),
 }
 impl Value {
-    /// The number of its type.
+    /// The record type id.
     #[must_use]
     pub fn type_id(&self) -> i16 {
         match self {
@@ -70,7 +70,7 @@ impl Value {
             Self::ShareUpdate(_) => share_update::ShareUpdateValue::TYPE,
         }
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     #[must_use]
     pub fn into_owned(self) -> Value {
         match self {
@@ -87,7 +87,7 @@ impl Value {
             _ => return None,
         })
     }
-    /// Reads a record's value, version and body, by the type in its key. Also gives the version.
+    /// Reads a record's value, version and body, by the type in its key. Also returns the version.
     pub fn decode_framed(type_id: i16, bytes: &[u8]) -> Result<(Self, i16), DecodeError> {
         let r = &mut Reader::new(bytes);
         let version = r.i16()?;

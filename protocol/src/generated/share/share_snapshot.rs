@@ -1,4 +1,6 @@
-//! `ShareSnapshotKey` and `ShareSnapshotValue`. From `schema/share/000-share_snapshot.txt` by `protocol-codegen`; not to be edited.
+//! `ShareSnapshotKey` and `ShareSnapshotValue`.
+//! From `schema/share/000-share_snapshot.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -16,9 +18,9 @@ pub struct ShareSnapshotKey<'a> {
     pub partition: i32,
 }
 impl<'a> ShareSnapshotKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 0;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -30,7 +32,7 @@ impl<'a> ShareSnapshotKey<'a> {
         x.partition = r.i32()?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -41,7 +43,7 @@ impl<'a> ShareSnapshotKey<'a> {
         put_i32(out, self.partition);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ShareSnapshotKey<'static> {
         ShareSnapshotKey { group_id: own(self.group_id), topic_id: self.topic_id, partition: self.partition }
     }
@@ -87,9 +89,9 @@ impl Default for ShareSnapshotValue {
     }
 }
 impl ShareSnapshotValue {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 0;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -112,7 +114,7 @@ impl ShareSnapshotValue {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -144,7 +146,7 @@ pub struct StateBatch {
     pub delivery_count: i16,
 }
 impl StateBatch {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.first_offset = r.i64()?;
@@ -154,7 +156,7 @@ impl StateBatch {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i64(out, self.first_offset);
         put_i64(out, self.last_offset);

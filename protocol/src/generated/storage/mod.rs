@@ -23,7 +23,7 @@ pub enum Record<'a> {
     ),
 }
 impl<'a> Record<'a> {
-    /// The number of its type.
+    /// The record type id.
     #[must_use]
     pub fn type_id(&self) -> i16 {
         match self {
@@ -41,7 +41,7 @@ impl<'a> Record<'a> {
             }
         }
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     #[must_use]
     pub fn into_owned(self) -> Record<'static> {
         match self {
@@ -101,7 +101,7 @@ impl<'a> Record<'a> {
             Self::RemoteLogSegmentMetadataSnapshotRecord(x) => x.encode(out, version),
         }
     }
-    /// Reads the value of a record: the frame, the body and nothing behind it. Also gives the version.
+    /// Reads the value of a record: the frame and the body, without trailing bytes. Also returns the version.
     pub fn decode_framed(bytes: &'a [u8]) -> Result<(Self, i16), DecodeError> {
         framing::decode(bytes, Self::decode)
     }

@@ -1,4 +1,6 @@
-//! `ProducerSnapshot`. From `schema/storage/producer_snapshot.txt` by `protocol-codegen`; not to be edited.
+//! `ProducerSnapshot`.
+//! From `schema/storage/producer_snapshot.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{DecodeError, EncodeError, Reader, put_array, put_i16, put_i32, put_i64, put_u32};
@@ -10,7 +12,7 @@ pub struct ProducerSnapshot {
     pub producer_entries: Vec<ProducerEntry>,
 }
 impl ProducerSnapshot {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'_>, v: i16) -> Result<Self, DecodeError> {
         if v != 1 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -21,7 +23,7 @@ impl ProducerSnapshot {
         x.producer_entries = r.array(flex, 46, |r| ProducerEntry::decode(r, v))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 1 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -45,7 +47,7 @@ pub struct ProducerEntry {
     pub current_txn_first_offset: i64,
 }
 impl ProducerEntry {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.producer_id = r.i64()?;
@@ -58,7 +60,7 @@ impl ProducerEntry {
         x.current_txn_first_offset = r.i64()?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i64(out, self.producer_id);
         put_i16(out, self.epoch);

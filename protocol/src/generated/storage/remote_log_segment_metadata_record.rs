@@ -1,4 +1,6 @@
-//! `RemoteLogSegmentMetadataRecord`. From `schema/storage/000-remote_log_segment_metadata_record.txt` by `protocol-codegen`; not to be edited.
+//! `RemoteLogSegmentMetadataRecord`.
+//! From `schema/storage/000-remote_log_segment_metadata_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -24,9 +26,9 @@ pub struct RemoteLogSegmentMetadataRecord<'a> {
     pub txn_index_empty: bool,
 }
 impl<'a> RemoteLogSegmentMetadataRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 0;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -52,7 +54,7 @@ impl<'a> RemoteLogSegmentMetadataRecord<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -77,7 +79,7 @@ impl<'a> RemoteLogSegmentMetadataRecord<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RemoteLogSegmentMetadataRecord<'static> {
         RemoteLogSegmentMetadataRecord {
             remote_log_segment_id: self.remote_log_segment_id.into_owned(),
@@ -101,7 +103,7 @@ pub struct RemoteLogSegmentIdEntry<'a> {
     pub id: Uuid,
 }
 impl<'a> RemoteLogSegmentIdEntry<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.topic_id_partition = TopicIdPartitionEntry::decode(r, v)?;
@@ -109,14 +111,14 @@ impl<'a> RemoteLogSegmentIdEntry<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         self.topic_id_partition.encode(out, v)?;
         put_uuid(out, self.id);
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RemoteLogSegmentIdEntry<'static> {
         RemoteLogSegmentIdEntry { topic_id_partition: self.topic_id_partition.into_owned(), id: self.id }
     }
@@ -129,7 +131,7 @@ pub struct TopicIdPartitionEntry<'a> {
     pub partition: i32,
 }
 impl<'a> TopicIdPartitionEntry<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -139,7 +141,7 @@ impl<'a> TopicIdPartitionEntry<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -148,7 +150,7 @@ impl<'a> TopicIdPartitionEntry<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicIdPartitionEntry<'static> {
         TopicIdPartitionEntry { name: own(self.name), id: self.id, partition: self.partition }
     }
@@ -160,7 +162,7 @@ pub struct SegmentLeaderEpochEntry {
     pub offset: i64,
 }
 impl SegmentLeaderEpochEntry {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.leader_epoch = r.i32()?;
@@ -168,7 +170,7 @@ impl SegmentLeaderEpochEntry {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.leader_epoch);
         put_i64(out, self.offset);

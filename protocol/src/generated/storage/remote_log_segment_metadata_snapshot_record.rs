@@ -1,4 +1,6 @@
-//! `RemoteLogSegmentMetadataSnapshotRecord`. From `schema/storage/003-remote_log_segment_metadata_snapshot_record.txt` by `protocol-codegen`; not to be edited.
+//! `RemoteLogSegmentMetadataSnapshotRecord`.
+//! From `schema/storage/003-remote_log_segment_metadata_snapshot_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -24,9 +26,9 @@ pub struct RemoteLogSegmentMetadataSnapshotRecord<'a> {
     pub txn_index_empty: bool,
 }
 impl<'a> RemoteLogSegmentMetadataSnapshotRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 3;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -52,7 +54,7 @@ impl<'a> RemoteLogSegmentMetadataSnapshotRecord<'a> {
         })?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -77,7 +79,7 @@ impl<'a> RemoteLogSegmentMetadataSnapshotRecord<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RemoteLogSegmentMetadataSnapshotRecord<'static> {
         RemoteLogSegmentMetadataSnapshotRecord {
             segment_id: self.segment_id,
@@ -101,7 +103,7 @@ pub struct SegmentLeaderEpochEntry {
     pub offset: i64,
 }
 impl SegmentLeaderEpochEntry {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.leader_epoch = r.i32()?;
@@ -109,7 +111,7 @@ impl SegmentLeaderEpochEntry {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.leader_epoch);
         put_i64(out, self.offset);

@@ -1,4 +1,6 @@
-//! `RemoteLogSegmentMetadataUpdateRecord`. From `schema/storage/001-remote_log_segment_metadata_update_record.txt` by `protocol-codegen`; not to be edited.
+//! `RemoteLogSegmentMetadataUpdateRecord`.
+//! From `schema/storage/001-remote_log_segment_metadata_update_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -17,9 +19,9 @@ pub struct RemoteLogSegmentMetadataUpdateRecord<'a> {
     pub remote_log_segment_state: i8,
 }
 impl<'a> RemoteLogSegmentMetadataUpdateRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 1;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -34,7 +36,7 @@ impl<'a> RemoteLogSegmentMetadataUpdateRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -48,7 +50,7 @@ impl<'a> RemoteLogSegmentMetadataUpdateRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RemoteLogSegmentMetadataUpdateRecord<'static> {
         RemoteLogSegmentMetadataUpdateRecord {
             remote_log_segment_id: self.remote_log_segment_id.into_owned(),
@@ -66,7 +68,7 @@ pub struct RemoteLogSegmentIdEntry<'a> {
     pub id: Uuid,
 }
 impl<'a> RemoteLogSegmentIdEntry<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.topic_id_partition = TopicIdPartitionEntry::decode(r, v)?;
@@ -74,14 +76,14 @@ impl<'a> RemoteLogSegmentIdEntry<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         self.topic_id_partition.encode(out, v)?;
         put_uuid(out, self.id);
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RemoteLogSegmentIdEntry<'static> {
         RemoteLogSegmentIdEntry { topic_id_partition: self.topic_id_partition.into_owned(), id: self.id }
     }
@@ -94,7 +96,7 @@ pub struct TopicIdPartitionEntry<'a> {
     pub partition: i32,
 }
 impl<'a> TopicIdPartitionEntry<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -104,7 +106,7 @@ impl<'a> TopicIdPartitionEntry<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -113,7 +115,7 @@ impl<'a> TopicIdPartitionEntry<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicIdPartitionEntry<'static> {
         TopicIdPartitionEntry { name: own(self.name), id: self.id, partition: self.partition }
     }

@@ -1,4 +1,6 @@
-//! `RemotePartitionDeleteMetadataRecord`. From `schema/storage/002-remote_partition_delete_metadata_record.txt` by `protocol-codegen`; not to be edited.
+//! `RemotePartitionDeleteMetadataRecord`.
+//! From `schema/storage/002-remote_partition_delete_metadata_record.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -14,9 +16,9 @@ pub struct RemotePartitionDeleteMetadataRecord<'a> {
     pub remote_partition_delete_state: i8,
 }
 impl<'a> RemotePartitionDeleteMetadataRecord<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 2;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -29,7 +31,7 @@ impl<'a> RemotePartitionDeleteMetadataRecord<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -41,7 +43,7 @@ impl<'a> RemotePartitionDeleteMetadataRecord<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> RemotePartitionDeleteMetadataRecord<'static> {
         RemotePartitionDeleteMetadataRecord {
             topic_id_partition: self.topic_id_partition.into_owned(),
@@ -59,7 +61,7 @@ pub struct TopicIdPartitionEntry<'a> {
     pub partition: i32,
 }
 impl<'a> TopicIdPartitionEntry<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -69,7 +71,7 @@ impl<'a> TopicIdPartitionEntry<'a> {
         r.tags(|_, _| Ok(false))?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = true;
         put_string(out, &self.name, flex)?;
@@ -78,7 +80,7 @@ impl<'a> TopicIdPartitionEntry<'a> {
         out.push(0);
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TopicIdPartitionEntry<'static> {
         TopicIdPartitionEntry { name: own(self.name), id: self.id, partition: self.partition }
     }

@@ -1,4 +1,6 @@
-//! `SubscriptionInfoData`. From `schema/streams/subscription_info_data.txt` by `protocol-codegen`; not to be edited.
+//! `SubscriptionInfoData`.
+//! From `schema/streams/subscription_info_data.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::Uuid;
 use crate::message::Message;
@@ -47,7 +49,7 @@ impl Default for SubscriptionInfoData<'_> {
     }
 }
 impl<'a> SubscriptionInfoData<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(1..=11).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -82,7 +84,7 @@ impl<'a> SubscriptionInfoData<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(1..=11).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -140,7 +142,7 @@ impl<'a> SubscriptionInfoData<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> SubscriptionInfoData<'static> {
         SubscriptionInfoData {
             version: self.version,
@@ -163,14 +165,14 @@ pub struct TaskId {
     pub partition: i32,
 }
 impl TaskId {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.topic_group_id = r.i32()?;
         x.partition = r.i32()?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.topic_group_id);
         put_i32(out, self.partition);
@@ -202,7 +204,7 @@ impl Default for TaskOffsetSum<'_> {
     }
 }
 impl<'a> TaskOffsetSum<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = false;
         let mut x = Self::default();
@@ -221,7 +223,7 @@ impl<'a> TaskOffsetSum<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = false;
         put_i32(out, self.topic_group_id);
@@ -248,7 +250,7 @@ impl<'a> TaskOffsetSum<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TaskOffsetSum<'static> {
         TaskOffsetSum {
             topic_group_id: self.topic_group_id,
@@ -266,14 +268,14 @@ pub struct PartitionToOffsetSum {
     pub offset_sum: i64,
 }
 impl PartitionToOffsetSum {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'_>, _v: i16) -> Result<Self, DecodeError> {
         let mut x = Self::default();
         x.partition = r.i32()?;
         x.offset_sum = r.i64()?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         put_i32(out, self.partition);
         put_i64(out, self.offset_sum);
@@ -287,7 +289,7 @@ pub struct ClientTag<'a> {
     pub value: Cow<'a, [u8]>,
 }
 impl<'a> ClientTag<'a> {
-    /// Reads one in version `_v`.
+    /// Decodes version `_v`.
     pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = false;
         let mut x = Self::default();
@@ -295,14 +297,14 @@ impl<'a> ClientTag<'a> {
         x.value = r.bytes(flex)?;
         Ok(x)
     }
-    /// Appends it in version `_v`.
+    /// Appends the encoding of version `_v`.
     pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
         let flex = false;
         put_bytes(out, &self.key, flex)?;
         put_bytes(out, &self.value, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> ClientTag<'static> {
         ClientTag { key: own(self.key), value: own(self.value) }
     }

@@ -9,14 +9,14 @@ pub enum Key<'a> {
     TransactionLog(transaction_log::TransactionLogKey<'a>),
 }
 impl<'a> Key<'a> {
-    /// The number of its type.
+    /// The record type id.
     #[must_use]
     pub fn type_id(&self) -> i16 {
         match self {
             Self::TransactionLog(_) => transaction_log::TransactionLogKey::TYPE,
         }
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     #[must_use]
     pub fn into_owned(self) -> Key<'static> {
         match self {
@@ -50,14 +50,14 @@ pub enum Value<'a> {
     TransactionLog(transaction_log::TransactionLogValue<'a>),
 }
 impl<'a> Value<'a> {
-    /// The number of its type.
+    /// The record type id.
     #[must_use]
     pub fn type_id(&self) -> i16 {
         match self {
             Self::TransactionLog(_) => transaction_log::TransactionLogValue::TYPE,
         }
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     #[must_use]
     pub fn into_owned(self) -> Value<'static> {
         match self {
@@ -72,7 +72,7 @@ impl<'a> Value<'a> {
             _ => return None,
         })
     }
-    /// Reads a record's value, version and body, by the type in its key. Also gives the version.
+    /// Reads a record's value, version and body, by the type in its key. Also returns the version.
     pub fn decode_framed(type_id: i16, bytes: &'a [u8]) -> Result<(Self, i16), DecodeError> {
         let r = &mut Reader::new(bytes);
         let version = r.i16()?;

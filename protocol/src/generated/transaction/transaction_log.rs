@@ -1,4 +1,6 @@
-//! `TransactionLogKey` and `TransactionLogValue`. From `schema/transaction/000-transaction_log.txt` by `protocol-codegen`; not to be edited.
+//! `TransactionLogKey` and `TransactionLogValue`.
+//! From `schema/transaction/000-transaction_log.txt` by `protocol-codegen`.
+//! Do not edit.
 
 use crate::message::Message;
 use crate::wire::{
@@ -13,9 +15,9 @@ pub struct TransactionLogKey<'a> {
     pub transactional_id: Cow<'a, str>,
 }
 impl<'a> TransactionLogKey<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 0;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if v != 0 {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -25,7 +27,7 @@ impl<'a> TransactionLogKey<'a> {
         x.transactional_id = r.string(flex)?;
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if v != 0 {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -34,7 +36,7 @@ impl<'a> TransactionLogKey<'a> {
         put_string(out, &self.transactional_id, flex)?;
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TransactionLogKey<'static> {
         TransactionLogKey { transactional_id: own(self.transactional_id) }
     }
@@ -90,9 +92,9 @@ impl Default for TransactionLogValue<'_> {
     }
 }
 impl<'a> TransactionLogValue<'a> {
-    /// The number of this type of record.
+    /// The record type id.
     pub const TYPE: i16 = 0;
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(0..=1).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -120,7 +122,7 @@ impl<'a> TransactionLogValue<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         if !(0..=1).contains(&v) {
             return Err(EncodeError::UnsupportedVersion(v));
@@ -174,7 +176,7 @@ impl<'a> TransactionLogValue<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> TransactionLogValue<'static> {
         TransactionLogValue {
             producer_id: self.producer_id,
@@ -200,7 +202,7 @@ pub struct PartitionsSchema<'a> {
     pub partition_ids: Vec<i32>,
 }
 impl<'a> PartitionsSchema<'a> {
-    /// Reads one in version `v`.
+    /// Decodes version `v`.
     pub fn decode(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v == 1;
         let mut x = Self::default();
@@ -211,7 +213,7 @@ impl<'a> PartitionsSchema<'a> {
         }
         Ok(x)
     }
-    /// Appends it in version `v`.
+    /// Appends the encoding of version `v`.
     pub fn encode(&self, out: &mut Vec<u8>, v: i16) -> Result<(), EncodeError> {
         let flex = v == 1;
         put_string(out, &self.topic, flex)?;
@@ -224,7 +226,7 @@ impl<'a> PartitionsSchema<'a> {
         }
         Ok(())
     }
-    /// The same value, borrowing nothing.
+    /// Copies all borrowed data.
     pub fn into_owned(self) -> PartitionsSchema<'static> {
         PartitionsSchema { topic: own(self.topic), partition_ids: self.partition_ids }
     }
