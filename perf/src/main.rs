@@ -23,7 +23,7 @@ use perf::sys::Cpus;
 const HELP: &str = "\
 perf headline [--quick] [--only ROW,...] [--render] [--servers bare,corelog,kafka] [--rounds N] [--seconds S]
                   [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--out DIR] [--no-preheat] [--note TEXT]
-        all goals in 30 minutes; writes perf/results/headline.* and the figures in docs/performance.md and README.md.
+        all goals in 30 minutes; writes perf/results/headline.* and the figures in docs/performance.md and both READMEs.
         --only retakes rows and keeps the others: idle, large, small, fetch, lz4, zstd, java, compaction, transactions,
         cold, ext4, xfs, saturated, steady. --render measures nothing and writes from the saved result. With --out the
         result goes to DIR and no page changes; --quick is a trial whose result goes to a temporary folder
@@ -88,7 +88,7 @@ perf controllers [--servers corelog,kafka] [--topics N] [--binary FILE] [--dir D
         three controllers with 100,000 partitions and played brokers: fail-over, a start, the loss of a broker
 perf load WORK --at HOST:PORT [--seconds S] [--cpu N] [--connections N] [--in-flight N] [--partitions N]
                   [--records N] [--value-size N] [--rate N] [--idempotent] [--command-config FILE]
-        one piece of work (large, small, single, fetch, end-to-end) against whoever listens there; FILE has Kafka's
+        one piece of work (large, small, single, fetch, end-to-end) against the broker at that address; FILE has Kafka's
         client properties for TLS and SASL
 perf bare --port N --dir DIR [--cpu N]
         the bare server: the roofline, not a product

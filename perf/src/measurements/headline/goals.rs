@@ -146,11 +146,6 @@ impl Goal {
         }
     }
 
-    /// Converts a ratio into how many times better Corelog is: inverts it where lower is better.
-    pub(super) fn times_better(self, ratio: f64) -> f64 {
-        if matches!(self.bound, AtLeast(_)) { ratio } else { ratio.recip() }
-    }
-
     pub(super) fn limit(self) -> Option<f64> {
         let (AtLeast(limit) | AtMost(limit)) = self.bound;
         limit.is_finite().then_some(limit)
@@ -160,6 +155,13 @@ impl Goal {
 impl GoalResult {
     pub(super) fn ratio(&self) -> Option<f64> {
         Some(self.own? / self.other?).filter(|ratio| ratio.is_finite() && *ratio > 0.0)
+    }
+
+    /// How many times better Corelog is, and that number's label. The ratio is inverted where less is better.
+    pub(super) fn times_better(&self) -> Option<(f64, String)> {
+        let ratio = self.ratio()?;
+        let times = if matches!(self.goal.bound, AtLeast(_)) { ratio } else { ratio.recip() };
+        Some((times, number(times) + if self.is_kafka_cold { " †" } else { "" }))
     }
 
     pub(super) fn is_met(&self) -> Option<bool> {

@@ -18,9 +18,9 @@ use crate::rig::table::{Table, cells};
 
 const BEGIN: &str = "<!-- headline: begin -->\n";
 const END: &str = "<!-- headline: end -->\n";
+const PLOT: &str =
+    "![How many times better than Kafka Corelog is in each workload](perf/results/headline.svg)";
 const ROUNDS_MIN: usize = 3;
-/// The rows that the README gives in figures. The plot has the others too.
-const README_ROWS: [Row; 4] = [Row::Steady, Row::Large, Row::Small, Row::Fetch];
 
 /// Renders the table of goals, with the probe, the warm-ups and any failures.
 #[must_use]
@@ -39,9 +39,12 @@ pub fn publish(results: &Results, repository: &Path) -> io::Result<()> {
     if results.0["quick"] == true {
         return Err(io::Error::other("the figures of a --quick run are not published"));
     }
-    for (page, figures) in
-        [("docs/performance.md", figures(results)), ("README.md", text(|out| put_readme(out, results)))]
-    {
+    let comparison = text(|out| put_comparison(out, results));
+    for (page, figures) in [
+        ("README.md", format!("{PLOT}\n\n{comparison}")),
+        ("docs/performance.md", comparison),
+        ("perf/README.md", figures(results)),
+    ] {
         let path = repository.join(page);
         let text = replace(&fs::read_to_string(&path)?, &figures);
         let missing = || io::Error::other(format!("{page} lacks {} or {}", BEGIN.trim(), END.trim()));
@@ -215,24 +218,21 @@ fn grouped(results: &Results, describe: impl Fn(&Value) -> Option<String>) -> Ve
     groups.into_iter().map(|(names, description)| (list(names), description)).collect()
 }
 
-fn put_readme(out: &mut String, results: &Results) -> fmt::Result {
-    writeln!(
-        out,
-        "![How many times better than Kafka Corelog is in each workload](perf/results/headline.svg)\n"
-    )?;
-    let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Ratio"]);
-    let mut goal_results = against_kafka(results);
-    goal_results.retain(|result| README_ROWS.contains(&result.goal.row) && result.ratio().is_some());
+/// Writes the table for users. It has the same rows and ratios as the plot.
+fn put_comparison(out: &mut String, results: &Results) -> fmt::Result {
+    let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Times better"]);
+    let goal_results = against_kafka(results);
     for result in &goal_results {
+        let Some((_, label)) = result.times_better() else { continue };
         let [own, other] = result.figures();
-        table.push(cells![result.goal.title, own, other, ratio_of(result)]);
+        table.push(cells![result.goal.title, own, other, label]);
     }
     put_cold_note(out, &goal_results)
 }
 
 fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
     writeln!(out, "# Headline figures, round by round\n")?;
-    writeln!(out, "`docs/performance.md` has the medians, the goals and the method.")?;
+    writeln!(out, "`perf/README.md` has the medians, the goals and the method.")?;
     for row in ROWS {
         let Some(series) = results.row(row)["series"].as_object() else { continue };
         writeln!(out, "\n## {}\n", row.name())?;
@@ -318,7 +318,7 @@ mod tests {
 
     #[test]
     fn only_the_text_between_the_markers_of_the_real_pages_is_replaced() {
-        for page in ["README.md", "docs/performance.md"] {
+        for page in ["README.md", "docs/performance.md", "perf/README.md"] {
             let page = fs::read_to_string(repository().join(page)).unwrap();
             let once = replace(&page, "figures\n").unwrap();
             let (before, after) = once.split_once("\nfigures\n\n").unwrap();
@@ -326,6 +326,18 @@ mod tests {
             assert_eq!(replace(&once, "figures\n"), Some(once));
         }
         assert_eq!(replace(BEGIN, ""), None);
+    }
+
+    #[test]
+    fn comparison_table_has_the_rows_and_ratios_of_the_plot() {
+        let table = text(|out| put_comparison(out, &results()));
+        let svg = text(|out| plot::put_svg(out, &against_kafka(&results())));
+        let lines = table.lines().skip(2).take_while(|line| !line.is_empty());
+        let rows: Vec<Vec<&str>> = lines.map(|line| line.split('|').map(str::trim).collect()).collect();
+        assert_eq!(rows.iter().map(|row| row[4]).collect::<Vec<_>>(), ["200", "3 †", "0.5"]);
+        for cell in rows.iter().flat_map(|row| [row[1], row[4]]) {
+            assert!(svg.contains(&format!(">{cell}</text>")), "{cell}");
+        }
     }
 
     #[test]

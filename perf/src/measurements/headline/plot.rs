@@ -3,7 +3,7 @@
 
 use std::fmt::{self, Write};
 
-use super::goals::{GoalResult, number};
+use super::goals::GoalResult;
 
 const WIDTH: usize = 820;
 const TOP: usize = 58;
@@ -15,10 +15,8 @@ const TICKS: [f64; 13] = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0,
 
 /// Results without a ratio are left out.
 pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
-    let bars: Vec<_> =
-        goal_results.iter().filter_map(|it| Some((it, it.goal.times_better(it.ratio()?)))).collect();
-    let goal_of = |result: &GoalResult| result.goal.limit().map(|limit| result.goal.times_better(limit));
-    let values = bars.iter().flat_map(|(result, times)| [Some(*times), goal_of(result)]).flatten();
+    let bars: Vec<_> = goal_results.iter().filter_map(|it| Some((it, it.times_better()?))).collect();
+    let values = bars.iter().map(|(_, (times, _))| *times);
     let (low, high) = values.fold((1.0_f64, 2.0_f64), |(low, high), value| (low.min(value), high.max(value)));
     let x = |value: f64| LEFT + AXIS_LENGTH * (value / low).ln() / (high / low).ln();
     let bottom = TOP + LINE_HEIGHT * bars.len();
@@ -40,7 +38,7 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
             bottom + 16
         )?;
     }
-    for (line, (result, times)) in bars.iter().enumerate() {
+    for (line, (result, (times, label))) in bars.iter().enumerate() {
         let y = TOP + LINE_HEIGHT * line + 5;
         let (from, to) = (x(times.min(1.0)), x(times.max(1.0)));
         let colour = if *times < 1.0 { "#d1600f" } else { "#2f7ed8" };
@@ -56,10 +54,6 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
             r#"<rect x="{from:.1}" y="{y}" width="{:.1}" height="16" fill="{colour}"/>"#,
             to - from
         )?;
-        if let Some(goal) = goal_of(result) {
-            writeln!(out, r##"<path d="M{:.1} {}v22" stroke="#1f2328" stroke-width="2"/>"##, x(goal), y - 3)?;
-        }
-        let label = number(*times) + if result.is_kafka_cold { " †" } else { "" };
         writeln!(
             out,
             r#"<text x="{}" y="{}" font-weight="bold">{label}</text>"#,
@@ -71,7 +65,7 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
     let cold = if is_any_cold { " † Kafka was still compiling, which favours Corelog." } else { "" };
     writeln!(
         out,
-        r##"<text x="16" y="{}" fill="#59636e">A black mark is the goal.{cold}</text>"##,
+        r##"<text x="16" y="{}" fill="#59636e">Below 1, Kafka is ahead.{cold}</text>"##,
         bottom + 40
     )?;
     writeln!(out, "</svg>")

@@ -208,7 +208,15 @@ impl Report {
         ]);
         let NewReplica { seconds, remote_bytes, leader_bytes, replica_bytes } = *replica;
         let [remote, leader, copied] = [remote_bytes, leader_bytes, replica_bytes].map(|bytes| bytes >> 20);
-        table.push(cells!["a new replica copies only the local tail", format!("in sync after {seconds:.2} s with {copied} MiB; the leader has {leader} MiB local and {remote} MiB remote"), met(replica_bytes <= leader_bytes)]);
+        let measured = format!(
+            "in sync after {seconds:.2} s with {copied} MiB; the leader has {leader} MiB local and \
+             {remote} MiB remote"
+        );
+        table.push(cells![
+            "a new replica copies only the local tail",
+            measured,
+            met(replica_bytes <= leader_bytes)
+        ]);
         Ok(())
     }
 }
