@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn data_points_carry_their_attributes_and_resource() {
-        // Data before the name, numbers as values and as attributes, and fields that nobody knows.
+        // Data before the name, numbers as values and as attributes, and unknown fields.
         let int = [&[6 << 3 | 1][..], &(-3_i64).to_le_bytes()].concat();
         let number = field(7, &[&field(1, &[b"n"]), &field(2, &[&[3 << 3, 7]])]);
         let odd = field(7, &[&[2 << 3, 2, 15 << 3 | 5, 0, 0, 0, 0], &field(1, &[&int, &number])]);
