@@ -4,7 +4,6 @@
 //! Pure: no clock, no I/O, no randomness but the generator each machine is given. Whoever runs a core owns its
 //! [`Machine`], hands it events and performs its effects (see [`turn`]).
 
-pub mod admission;
 pub mod api;
 pub mod connections;
 pub mod coordinators;
@@ -23,6 +22,7 @@ pub mod shard;
 pub mod share;
 pub mod tiered;
 pub mod turn;
+pub mod txn_verification;
 
 pub use machine::Machine;
 pub use messages::effect::{Effect, Effects};

@@ -219,11 +219,11 @@ impl Shard {
             }
             JobResult::CoordinatorLoaded(loaded) => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
-                coordinators.loaded(&mut turn, *loaded);
+                coordinators.on_chunk_loaded(&mut turn, *loaded);
             }
             JobResult::CoordinatorComputed(computed) => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
-                coordinators.computed(&mut turn, *computed);
+                coordinators.on_computed(&mut turn, *computed);
             }
             JobResult::Share(token, result) => {
                 let (shares, mut turn) = self.shares(now, effects);
@@ -271,7 +271,7 @@ impl Shard {
                     lifecycle.answered(now, &mut self.node, token, &result, effects);
                 }
             }
-            Issuer::Coordinator => self.coordinators.remote.answered(&mut self.node, token, &result),
+            Issuer::Coordinator => self.coordinators.remote.on_peer_response(&mut self.node, token, &result),
             Issuer::Persister => {
                 self.coordinators.persister.on_peer_response(now.mono, &mut self.node, token, &result)
             }
@@ -370,7 +370,7 @@ impl Machine for Shard {
                 Timer::Request(request) => self.wake(now, request, Wake::Due, effects),
                 Timer::RetryVerification => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
-                    coordinators.ask_again(&mut turn);
+                    coordinators.retry_verifications(&mut turn);
                     self.partitions.on_due(now, &mut self.node, due, effects);
                 }
                 Timer::Unmute(conn) => {
@@ -393,11 +393,11 @@ impl Machine for Shard {
                 Timer::Tiered => self.with_tiered(now, effects, Tiered::on_timer),
                 Timer::Listings => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
-                    coordinators.list_on(&mut turn);
+                    coordinators.continue_listings(&mut turn);
                 }
                 Timer::Coordinator(key) => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
-                    coordinators.due(&mut turn, key);
+                    coordinators.on_timer(&mut turn, key);
                 }
                 due => self.partitions.on_due(now, &mut self.node, due, effects),
             }

@@ -8,7 +8,7 @@ use protocol::client::heartbeat::HeartbeatResponse;
 use protocol::client::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberIdentity};
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
-use crate::ask::{Client, Request, Response};
+use crate::messages::{Client, Request, Response};
 use crate::settings::Settings;
 use crate::{classic, consumer, errors, share, streams};
 
@@ -17,7 +17,7 @@ const PROTOCOLS_COUNT_MAX: usize = 1_000;
 
 /// The answer to a request that no group could grant.
 #[must_use]
-pub fn refusal(version: i16, settings: &Settings, request: &Request) -> Option<Response> {
+pub fn validation_error(version: i16, settings: &Settings, request: &Request) -> Option<Response> {
     let has_no_group = lacks_name(request);
     let invalid_group = ErrorCode::InvalidGroupId.code();
     match request {
@@ -32,7 +32,7 @@ pub fn refusal(version: i16, settings: &Settings, request: &Request) -> Option<R
             } else {
                 return None;
             };
-            Some(Response::Join(classic::refusal(version, &join.member_id, error)))
+            Some(Response::Join(classic::error_response(version, &join.member_id, error)))
         }
         Request::Sync(sync) => {
             let error_code = if names_no_protocol(version, sync) {
@@ -45,12 +45,13 @@ pub fn refusal(version: i16, settings: &Settings, request: &Request) -> Option<R
             Some(Response::Sync(SyncGroupResponse { error_code, ..SyncGroupResponse::default() }))
         }
         Request::ConsumerHeartbeat(heartbeat) => {
-            consumer::heartbeat::refusal(settings, version, heartbeat).map(Response::ConsumerHeartbeat)
+            consumer::heartbeat::validation_error(settings, version, heartbeat)
+                .map(Response::ConsumerHeartbeat)
         }
         Request::ShareHeartbeat(heartbeat) => {
-            share::heartbeat::refusal(heartbeat).map(Response::ShareHeartbeat)
+            share::heartbeat::validation_error(heartbeat).map(Response::ShareHeartbeat)
         }
-        Request::StreamsHeartbeat(heartbeat) => streams::heartbeat::refusal(heartbeat),
+        Request::StreamsHeartbeat(heartbeat) => streams::heartbeat::validation_error(heartbeat),
         _ if has_no_group => Some(errors::to_request(request, version, ErrorCode::InvalidGroupId)),
         _ => None,
     }
@@ -63,7 +64,7 @@ pub fn not_classic(client: &Client, request: &Request) -> Option<Response> {
     Some(match request {
         Request::Join(join) => {
             let error = ErrorCode::InconsistentGroupProtocol;
-            Response::Join(classic::refusal(client.version, &join.member_id, error))
+            Response::Join(classic::error_response(client.version, &join.member_id, error))
         }
         Request::Sync(_) => {
             Response::Sync(SyncGroupResponse { error_code: unknown_member, ..Default::default() })
@@ -115,7 +116,7 @@ pub fn name_members(client: &Client, leave: &mut LeaveGroupRequest<'static>) {
 
 /// The answer as that version has it: before version 3 with the code of the one member for all.
 #[must_use]
-pub fn leave_answer(
+pub fn leave_response(
     client: &Client,
     mut response: LeaveGroupResponse<'static>,
 ) -> LeaveGroupResponse<'static> {

@@ -29,8 +29,8 @@ use protocol::client::txn_offset_commit::{
 };
 use protocol::client::{share_group_describe, streams_group_describe};
 
-use crate::ask::{Request, Response};
 use crate::classic;
+use crate::messages::{Request, Response};
 use crate::streams::HeartbeatResult;
 
 /// The answer to a request that no coordinator has taken in. `version` is the request's.
@@ -38,7 +38,7 @@ use crate::streams::HeartbeatResult;
 pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response {
     let number = code.code();
     match request {
-        Request::Join(_) => Response::Join(classic::refusal(version, "", code)),
+        Request::Join(_) => Response::Join(classic::error_response(version, "", code)),
         Request::Sync(_) => Response::Sync(SyncGroupResponse { error_code: number, ..Default::default() }),
         // A member must not leave its group because the coordinator is still loading.
         Request::Heartbeat(_) if code == ErrorCode::CoordinatorLoadInProgress => {
@@ -108,16 +108,16 @@ pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response 
         Request::DeleteShareOffsets(_) => delete_share_offsets(number),
         Request::StreamsHeartbeat(_) => streams_heartbeat(number),
         Request::StreamsDescribe { group, .. } => streams_describe(group.clone().into(), number),
-        Request::Mark(_) => Response::Mark(code),
+        Request::WriteMarker(_) => Response::WriteMarker(code),
     }
 }
 
 /// An answer that has waited for a write, where that is not committed: the same request is refused.
 #[must_use]
-pub fn instead_of(response: Response, version: i16, code: ErrorCode) -> Response {
+pub fn replace_with_error(response: Response, version: i16, code: ErrorCode) -> Response {
     let number = code.code();
     match response {
-        Response::Join(_) => Response::Join(classic::refusal(version, "", code)),
+        Response::Join(_) => Response::Join(classic::error_response(version, "", code)),
         Response::Sync(_) => Response::Sync(SyncGroupResponse { error_code: number, ..Default::default() }),
         Response::Heartbeat(_) => {
             Response::Heartbeat(HeartbeatResponse { error_code: number, ..Default::default() })
@@ -175,7 +175,7 @@ pub fn instead_of(response: Response, version: i16, code: ErrorCode) -> Response
         Response::DeleteShareOffsets(_) => delete_share_offsets(number),
         Response::StreamsHeartbeat(_) => streams_heartbeat(number),
         Response::StreamsDescribe(group) => streams_describe(group.group_id, number),
-        Response::Mark(_) => Response::Mark(code),
+        Response::WriteMarker(_) => Response::WriteMarker(code),
     }
 }
 

@@ -5,7 +5,7 @@
 //! member was last heard of) begins anew with every load, as with Kafka.
 //!
 //! Here is what all kinds of groups share: who a request is for, writes and their undoing, timers. `classic/`, `consumer/`,
-//! `share/` and `streams/` know the members, `offsets.rs` what is committed, `upkeep.rs` what is done for all, `uncommitted.rs` the state before
+//! `share/` and `streams/` know the members, `offsets.rs` what is committed, `maintenance.rs` what is done for all, `uncommitted.rs` the state before
 //! each write that is in flight.
 //!
 //! Invariants:
@@ -20,15 +20,15 @@ use std::sync::Arc;
 use protocol::group::group_metadata::GroupMetadataKey;
 use protocol::{ErrorCode, Mono, Now, ProducerId, Rng};
 
-use crate::ask::{Asker, Client, Kind, Output, Request, Write, WriteId};
 use crate::events::{CLASSIC, CONSUMER, SHARE, STREAMS};
 use crate::log::LogEvent;
+use crate::maintenance::Maintenance;
+use crate::messages::{Client, Kind, Output, Request, RequestId, Write, WriteId};
 use crate::offsets::{Access, Offsets, Retention};
 use crate::record::Record;
 use crate::settings::{GroupSettings, Settings};
 use crate::topics::{Topic, Topics};
 use crate::uncommitted::Uncommitted;
-use crate::upkeep::Upkeep;
 use crate::work::{Computed, Outcome};
 use crate::{checks, classic, consumer, errors, modern, offsets, share, streams, transactional};
 
@@ -58,12 +58,12 @@ pub enum Group {
 
 /// What is held under a group's name.
 #[derive(Default, Debug)]
-pub struct Held {
+pub struct GroupEntry {
     /// None where somebody only commits offsets under that name (a *simple* group, which Kafka shows as a classic one).
     pub group: Option<Group>,
     pub offsets: Offsets,
     /// It has come out of the log, and its members are not waited for yet.
-    pub(crate) is_asleep: bool,
+    pub(crate) needs_resume: bool,
     /// Where it stands in `Groups::due`.
     pub(crate) due: Option<Mono>,
 }
@@ -115,9 +115,9 @@ pub struct RebalanceCounts {
 pub struct Groups {
     pub(crate) rng: Rng,
     /// In the order of names, so that upkeep can go on where it stopped.
-    pub(crate) held: BTreeMap<Arc<str>, Held>,
+    pub(crate) held: BTreeMap<Arc<str>, GroupEntry>,
     pub(crate) share_operations: share::state::Operations,
-    pub(crate) upkeep: Upkeep,
+    pub(crate) maintenance: Maintenance,
     /// Of the topics that groups subscribe to.
     pub(crate) topic_hashes: consumer::Hashes,
     /// The groups that open transactions have written offsets for.
@@ -145,7 +145,7 @@ impl Groups {
             rng,
             held: BTreeMap::new(),
             share_operations: share::state::Operations::default(),
-            upkeep: Upkeep::default(),
+            maintenance: Maintenance::default(),
             topic_hashes: consumer::Hashes::default(),
             transactions: BTreeMap::new(),
             due: BTreeSet::new(),
@@ -180,38 +180,38 @@ impl Groups {
     /// Everything is read: members are waited for from now on.
     pub fn loaded(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         self.is_loaded = true;
-        self.begin_upkeep(world, out);
+        self.start_maintenance(world, out);
     }
 
     /// Somebody asks.
     pub fn request(
         &mut self,
         world: &World<'_>,
-        asker: Asker,
+        request_id: RequestId,
         client: &Client,
         request: Request,
         out: &mut Vec<Output>,
     ) {
         use consumer::classic_members;
-        if let Some(refusal) = checks::refusal(client.version, world.settings, &request) {
-            out.push(Output::Answer(asker, refusal));
+        if let Some(rejection) = checks::validation_error(client.version, world.settings, &request) {
+            out.push(Output::Response(request_id, rejection));
             return;
         }
         let Some(name) = request.group().map(str::to_owned) else {
             match request {
-                Request::List(filter) => self.list(asker, &filter, out),
-                Request::Mark(marker) => self.mark(asker, marker, out),
+                Request::List(filter) => self.list(request_id, &filter, out),
+                Request::WriteMarker(marker) => self.mark(request_id, marker, out),
                 _ => unreachable!("the host asks transactions of that"),
             }
             return;
         };
-        let request = match self.share_operations.admit(&name, asker, client, request) {
+        let request = match self.share_operations.admit(&name, request_id, client, request) {
             Ok(Some(request)) => request,
             Ok(None) => return,
             Err(request) => {
                 let error =
                     errors::to_request(&request, client.version, ErrorCode::CoordinatorLoadInProgress);
-                return out.push(Output::Answer(asker, error));
+                return out.push(Output::Response(request_id, error));
             }
         };
         // An empty streams group gives way to the first classic member.
@@ -220,8 +220,8 @@ impl Groups {
             Some(Group::Streams(group)) => !matches!(request, Request::Join(_)) || !group.is_empty(),
             _ => false,
         };
-        if rejects_classic && let Some(refusal) = checks::not_classic(client, &request) {
-            out.push(Output::Answer(asker, refusal));
+        if rejects_classic && let Some(rejection) = checks::not_classic(client, &request) {
+            out.push(Output::Response(request_id, rejection));
             return;
         }
         let (was_held, first_write) = (self.held.contains_key(&*name), WriteId(self.written.0 + 1));
@@ -237,68 +237,72 @@ impl Groups {
         };
         match request {
             Request::Join(join) if is_consumer => {
-                classic_members::join(self, world, asker, client, join, out);
+                classic_members::join(self, world, request_id, client, join, out);
             }
             Request::Sync(sync) if is_consumer => {
-                classic_members::sync(self, world, asker, client, sync, out);
+                classic_members::sync(self, world, request_id, client, sync, out);
             }
             Request::Heartbeat(heartbeat) if is_consumer => {
-                classic_members::heartbeat(self, world, asker, client, heartbeat, out);
+                classic_members::heartbeat(self, world, request_id, client, heartbeat, out);
             }
             Request::Leave(mut leave) => {
                 checks::name_members(client, &mut leave);
                 if is_consumer {
-                    classic_members::leave(self, world, asker, client, leave, out);
+                    classic_members::leave(self, world, request_id, client, leave, out);
                 } else {
-                    classic::leave(self, world, asker, client, &leave, out);
+                    classic::leave(self, world, request_id, client, &leave, out);
                 }
             }
-            Request::Join(join) => classic::join(self, world, asker, client, join, out),
-            Request::Sync(sync) => classic::sync(self, world, asker, sync, out),
-            Request::Heartbeat(heartbeat) => classic::heartbeat(self, world, asker, &heartbeat, out),
-            Request::Commit(commit) => offsets::commit(self, world, asker, client, commit, out),
+            Request::Join(join) => classic::join(self, world, request_id, client, join, out),
+            Request::Sync(sync) => classic::sync(self, world, request_id, sync, out),
+            Request::Heartbeat(heartbeat) => classic::heartbeat(self, world, request_id, &heartbeat, out),
+            Request::Commit(commit) => offsets::commit(self, world, request_id, client, commit, out),
             Request::Fetch { group, .. } if reads_committed => {
-                offsets::fetch_committed(self, world, asker, &group, out);
+                offsets::fetch_committed(self, world, request_id, &group, out);
             }
             Request::Fetch { group, require_stable } => {
-                offsets::fetch(self, world, asker, &group, require_stable, out);
+                offsets::fetch(self, world, request_id, &group, require_stable, out);
             }
-            Request::DeleteOffsets(delete) => offsets::delete(self, asker, &delete, out),
-            Request::Describe(_) => self.describe(asker, client, &name, out),
+            Request::DeleteOffsets(delete) => offsets::delete(self, request_id, &delete, out),
+            Request::Describe(_) => self.describe(request_id, client, &name, out),
             Request::Delete(_) => match self.group(&name) {
                 Some(Group::Share(group)) if group.is_empty() => {
-                    share::state::delete_group(self, world, asker, &name, out)
+                    share::state::delete_group(self, world, request_id, &name, out)
                 }
-                _ => self.delete(asker, &name, out),
+                _ => self.delete(request_id, &name, out),
             },
             Request::ShareHeartbeat(heartbeat) => {
                 let response = share::heartbeat::heartbeat(self, world, client, &heartbeat, out);
-                out.push(Output::Answer(asker, response));
+                out.push(Output::Response(request_id, response));
             }
-            Request::ShareDescribe(_) => out.push(Output::Answer(asker, share::describe(self, world, &name))),
+            Request::ShareDescribe(_) => {
+                out.push(Output::Response(request_id, share::describe(self, world, &name)))
+            }
             Request::SharePartitions(_) => {
-                out.push(Output::Answer(asker, share::list_partitions(self, world, &name)))
+                out.push(Output::Response(request_id, share::list_partitions(self, world, &name)))
             }
-            Request::AlterShareOffsets(alter) => share::state::alter_offsets(self, world, asker, &alter, out),
+            Request::AlterShareOffsets(alter) => {
+                share::state::alter_offsets(self, world, request_id, &alter, out)
+            }
             Request::DeleteShareOffsets(delete) => {
-                share::state::delete_offsets(self, world, asker, &delete, out)
+                share::state::delete_offsets(self, world, request_id, &delete, out)
             }
             Request::StreamsHeartbeat(heartbeat) => {
                 let response = streams::heartbeat::heartbeat(self, world, client, &heartbeat, out);
-                out.push(Output::Answer(asker, response));
+                out.push(Output::Response(request_id, response));
             }
             Request::StreamsDescribe { wants_topology_description, .. } => {
                 let response = streams::describe::describe(self, world, &name, wants_topology_description);
-                out.push(Output::Answer(asker, response));
+                out.push(Output::Response(request_id, response));
             }
             Request::ConsumerHeartbeat(heartbeat) => {
-                consumer::heartbeat(self, world, asker, client, heartbeat, out);
+                consumer::heartbeat(self, world, request_id, client, heartbeat, out);
             }
-            Request::ConsumerDescribe(_) => consumer::describe(self, world, asker, &name, out),
+            Request::ConsumerDescribe(_) => consumer::describe(self, world, request_id, &name, out),
             Request::CommitInTransaction(commit) => {
-                transactional::commit(self, world, asker, client, commit, out);
+                transactional::commit(self, world, request_id, client, commit, out);
             }
-            Request::List(_) | Request::Mark(_) => unreachable!("they name no group"),
+            Request::List(_) | Request::WriteMarker(_) => unreachable!("they name no group"),
         }
         if !was_held {
             self.uncommitted.mark_created(first_write, &name);
@@ -314,7 +318,7 @@ impl Groups {
     /// This write and all behind it are not in the log and never will be. The host refuses those who wait for them.
     ///
     /// Gives back the requests that waited for the assignor or the share coordinator and depend on these writes: the host rejects them too.
-    pub fn taken_back(&mut self, world: &World<'_>, from: WriteId, out: &mut Vec<Output>) -> Vec<Asker> {
+    pub fn on_rollback(&mut self, world: &World<'_>, from: WriteId, out: &mut Vec<Output>) -> Vec<RequestId> {
         let mut touched = BTreeMap::<Arc<str>, Rollback>::new();
         while let Some(undo) = self.uncommitted.pop_from(from) {
             for before in undo.into_iter().rev() {
@@ -329,12 +333,12 @@ impl Groups {
                         classic::resume(self, world, &name, out);
                     }
                     if rollback.has_lost_assignment {
-                        classic::taken_back(self, world, &name, out);
+                        classic::on_rollback(self, world, &name, out);
                     }
                 }
                 Some(Group::Consumer(group)) if rollback.has_new_members => {
-                    group.is_no_classic |= rollback.was_classic;
-                    consumer::taken_back(self, world, &name, from);
+                    group.has_failed_downgrade |= rollback.was_classic;
+                    consumer::on_rollback(self, world, &name, from);
                 }
                 Some(Group::Share(group)) if rollback.has_new_members => {
                     group.roll_back(from);
@@ -349,7 +353,7 @@ impl Groups {
             }
             self.rearm(&name);
         }
-        let mut rejected = self.deferred.take_back(from);
+        let mut rejected = self.deferred.roll_back(from);
         rejected.extend(self.share_operations.roll_back(from));
         rejected
     }
@@ -359,7 +363,7 @@ impl Groups {
             rollback.has_new_members = true;
             // A classic group that is here now came after this write, and is about to be replaced.
             if let Some(Group::Classic(group)) = self.group_mut(before.group()) {
-                group.refuse_waiting(ErrorCode::CoordinatorNotAvailable, out);
+                group.reject_waiting(ErrorCode::CoordinatorNotAvailable, out);
                 (rollback.was_classic, rollback.has_lost_assignment) = (true, false);
             }
         }
@@ -379,7 +383,7 @@ impl Groups {
     }
 
     /// Topics are gone: what was committed of them goes too.
-    pub fn topics_deleted(&mut self, world: &World<'_>, topics: &[Topic], out: &mut Vec<Output>) {
+    pub fn on_topics_deleted(&mut self, world: &World<'_>, topics: &[Topic], out: &mut Vec<Output>) {
         self.forget_topics(world, topics, out);
     }
 
@@ -399,7 +403,7 @@ impl Groups {
             }
         }
         self.write(Vec::new(), out);
-        if let Some(waiting) = waiting.and_then(|asker| self.deferred.remove(&name, asker)) {
+        if let Some(waiting) = waiting.and_then(|request_id| self.deferred.remove(&name, request_id)) {
             consumer::heartbeat::proceed(self, world, &name, waiting, out);
         }
         self.rearm(&name);
@@ -410,8 +414,8 @@ impl Groups {
     pub fn tick(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
         let due = self.due.first().filter(|(at, _)| *at <= world.now.mono);
         let Some((_, name)) = due.cloned() else {
-            if self.upkeep.deadline() <= world.now.mono {
-                self.keep_up(world, out);
+            if self.maintenance.deadline() <= world.now.mono {
+                self.run_maintenance(world, out);
             }
             return false;
         };
@@ -437,11 +441,11 @@ impl Groups {
     /// When something is due next. A time that has passed means: as soon as others have had their turn.
     #[must_use]
     pub fn deadline(&self) -> Mono {
-        self.due.first().map_or(Mono::NEVER, |(at, _)| *at).min(self.upkeep.deadline())
+        self.due.first().map_or(Mono::NEVER, |(at, _)| *at).min(self.maintenance.deadline())
     }
 }
 
-/// For the types of groups, `offsets.rs` and `upkeep.rs`.
+/// For the types of groups, `offsets.rs` and `maintenance.rs`.
 impl Groups {
     /// The members under that name.
     pub(crate) fn group(&self, name: &str) -> Option<&Group> {
@@ -482,12 +486,12 @@ impl Groups {
         }
         if !self.put.is_empty() {
             let (records, undo) = std::mem::take(&mut self.put).into_iter().unzip();
-            self.put_out(Kind::Plain, records, undo, out);
+            self.emit_write(Kind::Plain, records, undo, out);
         }
         out.extend(self.events.drain(..).map(Output::Log));
     }
 
-    pub(crate) fn put_out(
+    pub(crate) fn emit_write(
         &mut self,
         kind: Kind,
         records: Vec<Record>,
@@ -500,7 +504,7 @@ impl Groups {
     }
 
     /// Writes tombstones that need not stand or fall together, in batches that the topic takes.
-    pub(crate) fn write_apart(&mut self, records: Vec<Record>, out: &mut Vec<Output>) {
+    pub(crate) fn write_in_chunks(&mut self, records: Vec<Record>, out: &mut Vec<Output>) {
         let (mut batch, mut size) = (Vec::new(), 0);
         for record in records {
             // The rest of a key is a topic's or a member's name and a few numbers.
@@ -534,7 +538,7 @@ impl Groups {
             if record.is_tombstone() {
                 return Before::Record(record);
             }
-            let held = Held { is_asleep: !self.is_loaded, ..Held::default() };
+            let held = GroupEntry { needs_resume: !self.is_loaded, ..GroupEntry::default() };
             self.held.insert(Arc::from(record.group()), held);
         }
         let held = self.held.get_mut(record.group()).expect("it was put there if it was missing");
@@ -576,7 +580,7 @@ impl Groups {
     /// Waits for the members of a group from now on, if it has come out of the log and nobody has done so.
     pub(crate) fn wake(&mut self, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
         let Some(held) = self.held.get_mut(name) else { return };
-        if !std::mem::take(&mut held.is_asleep) {
+        if !std::mem::take(&mut held.needs_resume) {
             return;
         }
         match held.group {
@@ -613,7 +617,7 @@ impl Groups {
     }
 }
 
-impl Held {
+impl GroupEntry {
     /// Whether somebody may do that with the offsets.
     pub(crate) fn check_offsets(&self, access: &Access<'_>) -> Result<(), ErrorCode> {
         match &self.group {

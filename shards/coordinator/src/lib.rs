@@ -5,7 +5,8 @@
 //! what became of that, and loads them by replay.
 //! [`ShareStates`] is the same for a partition of `__share_group_state`.
 
-pub mod ask;
+#![forbid(unsafe_code)]
+
 pub mod checks;
 pub mod classic;
 pub mod consumer;
@@ -13,6 +14,8 @@ pub mod errors;
 mod events;
 pub mod groups;
 pub mod log;
+mod maintenance;
+pub mod messages;
 mod modern;
 pub mod offsets;
 mod open_offsets;
@@ -29,11 +32,10 @@ pub mod topics;
 mod transactional;
 pub mod transactions;
 mod uncommitted;
-mod upkeep;
 pub mod work;
 
-pub use ask::{Asker, Output, Request, Response, WriteId};
 pub use groups::Groups;
+pub use messages::{Output, Request, RequestId, Response, WriteId};
 pub use overview::{GROUPS_SLICE, GroupFilter, Listing};
 pub use record::Record;
 pub use share_state::ShareStates;

@@ -5,7 +5,7 @@
 
 use std::fmt::Display;
 
-use crate::ask::Output;
+use crate::messages::Output;
 
 /// Longer values are truncated. Clients choose most of them, and an id may have 32,767 bytes.
 const VALUE_SIZE_MAX: usize = 512;

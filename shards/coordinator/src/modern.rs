@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use protocol::{ErrorCode, Mono, Timestamp};
 
-use crate::ask::WriteId;
 use crate::groups::{Group, Groups};
+use crate::messages::WriteId;
 use crate::record::Record;
 use crate::timers::Timers;
 
@@ -25,7 +25,7 @@ pub const AWAY: i32 = -2;
 
 /// Why a request is rejected, in Kafka's words where it has some.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Refusal {
+pub struct Rejection {
     pub error: ErrorCode,
     pub message: Option<String>,
 }
@@ -58,7 +58,7 @@ pub struct Assigning {
 /// A compacted log may hold any of the three without the others. Only an id with metadata is a member.
 #[derive(Clone, Debug)]
 pub struct Roster<A, C, T> {
-    pub(crate) abouts: BTreeMap<String, Arc<A>>,
+    pub(crate) infos: BTreeMap<String, Arc<A>>,
     pub(crate) currents: BTreeMap<String, Arc<C>>,
     pub(crate) targets: BTreeMap<String, Arc<T>>,
     /// The epoch of the target, and when it was computed in milliseconds since 1970; 0 if the next may follow at once.
@@ -89,7 +89,7 @@ pub trait Recorded: Clone + Default {
     fn is_gone(&self) -> bool;
 }
 
-impl Refusal {
+impl Rejection {
     pub(crate) fn new(error: ErrorCode, message: String) -> Self {
         Self { error, message: Some(message) }
     }
@@ -146,7 +146,7 @@ impl Refusal {
 impl<A, C, T> Default for Roster<A, C, T> {
     fn default() -> Self {
         Self {
-            abouts: BTreeMap::new(),
+            infos: BTreeMap::new(),
             currents: BTreeMap::new(),
             targets: BTreeMap::new(),
             assignment: None,
@@ -176,23 +176,23 @@ impl<A, C, T> Roster<A, C, T> {
     /// Every id that has a record: the members, and what a log may have left of others.
     #[must_use]
     pub fn ids(&self) -> BTreeSet<String> {
-        self.abouts.keys().chain(self.currents.keys()).chain(self.targets.keys()).cloned().collect()
+        self.infos.keys().chain(self.currents.keys()).chain(self.targets.keys()).cloned().collect()
     }
 
     /// Whether the id has any record.
     #[must_use]
     pub fn knows(&self, id: &str) -> bool {
-        self.abouts.contains_key(id) || self.currents.contains_key(id) || self.targets.contains_key(id)
+        self.infos.contains_key(id) || self.currents.contains_key(id) || self.targets.contains_key(id)
     }
 
     #[must_use]
     pub fn members(&self) -> &BTreeMap<String, Arc<A>> {
-        &self.abouts
+        &self.infos
     }
 
     #[must_use]
     pub fn member(&self, id: &str) -> Option<&Arc<A>> {
-        self.abouts.get(id)
+        self.infos.get(id)
     }
 
     #[must_use]
@@ -208,7 +208,7 @@ impl<A, C, T> Roster<A, C, T> {
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.abouts.is_empty()
+        self.infos.is_empty()
     }
 
     #[must_use]
@@ -218,7 +218,7 @@ impl<A, C, T> Roster<A, C, T> {
 
     pub(crate) fn has_records(&self) -> bool {
         self.assignment.is_some()
-            || !(self.abouts.is_empty() && self.currents.is_empty() && self.targets.is_empty())
+            || !(self.infos.is_empty() && self.currents.is_empty() && self.targets.is_empty())
     }
 
     /// Notes that a member's instance id has changed.
@@ -232,12 +232,12 @@ impl<A, C, T> Roster<A, C, T> {
     }
 
     /// Whether a static member is the one that has its instance id.
-    pub(crate) fn check_instance(&self, instance: &str, id: &str) -> Result<(), Refusal> {
+    pub(crate) fn check_instance(&self, instance: &str, id: &str) -> Result<(), Rejection> {
         match self.static_member(instance) {
             None => {
-                Err(Refusal::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown.")))
+                Err(Rejection::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown.")))
             }
-            Some(owner) if owner != id => Err(Refusal::new(
+            Some(owner) if owner != id => Err(Rejection::new(
                 ErrorCode::FencedInstanceId,
                 format!("Static member {id} with instance id {instance} was fenced by member {owner}."),
             )),
@@ -251,7 +251,7 @@ impl<A, C, T> Roster<A, C, T> {
     }
 
     /// The member that gets a target which a job has computed for `id`: that one, or the static member that has replaced it.
-    pub(crate) fn heir(&self, id: String, instance: Option<&str>) -> Option<String> {
+    pub(crate) fn successor(&self, id: String, instance: Option<&str>) -> Option<String> {
         if self.member(&id).is_some() { Some(id) } else { self.static_member(instance?).map(str::to_owned) }
     }
 
@@ -282,8 +282,8 @@ impl<A, C, T> Roster<A, C, T> {
         revocation_ms: impl Fn(&A, &C) -> Option<i32>,
     ) {
         for id in self.ids() {
-            let member = self.abouts.get(&id).zip(self.currents.get(&id));
-            let revocation_ms = member.and_then(|(about, current)| revocation_ms(about, current));
+            let member = self.infos.get(&id).zip(self.currents.get(&id));
+            let revocation_ms = member.and_then(|(info, current)| revocation_ms(info, current));
             for (due, timeout_ms) in
                 [(Due::Session(id.clone()), Some(session_timeout_ms)), (Due::Revocation(id), revocation_ms)]
             {
@@ -374,12 +374,12 @@ pub fn replace<V>(entries: &mut BTreeMap<String, Arc<V>>, id: &str, value: Optio
 }
 
 /// Whether a group of that type has room for the member.
-pub fn check_room(kind: &str, members_count: usize, is_known: bool, max: i32) -> Result<(), Refusal> {
+pub fn check_capacity(kind: &str, members_count: usize, is_known: bool, max: i32) -> Result<(), Rejection> {
     if is_known || members_count < usize::try_from(max).unwrap_or(0) {
         return Ok(());
     }
     let message = format!("The {kind} group has reached its maximum capacity of {max} members.");
-    Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message))
+    Err(Rejection::new(ErrorCode::GroupMaxSizeReached, message))
 }
 
 /// Whether Java's `trim` leaves nothing.

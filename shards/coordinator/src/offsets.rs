@@ -21,9 +21,9 @@ use protocol::client::offset_fetch::{
 use protocol::group::offset_commit::{OffsetCommitKey, OffsetCommitValue};
 use protocol::{ErrorCode, ProducerId, Timestamp, Uuid};
 
-use crate::ask::{Asker, Client, Output, Response};
 use crate::events;
 use crate::groups::{self, Group, Groups, World};
+use crate::messages::{Client, Output, RequestId, Response};
 use crate::open_offsets::{OpenOffsets, Undo};
 use crate::record::Record;
 
@@ -58,8 +58,8 @@ impl Access<'_> {
     /// Whether it is a commit that a consumer or streams group takes from a client that is no member.
     pub(crate) fn needs_no_member(&self, is_group_empty: bool) -> bool {
         let Self::Commit { member, instance, epoch, is_transactional, .. } = *self else { return false };
-        let is_stranger = epoch == -1 && member.is_empty() && instance.is_none();
-        epoch < 0 && is_group_empty || is_transactional && is_stranger
+        let is_non_member = epoch == -1 && member.is_empty() && instance.is_none();
+        epoch < 0 && is_group_empty || is_transactional && is_non_member
     }
 }
 
@@ -251,7 +251,7 @@ fn tombstone(group: &str, topic: &str, partition: i32) -> Record {
 pub fn commit(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     client: &Client,
     request: OffsetCommitRequest<'static>,
     out: &mut Vec<Output>,
@@ -262,10 +262,10 @@ pub fn commit(
             let response = OffsetCommitResponse { topics, ..OffsetCommitResponse::default() };
             (offsets.into_iter().map(record).collect(), response)
         }
-        Err(error) => (Vec::new(), refusal(&request, error)),
+        Err(error) => (Vec::new(), error_response(&request, error)),
     };
     groups.write(records, out);
-    out.push(Output::Answer(asker, Response::Commit(response)));
+    out.push(Output::Response(request_id, Response::Commit(response)));
 }
 
 /// What a commit writes, and what is answered when that is committed. One partition of somebody who may not have it refuses them all.
@@ -310,7 +310,7 @@ pub(crate) fn plan_commit(
     let expire_timestamp =
         if request.retention_time_ms == -1 { -1 } else { now.wrapping_add(request.retention_time_ms) };
     let mut offsets = Vec::new();
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for topic in &request.topics {
         // The topic can be re-created while a commit waits. The late commit must not replace an offset of the new topic.
         let is_replaced = !topic.topic_id.is_zero()
@@ -358,13 +358,13 @@ pub(crate) fn plan_commit(
             };
             offsets.push((key, value));
         }
-        answers.push(OffsetCommitResponseTopic {
+        responses.push(OffsetCommitResponseTopic {
             name: topic.name.clone(),
             topic_id: topic.topic_id,
             partitions,
         });
     }
-    Ok((offsets, answers))
+    Ok((offsets, responses))
 }
 
 /// Every record repeats the names of group and topic. What no batch could hold is refused as the log would, before it is made.
@@ -381,7 +381,10 @@ fn is_longer(text: &str, max: i32) -> bool {
 
 /// The answer to a commit that is refused as a whole.
 #[must_use]
-pub fn refusal(request: &OffsetCommitRequest<'static>, error: ErrorCode) -> OffsetCommitResponse<'static> {
+pub fn error_response(
+    request: &OffsetCommitRequest<'static>,
+    error: ErrorCode,
+) -> OffsetCommitResponse<'static> {
     let topics = request.topics.iter().map(|topic| OffsetCommitResponseTopic {
         name: topic.name.clone(),
         topic_id: topic.topic_id,
@@ -434,7 +437,7 @@ fn fetched(
 pub fn fetch_committed(
     groups: &Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     request: &OffsetFetchRequestGroup<'static>,
     out: &mut Vec<Output>,
 ) {
@@ -446,7 +449,7 @@ pub fn fetch_committed(
         }
     }
     if values.is_empty() {
-        return fetch(groups, world, asker, request, false, out);
+        return fetch(groups, world, request_id, request, false, out);
     }
     let offsets = groups.held.get(&*request.group_id).map(|held| &held.offsets);
     let mut topics = Vec::<OffsetFetchResponseTopics<'static>>::new();
@@ -481,14 +484,14 @@ pub fn fetch_committed(
     }
     let group_id = request.group_id.clone();
     let response = OffsetFetchResponseGroup { group_id, topics, ..OffsetFetchResponseGroup::default() };
-    out.push(Output::Answer(asker, Response::Fetch(response)));
+    out.push(Output::Response(request_id, Response::Fetch(response)));
 }
 
 /// OffsetFetch, of one group. One that is not there has committed nothing.
 pub fn fetch(
     groups: &Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     request: &OffsetFetchRequestGroup<'static>,
     require_stable: bool,
     out: &mut Vec<Output>,
@@ -524,7 +527,7 @@ pub fn fetch(
             }));
         }
     }
-    out.push(Output::Answer(asker, Response::Fetch(response)));
+    out.push(Output::Response(request_id, Response::Fetch(response)));
 }
 
 /// One topic in the response to an OffsetFetch of all topics; none if all of its offsets belong to a deleted topic.
@@ -544,7 +547,7 @@ fn whole_topic<'a>(
 /// OffsetDelete. Offsets of topics that members want stay.
 pub fn delete(
     groups: &mut Groups,
-    asker: Asker,
+    request_id: RequestId,
     request: &OffsetDeleteRequest<'static>,
     out: &mut Vec<Output>,
 ) {
@@ -575,5 +578,5 @@ pub fn delete(
     let event = events::offsets_deleted(&request.group_id, "OffsetDelete request", &records);
     groups.write(records, out);
     out.extend(event.map(Output::Log));
-    out.push(Output::Answer(asker, Response::DeleteOffsets(response)));
+    out.push(Output::Response(request_id, Response::DeleteOffsets(response)));
 }

@@ -10,10 +10,10 @@ use protocol::client::delete_groups::DeletableGroupResult;
 use protocol::client::describe_groups::DescribedGroup;
 use protocol::client::list_groups::{ListGroupsResponse, ListedGroup};
 
-use crate::ask::{Asker, Client, Output, Response};
 use crate::classic;
 use crate::events::{self, CLASSIC, CONSUMER, SHARE, STREAMS};
 use crate::groups::Groups;
+use crate::messages::{Client, Output, RequestId, Response};
 use crate::offsets::Access;
 use crate::order::slot;
 use crate::uncommitted::Committed;
@@ -22,7 +22,7 @@ use crate::uncommitted::Committed;
 pub const GROUPS_SLICE: usize = 4_000;
 const GROUP_AS_OFFSETS_COUNT: usize = 20;
 
-/// All that [`Held::state`](crate::groups::Held::state) names.
+/// All that [`GroupEntry::state`](crate::groups::Held::state) names.
 const TYPES: [&str; 4] = [CLASSIC, CONSUMER, SHARE, STREAMS];
 const STATES: [&str; 7] =
     ["Empty", "PreparingRebalance", "CompletingRebalance", "NotReady", "Assigning", "Reconciling", "Stable"];
@@ -76,11 +76,11 @@ fn named<'a>(
 
 impl Groups {
     /// Shows every group behind one, in the order of their names: its kind, its state, and how many offsets it has committed. Stops when
-    /// `room` is used up, and says then how far it has come.
+    /// `capacity` is used up, and says then how far it has come.
     pub fn count(
         &self,
         after: Option<Arc<str>>,
-        room: &mut usize,
+        capacity: &mut usize,
         mut see: impl FnMut(&'static str, &'static str, usize),
     ) -> Option<Arc<str>> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
@@ -88,8 +88,8 @@ impl Groups {
             let offsets = held.offsets.len();
             let (kind, state) = held.state();
             see(kind, state, offsets);
-            *room = room.saturating_sub(offsets + GROUP_AS_OFFSETS_COUNT);
-            if *room == 0 {
+            *capacity = capacity.saturating_sub(offsets + GROUP_AS_OFFSETS_COUNT);
+            if *capacity == 0 {
                 return Some(Arc::clone(name));
             }
         }
@@ -97,7 +97,7 @@ impl Groups {
     }
 
     /// DescribeGroups, of one group. It knows only classic groups; clients learn that from version 6 on (KIP-1043).
-    pub(crate) fn describe(&self, asker: Asker, client: &Client, name: &str, out: &mut Vec<Output>) {
+    pub(crate) fn describe(&self, request_id: RequestId, client: &Client, name: &str, out: &mut Vec<Output>) {
         let held = self.committed_group(name);
         let mut group = match &held {
             Some(Committed::Classic(group)) => group.describe(),
@@ -113,11 +113,11 @@ impl Groups {
             }
         };
         group.group_id = name.to_owned().into();
-        out.push(Output::Answer(asker, Response::Describe(group)));
+        out.push(Output::Response(request_id, Response::Describe(group)));
     }
 
     /// DeleteGroups, of one group.
-    pub(crate) fn delete(&mut self, asker: Asker, name: &str, out: &mut Vec<Output>) {
+    pub(crate) fn delete(&mut self, request_id: RequestId, name: &str, out: &mut Vec<Output>) {
         let held = self.held.get(name).ok_or(ErrorCode::GroupIdNotFound);
         let checked = held.and_then(|held| held.check_offsets(&Access::DeleteGroup).map(|()| held));
         let error = checked.err().unwrap_or(ErrorCode::None);
@@ -125,7 +125,7 @@ impl Groups {
             let mut records = held.offsets.tombstones(name, |_, _, _| true);
             let event = events::group_deleted(name, records.len());
             records.extend(held.tombstones(name));
-            self.write_apart(records, out);
+            self.write_in_chunks(records, out);
             out.push(event.into());
         }
         let result = DeletableGroupResult {
@@ -133,7 +133,7 @@ impl Groups {
             error_code: error.code(),
             error_message: None,
         };
-        out.push(Output::Answer(asker, Response::Delete(result)));
+        out.push(Output::Response(request_id, Response::Delete(result)));
     }
 
     /// How many groups a list goes over.
@@ -143,10 +143,10 @@ impl Groups {
     }
 
     /// ListGroups, in one slice.
-    pub(crate) fn list(&self, asker: Asker, filter: &GroupFilter, out: &mut Vec<Output>) {
+    pub(crate) fn list(&self, request_id: RequestId, filter: &GroupFilter, out: &mut Vec<Output>) {
         let mut listing = Listing::default();
         self.list_slice(filter, &mut listing, usize::MAX);
-        out.push(Output::Answer(asker, Response::List(listing.into_response())));
+        out.push(Output::Response(request_id, Response::List(listing.into_response())));
     }
 
     /// Adds the next groups to a ListGroups response, as of the high watermark. Returns how many it has looked at: fewer than
@@ -208,7 +208,7 @@ mod tests {
 
     /// Every partition gets it.
     #[test]
-    fn a_filter_keeps_of_a_million_names_those_that_groups_can_have() {
+    fn list_groups_filter_keeps_only_known_states_and_types() {
         let states = ["", " stable ", "STABLE", "no such"].repeat(250_000);
         let filter = GroupFilter::new(&states, &["Consumer"]);
         assert_eq!(filter, GroupFilter { states: Some(vec!["Stable"]), types: Some(vec!["consumer"]) });

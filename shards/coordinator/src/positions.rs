@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use protocol::Uuid;
 
-use crate::groups::{Group, Groups, Held};
+use crate::groups::{Group, GroupEntry, Groups};
 
 /// The cost of a group or a topic, in offsets.
 const NAME_COST: usize = 10;
@@ -94,7 +94,7 @@ impl Groups {
 }
 
 /// The first topic from `bound` on with a commit or a subscriber, and whether it has a subscriber.
-fn next_topic<'a>(held: &'a Held, bound: Bound<&str>) -> Option<(&'a str, bool)> {
+fn next_topic<'a>(held: &'a GroupEntry, bound: Bound<&str>) -> Option<(&'a str, bool)> {
     let range = (bound, Bound::Unbounded);
     let committed = held.offsets.topics.range::<str, _>(range).next().map(|(topic, _)| topic);
     let subscribed = match &held.group {

@@ -15,27 +15,27 @@ pub struct Timers<K> {
 
 impl<K: Ord + Clone> Timers<K> {
     /// Lets it be due at that time, and no longer at another.
-    pub fn set(&mut self, what: K, at: Mono) {
-        if let Some(before) = self.at.insert(what.clone(), at) {
+    pub fn set(&mut self, key: K, at: Mono) {
+        if let Some(before) = self.at.insert(key.clone(), at) {
             if before == at {
                 return;
             }
-            self.order.remove(&(before, what.clone()));
+            self.order.remove(&(before, key.clone()));
         }
-        self.order.insert((at, what));
+        self.order.insert((at, key));
     }
 
     /// It is no longer due.
-    pub fn cancel(&mut self, what: &K) {
-        if let Some(at) = self.at.remove(what) {
-            self.order.remove(&(at, what.clone()));
+    pub fn cancel(&mut self, key: &K) {
+        if let Some(at) = self.at.remove(key) {
+            self.order.remove(&(at, key.clone()));
         }
     }
 
     /// When it is due.
     #[must_use]
-    pub fn get(&self, what: &K) -> Option<Mono> {
-        self.at.get(what).copied()
+    pub fn get(&self, key: &K) -> Option<Mono> {
+        self.at.get(key).copied()
     }
 
     /// When the first of them is due; never, if there is none.
@@ -49,9 +49,9 @@ impl<K: Ord + Clone> Timers<K> {
         if self.deadline() > now {
             return None;
         }
-        let (_, what) = self.order.pop_first()?;
-        self.at.remove(&what);
-        Some(what)
+        let (_, key) = self.order.pop_first()?;
+        self.at.remove(&key);
+        Some(key)
     }
 }
 

@@ -15,8 +15,8 @@ use protocol::client::txn_offset_commit::{
 use protocol::group::offset_commit::{OffsetCommitKey, OffsetCommitValue};
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
-use crate::ask::{Asker, Client, Kind, Marker, Output, Response};
-use crate::groups::{Before, Groups, Held, World};
+use crate::groups::{Before, GroupEntry, Groups, World};
+use crate::messages::{Client, Kind, Marker, Output, RequestId, Response};
 use crate::offsets;
 use crate::record::Record;
 
@@ -24,7 +24,7 @@ use crate::record::Record;
 pub fn commit(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     client: &Client,
     request: TxnOffsetCommitRequest<'static>,
     out: &mut Vec<Output>,
@@ -35,10 +35,10 @@ pub fn commit(
     let (offsets, topics) = planned.unwrap_or_else(|error| {
         let is_new = error == ErrorCode::StaleMemberEpoch && client.version < 6;
         let error = if is_new { ErrorCode::IllegalGeneration } else { error };
-        (Vec::new(), offsets::refusal(&commit, error).topics)
+        (Vec::new(), offsets::error_response(&commit, error).topics)
     });
     groups.write_in_transaction(world, producer, offsets, out);
-    out.push(Output::Answer(asker, Response::CommitInTransaction(of_transaction(topics))));
+    out.push(Output::Response(request_id, Response::CommitInTransaction(of_transaction(topics))));
 }
 
 /// What a commit is answered, in the shape of one that belongs to a transaction.
@@ -101,13 +101,13 @@ impl Groups {
         // too; without a tombstone it would outlive an abort.
         let replaced = offsets.iter().filter(|(key, value)| self.has_only_deleted_offsets(world, key, value));
         let tombstones = replaced.map(|(key, _)| Record::OffsetCommit(key.clone(), None)).collect();
-        self.write_apart(tombstones, out);
+        self.write_in_chunks(tombstones, out);
         let (mut records, mut undo) = (Vec::new(), Vec::new());
         for (key, value) in offsets {
             records.push(Record::OffsetCommit(key.clone(), Some(value.clone())));
             undo.push(Before::Offset(self.apply_in_transaction(producer, key, value)));
         }
-        self.put_out(Kind::OfTransaction(producer, epoch), records, undo, out);
+        self.emit_write(Kind::Transactional(producer, epoch), records, undo, out);
     }
 
     /// Whether a partition has offsets, and all of them belong to deleted topics. `new` is an offset of the current topic.
@@ -119,19 +119,20 @@ impl Groups {
     ) -> bool {
         let is_deleted = |old: &OffsetCommitValue<'static>| {
             let has_ids = !old.topic_id.is_zero() && !new.topic_id.is_zero();
-            has_ids && old.topic_id != new.topic_id || self.upkeep.is_being_deleted(world, &key.topic, old)
+            has_ids && old.topic_id != new.topic_id
+                || self.maintenance.is_being_deleted(world, &key.topic, old)
         };
         let held = self.held.get(&*key.group);
         held.is_some_and(|held| held.offsets.has_only(&key.topic, key.partition, is_deleted))
     }
 
     /// A transaction has ended: what it has committed holds, or goes.
-    pub(crate) fn mark(&mut self, asker: Asker, marker: Marker, out: &mut Vec<Output>) {
+    pub(crate) fn mark(&mut self, request_id: RequestId, marker: Marker, out: &mut Vec<Output>) {
         self.write(Vec::new(), out);
         let before = self.apply_end(marker.producer_id, marker.is_committed);
         let undo = before.into_iter().map(Before::Offset).collect();
-        self.put_out(Kind::Marker(marker), Vec::new(), undo, out);
-        out.push(Output::Answer(asker, Response::Mark(ErrorCode::None)));
+        self.emit_write(Kind::Marker(marker), Vec::new(), undo, out);
+        out.push(Output::Response(request_id, Response::WriteMarker(ErrorCode::None)));
     }
 
     pub(crate) fn apply_in_transaction(
@@ -147,7 +148,7 @@ impl Groups {
         let held = self
             .held
             .entry(name.clone())
-            .or_insert_with(|| Held { is_asleep: !self.is_loaded, ..Held::default() });
+            .or_insert_with(|| GroupEntry { needs_resume: !self.is_loaded, ..GroupEntry::default() });
         self.transactions.entry(producer).or_default().insert(name);
         held.offsets.apply_open(producer, key, value)
     }

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use crate::ask::WriteId;
 use crate::groups::{Before, Group, Groups};
+use crate::messages::WriteId;
 use crate::modern::Recorded;
 use crate::record::Record;
 use crate::{classic, consumer, share, streams};

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use protocol::group::consumer_group_regular_expression::ConsumerGroupRegularExpressionValue;
 
-use crate::ask::Asker;
 use crate::consumer::assignor::{Assignor, Partitions, Spec, Subscriber};
 use crate::consumer::expression::Expression;
+use crate::messages::RequestId;
 use crate::streams::tasks::Tasks;
 use crate::topics::Names;
 use crate::{share, streams};
@@ -25,7 +25,7 @@ pub struct Work {
     pub group: String,
     pub task: Task,
     /// Who is answered when it is done.
-    pub waiting: Option<Asker>,
+    pub waiting: Option<RequestId>,
 }
 
 /// What is to be computed.
@@ -54,7 +54,7 @@ pub struct Computed {
     /// The group that it is for.
     pub group: String,
     pub outcome: Outcome,
-    pub waiting: Option<Asker>,
+    pub waiting: Option<RequestId>,
 }
 
 /// The outcome of the task of the same name.

@@ -114,7 +114,7 @@ const NOT_AVAILABLE: (ErrorCode, &str) =
 
 /// The leader of the partition that a group or a transactional id belongs to. Where there is no such topic yet, it is made.
 fn place(cx: &mut Cx<'_>, topic: &str, name: &str) -> Option<Place> {
-    let Some(key) = coordinators::place_of(cx.node, topic, name) else {
+    let Some(key) = coordinators::coordinator_partition(cx.node, topic, name) else {
         cx.auto_create.ask(cx.node, None, &mut [topic], cx.effects);
         return None;
     };

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use coordinator::ask::Client;
+use coordinator::messages::Client;
 use coordinator::share_state::{Operation, PartitionState, Request, Response, SharePartitionKey, StateBatch};
 use coordinator::state_batches;
 use protocol::client::delete_share_group_state::{self as delete, DeleteShareGroupStateRequest};

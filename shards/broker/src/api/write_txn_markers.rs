@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use bytes::BytesMut;
 use coordinator::Request;
-use coordinator::ask::{Client, Marker};
+use coordinator::messages::{Client, Marker};
 use metadata::config::java;
 use protocol::client::write_txn_markers::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -85,7 +85,7 @@ fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marke
     }
     let client = Client { version: cx.head.version, ..Client::default() };
     let requester = Requester::row_of(cx.node.core, cx.request, row);
-    coordinators::send_request(cx.node, requester, key, client, Request::Mark(marker));
+    coordinators::send_request(cx.node, requester, key, client, Request::WriteMarker(marker));
     None
 }
 

@@ -1,16 +1,17 @@
 //! A coordinator of any kind behind one interface for its host, with the outputs and responses of all kinds.
 
-use coordinator::ask::Client;
+use coordinator::messages::Client;
 use coordinator::topics::Topic;
 use coordinator::work::Computed;
 use coordinator::{
-    Asker, Groups, Output, Record, Response, ShareStates, Transactions, WriteId, share_state, transactions,
+    Groups, Output, Record, RequestId, Response, ShareStates, Transactions, WriteId, share_state,
+    transactions,
 };
 use protocol::{ErrorCode, Mono, Now, Offset, Rng};
 
 use super::kind::CoordinatorKind;
 use super::world::View;
-use super::{refusal, transaction_errors};
+use super::{group_errors, transaction_errors};
 use crate::messages::coordinator::{AnyRecord, AnyRequest, Decode, ReplayEntry};
 use crate::messages::partition::ShardResponse;
 use crate::node::Node;
@@ -44,7 +45,9 @@ impl AnyResponse {
     #[must_use]
     pub fn without_coordinator(node: &Node, request: &AnyRequest, version: i16, code: ErrorCode) -> Self {
         match request {
-            AnyRequest::Group(request) => refusal::without_coordinator(node, request, version, code).into(),
+            AnyRequest::Group(request) => {
+                group_errors::without_coordinator(node, request, version, code).into()
+            }
             AnyRequest::ShareState(_) => share_state::Response::error(code).into(),
             AnyRequest::Transaction(request) => {
                 transaction_errors::without_coordinator(node, request, code).into()
@@ -56,8 +59,8 @@ impl AnyResponse {
     #[must_use]
     pub fn into_error(self, version: i16, code: ErrorCode) -> Self {
         match self {
-            Self::Group(response) => refusal::instead_of(*response, version, code).into(),
-            Self::Transaction(response) => transaction_errors::instead_of(*response, code).into(),
+            Self::Group(response) => group_errors::replace_with_error(*response, version, code).into(),
+            Self::Transaction(response) => transaction_errors::replace_with_error(*response, code).into(),
             Self::ShareState(_) => share_state::Response::error(code).into(),
         }
     }
@@ -93,7 +96,7 @@ impl From<AnyResponse> for ShardResponse {
 
 /// What a coordinator looks at while it acts.
 #[derive(Clone, Copy)]
-pub struct Sight<'a> {
+pub struct Context<'a> {
     pub now: Now,
     pub view: &'a View,
 }
@@ -170,20 +173,20 @@ impl AnyCoordinator {
     }
 
     /// The log is replayed up to `end`.
-    pub fn loaded(&mut self, sight: Sight<'_>, end: Offset, out: &mut Outputs) {
+    pub fn loaded(&mut self, context: Context<'_>, end: Offset, out: &mut Outputs) {
         match self {
-            Self::Groups(groups) => sight.of_groups(|world| groups.loaded(world, &mut out.groups)),
+            Self::Groups(groups) => context.of_groups(|world| groups.loaded(world, &mut out.groups)),
             Self::Transactions(transactions) => {
-                sight.of_transactions(|world| transactions.loaded(world, &mut out.transactions));
+                context.of_transactions(|world| transactions.loaded(world, &mut out.transactions));
             }
-            Self::Share(states) => sight.of_share_state(|world| states.loaded(world, end)),
+            Self::Share(states) => context.of_share_state(|world| states.loaded(world, end)),
         }
     }
 
     pub fn request(
         &mut self,
-        sight: Sight<'_>,
-        asker: Asker,
+        context: Context<'_>,
+        requester: RequestId,
         client: &Client,
         request: AnyRequest,
         out: &mut Outputs,
@@ -191,17 +194,18 @@ impl AnyCoordinator {
         match self {
             Self::Groups(groups) => {
                 let AnyRequest::Group(request) = request else { unreachable!("{MISROUTED}") };
-                sight.of_groups(|world| groups.request(world, asker, client, request, &mut out.groups));
+                context.of_groups(|world| groups.request(world, requester, client, request, &mut out.groups));
             }
             Self::Transactions(transactions) => {
                 let AnyRequest::Transaction(request) = request else { unreachable!("{MISROUTED}") };
-                sight.of_transactions(|world| {
-                    transactions.request(world, asker, client, request, &mut out.transactions)
+                context.of_transactions(|world| {
+                    transactions.request(world, requester, client, request, &mut out.transactions)
                 });
             }
             Self::Share(states) => {
                 let AnyRequest::ShareState(request) = request else { unreachable!("{MISROUTED}") };
-                sight.of_share_state(|world| states.request(world, asker, request, &mut out.share_state));
+                context
+                    .of_share_state(|world| states.request(world, requester, request, &mut out.share_state));
             }
         }
     }
@@ -215,11 +219,13 @@ impl AnyCoordinator {
     }
 
     /// Returns the waiting requests that depend on these writes.
-    pub fn taken_back(&mut self, sight: Sight<'_>, from: WriteId, out: &mut Outputs) -> Vec<Asker> {
+    pub fn on_rollback(&mut self, context: Context<'_>, from: WriteId, out: &mut Outputs) -> Vec<RequestId> {
         match self {
-            Self::Groups(groups) => sight.of_groups(|world| groups.taken_back(world, from, &mut out.groups)),
+            Self::Groups(groups) => {
+                context.of_groups(|world| groups.on_rollback(world, from, &mut out.groups))
+            }
             Self::Transactions(transactions) => {
-                sight.of_transactions(|world| transactions.taken_back(world, from, &mut out.transactions));
+                context.of_transactions(|world| transactions.on_rollback(world, from, &mut out.transactions));
                 Vec::new()
             }
             Self::Share(states) => {
@@ -230,20 +236,20 @@ impl AnyCoordinator {
     }
 
     /// What groups have committed of them goes. Of transactions nobody is owed a marker any more; the host sees to that.
-    pub fn topics_deleted(&mut self, sight: Sight<'_>, topics: &[Topic], out: &mut Outputs) {
+    pub fn on_topics_deleted(&mut self, context: Context<'_>, topics: &[Topic], out: &mut Outputs) {
         match self {
             Self::Groups(groups) => {
-                sight.of_groups(|world| groups.topics_deleted(world, topics, &mut out.groups))
+                context.of_groups(|world| groups.on_topics_deleted(world, topics, &mut out.groups))
             }
             Self::Transactions(_) => {}
-            Self::Share(states) => states.topics_deleted(),
+            Self::Share(states) => states.on_topics_deleted(),
         }
     }
 
-    pub fn computed(&mut self, sight: Sight<'_>, computed: Computed, out: &mut Outputs) {
+    pub fn computed(&mut self, context: Context<'_>, computed: Computed, out: &mut Outputs) {
         match self {
             Self::Groups(groups) => {
-                sight.of_groups(|world| groups.computed(world, computed, &mut out.groups))
+                context.of_groups(|world| groups.computed(world, computed, &mut out.groups))
             }
             Self::Transactions(_) | Self::Share(_) => {}
         }
@@ -252,39 +258,39 @@ impl AnyCoordinator {
     /// The response to the [`Output::ShareState`] of that number.
     pub fn on_share_state(
         &mut self,
-        sight: Sight<'_>,
+        context: Context<'_>,
         number: u64,
         response: share_state::Response,
         out: &mut Outputs,
     ) {
         match self {
             Self::Groups(groups) => {
-                sight.of_groups(|world| groups.on_share_state(world, number, response, &mut out.groups));
+                context.of_groups(|world| groups.on_share_state(world, number, response, &mut out.groups));
             }
             Self::Transactions(_) | Self::Share(_) => {}
         }
     }
 
     /// A partition has got the marker of that number, or is gone.
-    pub fn marked(&mut self, sight: Sight<'_>, number: u64, out: &mut Outputs) {
+    pub fn on_marker_written(&mut self, context: Context<'_>, number: u64, out: &mut Outputs) {
         match self {
-            Self::Transactions(transactions) => {
-                sight.of_transactions(|world| transactions.marked(world, number, &mut out.transactions))
-            }
+            Self::Transactions(transactions) => context.of_transactions(|world| {
+                transactions.on_marker_written(world, number, &mut out.transactions)
+            }),
             Self::Groups(_) | Self::Share(_) => {}
         }
     }
 
     /// Carries out a part of what is due. Returns whether more of it may follow in this turn.
-    pub fn tick(&mut self, sight: Sight<'_>, out: &mut Outputs) -> bool {
+    pub fn tick(&mut self, context: Context<'_>, out: &mut Outputs) -> bool {
         match self {
-            Self::Groups(groups) => sight.of_groups(|world| groups.tick(world, &mut out.groups)),
+            Self::Groups(groups) => context.of_groups(|world| groups.tick(world, &mut out.groups)),
             Self::Transactions(transactions) => {
-                sight.of_transactions(|world| transactions.tick(world, &mut out.transactions));
+                context.of_transactions(|world| transactions.tick(world, &mut out.transactions));
                 false
             }
             Self::Share(states) => {
-                sight.of_share_state(|world| states.tick(world, &mut out.share_state));
+                context.of_share_state(|world| states.tick(world, &mut out.share_state));
                 false
             }
         }
@@ -300,16 +306,16 @@ impl AnyCoordinator {
     }
 }
 
-impl Sight<'_> {
-    fn of_groups<R>(self, look: impl FnOnce(&coordinator::groups::World<'_>) -> R) -> R {
-        self.view.show_groups(self.now, look)
+impl Context<'_> {
+    fn of_groups<R>(self, run: impl FnOnce(&coordinator::groups::World<'_>) -> R) -> R {
+        self.view.with_groups_world(self.now, run)
     }
 
-    fn of_share_state<R>(self, look: impl FnOnce(&share_state::World<'_>) -> R) -> R {
-        self.view.show_share_state(self.now, look)
+    fn of_share_state<R>(self, run: impl FnOnce(&share_state::World<'_>) -> R) -> R {
+        self.view.with_share_world(self.now, run)
     }
 
-    fn of_transactions<R>(self, look: impl FnOnce(&coordinator::transactions::World<'_>) -> R) -> R {
-        self.view.show_transactions(self.now, look)
+    fn of_transactions<R>(self, run: impl FnOnce(&coordinator::transactions::World<'_>) -> R) -> R {
+        self.view.with_transactions_world(self.now, run)
     }
 }

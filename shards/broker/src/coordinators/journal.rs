@@ -11,8 +11,8 @@
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
-use coordinator::ask::{Kind, LogRecord, Write};
-use coordinator::{Asker, WriteId};
+use coordinator::messages::{Kind, LogRecord, Write};
+use coordinator::{RequestId, WriteId};
 use protocol::compress::{Codec, Compression};
 use protocol::records::{BATCH_OVERHEAD, BatchBuilder, EndTxnMarker};
 use protocol::{ErrorCode, Mono, Offset, ProducerId, Timestamp};
@@ -37,10 +37,10 @@ struct Batch<B> {
 /// An answer that waits.
 struct Parked {
     /// Until this write is committed.
-    behind: WriteId,
+    depends_on: WriteId,
     /// And no longer than this.
     deadline: Mono,
-    asker: Asker,
+    request_id: RequestId,
     response: AnyResponse,
 }
 
@@ -127,7 +127,7 @@ impl Journal {
             let buffer = Vec::with_capacity(BATCH_OVERHEAD + size);
             let body = BatchBuilder::with_buffer(Offset::ZERO, buffer).compression(self.compression);
             let body = match kind {
-                Kind::OfTransaction(producer, epoch) => {
+                Kind::Transactional(producer, epoch) => {
                     body.producer(producer, epoch, -1).transactional(true)
                 }
                 Kind::Plain | Kind::Marker(_) => body,
@@ -160,11 +160,16 @@ impl Journal {
     }
 
     /// Gives an answer back that can leave at once, and keeps one that has to wait.
-    pub fn answer(&mut self, asker: Asker, response: AnyResponse, deadline: Mono) -> Option<AnyResponse> {
+    pub fn park(
+        &mut self,
+        request_id: RequestId,
+        response: AnyResponse,
+        deadline: Mono,
+    ) -> Option<AnyResponse> {
         if self.is_committed() {
             return Some(response);
         }
-        self.parked.push_back(Parked { behind: self.newest, deadline, asker, response });
+        self.parked.push_back(Parked { depends_on: self.newest, deadline, request_id, response });
         None
     }
 
@@ -196,7 +201,7 @@ impl Journal {
         self.ready.iter().any(|batch| is_end(batch.kind))
     }
 
-    /// The next batch to be appended; [`Journal::appended`] or [`Journal::refused`] has to follow.
+    /// The next batch to be appended; [`Journal::appended`] or [`Journal::first_ready`] has to follow.
     pub fn next(&mut self) -> Option<(BytesMut, Kind)> {
         if self.ready.is_empty() {
             self.close();
@@ -213,7 +218,7 @@ impl Journal {
 
     /// The log does not take that batch. Says which write it begins with.
     #[must_use]
-    pub fn refused(&self) -> WriteId {
+    pub fn first_ready(&self) -> WriteId {
         self.ready.front().expect("it was given out").first
     }
 
@@ -228,16 +233,16 @@ impl Journal {
     }
 
     /// An answer whose time to leave has come.
-    pub fn due(&mut self) -> Option<(Asker, AnyResponse)> {
+    pub fn due(&mut self) -> Option<(RequestId, AnyResponse)> {
         let first = self.first_open();
-        let parked = self.parked.pop_front_if(|parked| parked.behind < first)?;
-        Some((parked.asker, parked.response))
+        let parked = self.parked.pop_front_if(|parked| parked.depends_on < first)?;
+        Some((parked.request_id, parked.response))
     }
 
     /// A deferred action whose time to leave has come.
     pub fn due_action(&mut self) -> Option<Deferred> {
         let first = self.first_open();
-        self.deferred.pop_front_if(|(behind, _)| *behind < first).map(|(_, action)| action)
+        self.deferred.pop_front_if(|(depends_on, _)| *depends_on < first).map(|(_, action)| action)
     }
 
     /// The first write that is not committed.
@@ -253,10 +258,10 @@ impl Journal {
         self.appended.iter().find(|batch| batch.body > from).map(|batch| batch.first)
     }
 
-    /// Rolls back a write and all later ones. [`Journal::undone`] has the responses that waited for them; their deferred
+    /// Rolls back a write and all later ones. [`Journal::pop_rolled_back`] has the responses that waited for them; their deferred
     /// actions are dropped.
-    pub fn take_back(&mut self, from: WriteId) {
-        self.deferred.retain(|(behind, _)| *behind < from);
+    pub fn roll_back(&mut self, from: WriteId) {
+        self.deferred.retain(|(depends_on, _)| *depends_on < from);
         self.growing.take_if(|batch| batch.first >= from);
         self.ready.retain(|batch| batch.first < from);
         self.appended.retain(|batch| batch.first < from);
@@ -267,17 +272,17 @@ impl Journal {
     }
 
     /// An answer that has waited for `from` or for what came behind it, and for which write.
-    pub fn undone(&mut self, from: WriteId) -> Option<(WriteId, Asker, AnyResponse)> {
+    pub fn pop_rolled_back(&mut self, from: WriteId) -> Option<(WriteId, RequestId, AnyResponse)> {
         self.parked
-            .pop_back_if(|parked| parked.behind >= from)
-            .map(|parked| (parked.behind, parked.asker, parked.response))
+            .pop_back_if(|parked| parked.depends_on >= from)
+            .map(|parked| (parked.depends_on, parked.request_id, parked.response))
     }
 
     /// An answer that has waited too long. What it waits for stays in the log.
-    pub fn late(&mut self, now: Mono) -> Option<(Asker, AnyResponse)> {
+    pub fn pop_timed_out(&mut self, now: Mono) -> Option<(RequestId, AnyResponse)> {
         self.parked
             .pop_front_if(|parked| parked.deadline <= now)
-            .map(|parked| (parked.asker, parked.response))
+            .map(|parked| (parked.request_id, parked.response))
     }
 
     /// When an answer will have waited too long.
@@ -290,7 +295,7 @@ impl Journal {
     pub fn check(&self) {
         assert!(!self.is_committed() || self.parked.is_empty(), "answers wait for nothing");
         assert!(!self.is_committed() || self.deferred.is_empty(), "actions wait for nothing");
-        assert!(self.parked.iter().is_sorted_by_key(|parked| parked.behind), "answers out of order");
+        assert!(self.parked.iter().is_sorted_by_key(|parked| parked.depends_on), "answers out of order");
         assert!(self.appended.iter().is_sorted_by_key(|batch| (batch.first, batch.body)), "batches too");
     }
 }
@@ -325,7 +330,7 @@ mod tests {
     fn run(script: &str) -> String {
         let limits = Limits { batch_size_max: 400, write_size_max: 800 };
         let (mut journal, mut log, mut end) = (Journal::new(Compression::NONE, limits), String::new(), 0);
-        let (mut writes, mut asked) = (0, 0);
+        let (mut writes, mut requests) = (0, 0);
         for step in script.split(", ") {
             let (verb, number) = step.split_once(' ').unwrap_or((step, "0"));
             let number: usize = number.parse().expect("a number");
@@ -337,10 +342,10 @@ mod tests {
                     }
                 }
                 "a" => {
-                    asked += 1;
-                    let answer = Response::Heartbeat(HeartbeatResponse::default());
-                    if journal.answer(Asker(asked), answer.into(), Mono::NEVER).is_some() {
-                        write!(log, "{asked}! ").expect("a string takes all");
+                    requests += 1;
+                    let response = Response::Heartbeat(HeartbeatResponse::default());
+                    if journal.park(RequestId(requests), response.into(), Mono::NEVER).is_some() {
+                        write!(log, "{requests}! ").expect("a string takes all");
                     }
                 }
                 "n" => {
@@ -355,14 +360,14 @@ mod tests {
                 }
                 _ => {
                     let first = journal.lost(Offset(number as i64)).expect("something is lost");
-                    journal.take_back(first);
-                    while let Some((_, asker, _)) = journal.undone(first) {
-                        write!(log, "-{} ", asker.0).expect("a string takes all");
+                    journal.roll_back(first);
+                    while let Some((_, request_id, _)) = journal.pop_rolled_back(first) {
+                        write!(log, "-{} ", request_id.0).expect("a string takes all");
                     }
                 }
             }
-            while let Some((asker, _)) = journal.due() {
-                write!(log, "{} ", asker.0).expect("a string takes all");
+            while let Some((request_id, _)) = journal.due() {
+                write!(log, "{} ", request_id.0).expect("a string takes all");
             }
             journal.check();
         }
@@ -370,20 +375,20 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_waits_for_all_that_came_out_before_it() {
+    fn response_waits_until_earlier_writes_are_committed() {
         assert_eq!(run("a, w 1, a, a, w 1, a, n, a, c 1, c 2, a"), "1! @2 None Some(2) 2 3 4 5 6!");
         assert_eq!(run("w 1, a, n, w 1, a, n, c 1, c 2"), "@1 @2 Some(1) 1 Some(2) 2");
     }
 
     #[test]
-    fn a_write_lies_whole_in_one_batch() {
+    fn write_is_never_split_across_batches() {
         assert_eq!(run("w 5, w 5, w 1, n, n, c 5, c 11"), "@5 @11 Some(1) Some(3)");
         assert_eq!(run("w 1, w 30, w 1, n, n, n, c 32"), "@1 @31 @32 Some(3)");
         assert_eq!(run("w 1, w 50, w 1, n, n, c 2"), "MessageTooLarge @1 @2 Some(3)");
     }
 
     #[test]
-    fn what_is_lost_takes_everything_behind_it_along() {
+    fn lost_write_rolls_back_all_later_writes() {
         assert_eq!(run("w 1, a, n, w 1, a, n, w 1, a, l 1, c 1, a"), "@1 @2 -3 -2 Some(1) 1 4!");
     }
 }

@@ -26,8 +26,8 @@ pub struct Listings {
     waiting: VecDeque<(Requester, PartitionKey, CoordinatorRequest)>,
     /// The groups found so far for the first of `waiting`.
     partial: Listing,
-    looked_at: usize,
-    /// When `looked_at` begins anew.
+    scanned_count: usize,
+    /// When `scanned_count` begins anew.
     next_slice: Mono,
 }
 
@@ -36,29 +36,29 @@ impl Coordinators {
     pub(super) fn list(
         &mut self,
         turn: &mut Turn<'_>,
-        asker: Requester,
+        requester: Requester,
         key: PartitionKey,
-        question: CoordinatorRequest,
+        incoming: CoordinatorRequest,
     ) {
         let waiting = &mut self.listings.waiting;
         if waiting.len() >= WAITING_COUNT_MAX {
             turn.node.metrics.refused.listings += 1;
-            return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorLoadInProgress);
+            return Self::reject(turn, requester, &incoming, ErrorCode::CoordinatorLoadInProgress);
         }
-        waiting.push_back((asker, key, question));
+        waiting.push_back((requester, key, incoming));
         if waiting.len() == 1 {
-            self.list_on(turn);
+            self.continue_listings(turn);
         }
     }
 
     /// Asks as many as may be asked now.
-    pub fn list_on(&mut self, turn: &mut Turn<'_>) {
+    pub fn continue_listings(&mut self, turn: &mut Turn<'_>) {
         if self.listings.next_slice <= turn.now.mono {
-            (self.listings.looked_at, self.listings.next_slice) = (0, turn.now.mono.after_ms(1));
+            (self.listings.scanned_count, self.listings.next_slice) = (0, turn.now.mono.after_ms(1));
         }
         let count_max = turn.node.identity.slices.list_count;
-        while self.listings.looked_at < count_max
-            && let Some((requester, key, question)) = self.listings.waiting.pop_front()
+        while self.listings.scanned_count < count_max
+            && let Some((requester, key, incoming)) = self.listings.waiting.pop_front()
         {
             let mut listing = std::mem::take(&mut self.listings.partial);
             let coordinator = match self.hosts.get(&key).map(|host| &host.state) {
@@ -66,21 +66,21 @@ impl Coordinators {
                 _ => None,
             };
             let (Some(AnyCoordinator::Groups(groups)), AnyRequest::Group(Request::List(filter))) =
-                (coordinator, &question.request)
+                (coordinator, &incoming.request)
             else {
-                self.listings.looked_at += coordinator.map_or(0, AnyCoordinator::held_count);
-                self.ask_here(turn, requester, key, question);
+                self.listings.scanned_count += coordinator.map_or(0, AnyCoordinator::held_count);
+                self.dispatch(turn, requester, key, incoming);
                 continue;
             };
             let count = groups.list_slice(filter, &mut listing, count_max);
-            self.listings.looked_at += count;
+            self.listings.scanned_count += count;
             if count < count_max {
                 let response = ShardResponse::Coordinator(Box::new(Response::List(listing.into_response())));
                 turn.node.send(requester.core, Mesh::Response { requester, response });
             } else {
                 turn.node.metrics.deferred.list_slices += 1;
                 self.listings.partial = listing;
-                self.listings.waiting.push_front((requester, key, question));
+                self.listings.waiting.push_front((requester, key, incoming));
             }
         }
         if !self.listings.waiting.is_empty() {

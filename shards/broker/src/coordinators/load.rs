@@ -17,7 +17,7 @@ use super::any::AnyCoordinator;
 use crate::messages::coordinator::{Decode, DecodedChunk, ReplayEntry};
 
 /// How much of the log is taken apart at once.
-pub const PIECE_BYTES_MAX: i32 = 128 << 10;
+pub const CHUNK_BYTES_MAX: i32 = 128 << 10;
 /// What one batch may unpack to.
 const UNPACKED_BYTES_MAX: u64 = 1 << 30;
 
@@ -40,7 +40,7 @@ pub struct Load {
     /// How many batches and records could not be read.
     pub unread: u64,
     /// How many records it has taken in.
-    pub taken_in: u64,
+    pub replayed_count: u64,
     entries: VecDeque<ReplayEntry>,
 }
 
@@ -57,15 +57,15 @@ impl Load {
             coordinator,
             deleted: Vec::new(),
             unread: 0,
-            taken_in: 0,
+            replayed_count: 0,
             entries: VecDeque::new(),
         }
     }
 
     /// What a job needs to take the next piece apart.
-    pub fn piece(&mut self, range: ReadRange) -> Piece {
+    pub fn chunk(&mut self, range: ReadRange) -> Chunk {
         self.is_busy = true;
-        Piece { range, from: self.next, decode: self.coordinator.decoder() }
+        Chunk { range, from: self.next, decode: self.coordinator.decoder() }
     }
 
     /// A piece is taken apart.
@@ -88,9 +88,9 @@ impl Load {
     }
 
     /// Takes in the next records. Returns whether more are at hand.
-    pub fn take_in(&mut self, slice_count: usize) -> bool {
+    pub fn replay_slice(&mut self, slice_count: usize) -> bool {
         let count = slice_count.min(self.entries.len());
-        self.taken_in += count as u64;
+        self.replayed_count += count as u64;
         for entry in self.entries.drain(..count) {
             self.coordinator.replay(entry);
         }
@@ -99,13 +99,13 @@ impl Load {
 }
 
 /// A piece of the log that is to be taken apart.
-pub struct Piece {
+pub struct Chunk {
     range: ReadRange,
     from: Offset,
     decode: Decode,
 }
 
-impl Piece {
+impl Chunk {
     /// Reads it and takes it apart.
     pub fn run(self, disk: &dyn Disk) -> io::Result<DecodedChunk> {
         let Self { range, from, decode } = self;

@@ -9,23 +9,23 @@
 //! - every question is answered once;
 //! - nothing of a coordinator outlives a [`PartitionChange::Resigned`]; from one leader epoch to a later one without that, it goes on as it is.
 
-mod admitted;
 pub mod any;
+mod commit_verification;
 mod event_log;
+pub mod group_errors;
 mod journal;
 pub mod kind;
 mod listing;
 pub mod load;
 pub mod markers;
 pub mod persister;
-pub mod refusal;
 pub mod remote;
 mod report;
 mod served;
 pub mod transaction_errors;
 mod world;
 
-use coordinator::ask::{Client, Kind};
+use coordinator::messages::{Client, Kind};
 use coordinator::share_state::SharePartitionKey;
 use coordinator::topics::Topic;
 use coordinator::{Request, transactions};
@@ -34,7 +34,6 @@ use metadata::delta::TopicChange;
 use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, ProducerEpoch, ProducerId, Rng};
 
-use crate::admission::{Admission, Patience};
 use crate::messages::coordinator::{AnyRequest, ComputedWork, CoordinatorRequest, LoadedChunk};
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
 use crate::messages::io::io_result;
@@ -47,11 +46,12 @@ use crate::messages::partition::{
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::turn::Turn;
+use crate::txn_verification::{TxnVerifier, VerificationTimeout};
 use any::{AnyCoordinator, AnyResponse};
 use journal::Journal;
 use kind::CoordinatorKind;
 use listing::Listings;
-use load::{Load, PIECE_BYTES_MAX};
+use load::{CHUNK_BYTES_MAX, Load};
 use markers::in_doubt::InDoubt;
 use persister::Persister;
 use remote::Remote;
@@ -68,7 +68,7 @@ pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// The version of AddPartitionsToTxn that brokers speak among themselves.
 const ADD_PARTITIONS_VERSION: i16 = 5;
 /// How long to wait before the log is read again where it could not be.
-const AGAIN_MS: i64 = 100;
+const RETRY_MS: i64 = 100;
 
 const GROWN: &str = "partitions were added to a coordinator topic; they stay unused until this broker restarts, and then most \
                      groups or transactional ids map to a partition that does not hold their state";
@@ -83,19 +83,19 @@ pub fn partition_of(group: &str, count: i32) -> PartitionIndex {
 /// The partition that the coordinator of a transactional id lives in, if the topic is there.
 #[must_use]
 pub fn transactions_of(node: &Node, id: &str) -> Option<PartitionKey> {
-    place_of(node, TRANSACTION_TOPIC, id)
+    coordinator_partition(node, TRANSACTION_TOPIC, id)
 }
 
 /// The partition of the group that a request is about, if it is about one and the topic is there.
 #[must_use]
 pub fn of_request(node: &Node, request: &Request) -> Option<PartitionKey> {
-    place_of(node, TOPIC, request.group()?)
+    coordinator_partition(node, TOPIC, request.group()?)
 }
 
 /// The partition of a coordinators' topic that a name belongs to, if the topic is there. As in Kafka, partitions that are added to the
 /// topic count only from the next start: the running coordinators hold the state.
 #[must_use]
-pub fn place_of(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
+pub fn coordinator_partition(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
     let topic = node.topic_named(topic)?;
     Some(PartitionKey { topic: topic.id, partition: partition_of(name, topic.initial_partitions) })
 }
@@ -103,7 +103,7 @@ pub fn place_of(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
 /// The partition that holds the state of a share-partition, if the topic is there.
 #[must_use]
 pub fn share_state_of(node: &Node, key: &SharePartitionKey) -> Option<PartitionKey> {
-    place_of(node, SHARE_STATE_TOPIC, &key.to_string())
+    coordinator_partition(node, SHARE_STATE_TOPIC, &key.to_string())
 }
 
 /// The partitions of a coordinators' topic that this broker leads.
@@ -117,23 +117,29 @@ pub fn led_here(node: &Node, topic: &str) -> Vec<PartitionKey> {
 }
 
 /// Asks the coordinator of a transaction whether partitions belong to it, or has them added (KIP-890). A [`ShardResponse::Transaction`] comes for it.
-pub fn ask_transaction(
+pub fn verify_transaction(
     node: &mut Node,
-    asker: Requester,
+    requester: Requester,
     transaction: AddPartitionsToTxnTransaction<'static>,
 ) {
     let coordinator = transactions_of(node, &transaction.transactional_id);
     if let Some(broker) = coordinator.and_then(|key| remote::leader_elsewhere(node, key)) {
         let transaction = Box::new(transaction);
-        return node.send(node.core, Mesh::RemoteVerification { requester: asker, broker, transaction });
+        return node.send(node.core, Mesh::RemoteVerification { requester, broker, transaction });
     }
     let request = transactions::Request::AddPartitions(transaction);
     let Some(key) = coordinator else {
         let response = transaction_errors::to_request(&request, ErrorCode::CoordinatorNotAvailable);
         let response = ShardResponse::Transaction(Box::new(response));
-        return node.send(asker.core, Mesh::Response { requester: asker, response });
+        return node.send(requester.core, Mesh::Response { requester, response });
     };
-    send_request(node, asker, key, Client { version: ADD_PARTITIONS_VERSION, ..Client::default() }, request);
+    send_request(
+        node,
+        requester,
+        key,
+        Client { version: ADD_PARTITIONS_VERSION, ..Client::default() },
+        request,
+    );
 }
 
 /// Sends a request to the coordinator of a partition on this broker. The partition must be of the topic of the request's kind.
@@ -152,11 +158,11 @@ pub fn send_request(
 pub struct Coordinators {
     core: CoreId,
     hosts: Map<PartitionKey, Host>,
-    followers: Map<Token, PartitionKey>,
+    subscriptions: Map<Token, PartitionKey>,
     /// Those with something to append at the end of the pass.
     dirty: Vec<PartitionKey>,
     /// Commits that wait for the coordinators of their transactions.
-    admission: Admission<admitted::Commit>,
+    verifier: TxnVerifier<commit_verification::Commit>,
     /// Transactions that may have lost their coordinators.
     in_doubt: InDoubt,
     /// What is asked of other brokers.
@@ -175,7 +181,7 @@ struct Host {
     /// Under which the partition is followed and read.
     token: Token,
     /// Counts coordinators: what was begun for an earlier one is of no use to the next.
-    life: u32,
+    generation: u32,
     state: State,
     /// When the timer runs out that runs for it.
     timer: Mono,
@@ -183,7 +189,7 @@ struct Host {
 
 enum State {
     /// Its partition does not lead here.
-    Away,
+    Unloaded,
     /// It is being read from the log.
     Loading(Box<Load>),
     Serving(Box<Served>),
@@ -196,9 +202,9 @@ impl Coordinators {
         Self {
             core: node.core,
             hosts: Map::default(),
-            followers: Map::default(),
+            subscriptions: Map::default(),
             dirty: Vec::new(),
-            admission: Admission::new(Patience::of(&node.identity)),
+            verifier: TxnVerifier::new(VerificationTimeout::of(&node.identity)),
             in_doubt: InDoubt::default(),
             remote: Remote::default(),
             persister: Persister::default(),
@@ -212,7 +218,7 @@ impl Coordinators {
     /// Panics where something does not hold that must between two turns.
     pub fn check(&self) {
         assert!(self.dirty.is_empty(), "a pass ends with its writes");
-        self.admission.check();
+        self.verifier.check();
         for host in self.hosts.values() {
             if let State::Serving(served) = &host.state {
                 served.journal.check();
@@ -252,7 +258,7 @@ impl Coordinators {
                 if is_deleted {
                     self.forget(turn, key);
                 } else if turn.node.identity.owner(key) == self.core && !self.hosts.contains_key(&key) {
-                    self.follow(turn, key, kind);
+                    self.subscribe(turn, key, kind);
                 }
             }
         }
@@ -264,22 +270,22 @@ impl Coordinators {
             }
         }
         if !deleted.is_empty() {
-            self.topics_deleted(turn, &deleted);
+            self.on_topics_deleted(turn, &deleted);
         }
     }
 
     /// What groups have committed of these topics goes.
-    fn topics_deleted(&mut self, turn: &mut Turn<'_>, topics: &[Topic]) {
+    fn on_topics_deleted(&mut self, turn: &mut Turn<'_>, topics: &[Topic]) {
         let mut keys: Vec<PartitionKey> = self.hosts.keys().copied().collect();
         keys.sort_unstable();
         for key in keys {
             let Some(host) = self.hosts.get_mut(&key) else { continue };
             match &mut host.state {
-                State::Away => {}
+                State::Unloaded => {}
                 State::Loading(load) => load.deleted.extend_from_slice(topics),
                 State::Serving(served) => {
-                    served.act(turn, &self.view, |coordinator, sight, out| {
-                        coordinator.topics_deleted(sight, topics, out);
+                    served.act(turn, &self.view, |coordinator, context, out| {
+                        coordinator.on_topics_deleted(context, topics, out);
                     });
                     self.settle(turn, key);
                 }
@@ -287,96 +293,102 @@ impl Coordinators {
         }
     }
 
-    fn follow(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: CoordinatorKind) {
+    fn subscribe(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: CoordinatorKind) {
         let token = turn.node.token(Issuer::Coordinator);
-        let host = Host { kind, token, life: 0, state: State::Away, timer: Mono::NEVER };
+        let host = Host { kind, token, generation: 0, state: State::Unloaded, timer: Mono::NEVER };
         self.hosts.insert(key, host);
-        self.followers.insert(token, key);
-        let asker = guest(self.core, token, 0);
-        let stands =
-            turn.partitions.ask(turn.now, turn.node, asker, key, PartitionRequest::Subscribe, turn.effects);
-        if let Some(ShardResponse::Notification(change)) = stands {
-            self.changed(turn, key, change);
+        self.subscriptions.insert(token, key);
+        let requester = internal_requester(self.core, token, 0);
+        let current = turn.partitions.ask(
+            turn.now,
+            turn.node,
+            requester,
+            key,
+            PartitionRequest::Subscribe,
+            turn.effects,
+        );
+        if let Some(ShardResponse::Notification(change)) = current {
+            self.on_partition_change(turn, key, change);
         }
     }
 
     fn forget(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         self.stop(turn, key);
         if let Some(host) = self.hosts.remove(&key) {
-            self.followers.remove(&host.token);
-            turn.partitions.unwatch(guest(self.core, host.token, 0), key);
+            self.subscriptions.remove(&host.token);
+            turn.partitions.unwatch(internal_requester(self.core, host.token, 0), key);
         }
     }
 
     /// Somebody asks the coordinator of a partition.
-    pub fn ask(
+    pub fn handle_request(
         &mut self,
         turn: &mut Turn<'_>,
-        asker: Requester,
+        requester: Requester,
         key: PartitionKey,
-        question: CoordinatorRequest,
+        incoming: CoordinatorRequest,
     ) {
-        match &question.request {
-            AnyRequest::Group(_) => self.ask_groups(turn, asker, key, question),
+        match &incoming.request {
+            AnyRequest::Group(_) => self.handle_group_request(turn, requester, key, incoming),
             // Nothing is committed, and a broker that waited for this row would ask for no other.
             AnyRequest::Transaction(transactions::Request::AddPartitions(_))
                 if self.is_serving(key) && turn.partitions.is_under_min_isr(key) =>
             {
-                Self::refuse(turn, asker, &question, ErrorCode::CoordinatorNotAvailable);
+                Self::reject(turn, requester, &incoming, ErrorCode::CoordinatorNotAvailable);
             }
             // Likewise, the requests of other groups would queue at the sender until this one timed out.
             AnyRequest::ShareState(_)
                 if self.has_uncommitted(key) && turn.partitions.is_under_min_isr(key) =>
             {
-                Self::refuse(turn, asker, &question, ErrorCode::CoordinatorNotAvailable);
+                Self::reject(turn, requester, &incoming, ErrorCode::CoordinatorNotAvailable);
             }
             AnyRequest::Transaction(transactions::Request::ListTransactions(_)) => {
-                self.list(turn, asker, key, question);
+                self.list(turn, requester, key, incoming);
             }
             AnyRequest::Transaction(_) | AnyRequest::ShareState(_) => {
-                self.ask_here(turn, asker, key, question)
+                self.dispatch(turn, requester, key, incoming)
             }
         }
     }
 
-    fn ask_groups(
+    fn handle_group_request(
         &mut self,
         turn: &mut Turn<'_>,
-        asker: Requester,
+        requester: Requester,
         key: PartitionKey,
-        question: CoordinatorRequest,
+        incoming: CoordinatorRequest,
     ) {
-        let AnyRequest::Group(request) = &question.request else { return };
+        let AnyRequest::Group(request) = &incoming.request else { return };
         // What the log refuses takes along what was written behind it, which is mostly of others.
-        let objection = match request {
-            Request::Mark(marker) => turn.partitions.objects_to(key, Kind::Marker(*marker)),
+        let validation_error = match request {
+            Request::WriteMarker(marker) => turn.partitions.objects_to(key, Kind::Marker(*marker)),
             Request::CommitInTransaction(commit) => {
                 let producer = (ProducerId(commit.producer_id), ProducerEpoch(commit.producer_epoch));
-                turn.partitions.objects_to(key, Kind::OfTransaction(producer.0, producer.1))
+                turn.partitions.objects_to(key, Kind::Transactional(producer.0, producer.1))
             }
             _ => None,
         };
-        if let Some(code) = objection.filter(|_| self.is_serving(key)) {
-            self.log_if_fenced(turn, key, &question, code);
-            return Self::refuse(turn, asker, &question, code);
+        if let Some(code) = validation_error.filter(|_| self.is_serving(key)) {
+            self.log_if_fenced(turn, key, &incoming, code);
+            return Self::reject(turn, requester, &incoming, code);
         }
         match request {
             // It comes again, and finds it decided.
             Request::CommitInTransaction(commit)
                 if turn.partitions.is_in_doubt(key, ProducerId(commit.producer_id)) =>
             {
-                return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorLoadInProgress);
+                return Self::reject(turn, requester, &incoming, ErrorCode::CoordinatorLoadInProgress);
             }
-            Request::Mark(marker) => self.ended(turn, key, marker),
-            Request::List(_) => return self.list(turn, asker, key, question),
+            Request::WriteMarker(marker) => self.on_transaction_end(turn, key, marker),
+            Request::List(_) => return self.list(turn, requester, key, incoming),
             Request::CommitInTransaction(_)
-                if self.is_serving(key) && self.must_be_let_in(turn, key, &question) =>
+                if self.is_serving(key) && self.needs_verification(turn, key, &incoming) =>
             {
-                return self.let_in(turn, key, (asker, question));
+                return self.start_verification(turn, key, (requester, incoming));
             }
             _ => {}
         }
-        self.ask_here(turn, asker, key, question);
+        self.dispatch(turn, requester, key, incoming);
     }
 
     fn is_serving(&self, key: PartitionKey) -> bool {
@@ -387,51 +399,53 @@ impl Coordinators {
         matches!(self.hosts.get(&key), Some(Host { state: State::Serving(served), .. }) if !served.journal.is_committed())
     }
 
-    fn ask_here(
+    fn dispatch(
         &mut self,
         turn: &mut Turn<'_>,
-        asker: Requester,
+        requester: Requester,
         key: PartitionKey,
-        question: CoordinatorRequest,
+        incoming: CoordinatorRequest,
     ) {
         let code = match self.hosts.get_mut(&key).map(|host| &mut host.state) {
             Some(State::Serving(served)) => {
-                if let AnyRequest::Transaction(request) = &question.request
+                if let AnyRequest::Transaction(request) = &incoming.request
                     && served.awaits_id(turn, &self.view, Some(request))
                 {
-                    return self.awaiting_ids.push((asker, key, question));
+                    return self.awaiting_ids.push((requester, key, incoming));
                 }
-                served.ask(turn, &self.view, asker, question);
+                served.handle_request(turn, &self.view, requester, incoming);
                 return self.settle(turn, key);
             }
             Some(State::Loading(_)) => ErrorCode::CoordinatorLoadInProgress,
-            Some(State::Away) | None => ErrorCode::NotCoordinator,
+            Some(State::Unloaded) | None => ErrorCode::NotCoordinator,
         };
-        Self::refuse(turn, asker, &question, code);
+        Self::reject(turn, requester, &incoming, code);
     }
 
     /// Producer ids have come, or could not: who has waited for one is heard.
     pub fn on_producer_ids(&mut self, turn: &mut Turn<'_>) {
-        for (asker, key, question) in std::mem::take(&mut self.awaiting_ids) {
-            self.ask_here(turn, asker, key, question);
+        for (requester, key, incoming) in std::mem::take(&mut self.awaiting_ids) {
+            self.dispatch(turn, requester, key, incoming);
         }
     }
 
-    fn refuse(turn: &mut Turn<'_>, asker: Requester, question: &CoordinatorRequest, code: ErrorCode) {
+    fn reject(turn: &mut Turn<'_>, requester: Requester, incoming: &CoordinatorRequest, code: ErrorCode) {
         let response =
-            AnyResponse::without_coordinator(turn.node, &question.request, question.client.version, code);
-        turn.node.send(asker.core, Mesh::Response { requester: asker, response: response.into() });
+            AnyResponse::without_coordinator(turn.node, &incoming.request, incoming.client.version, code);
+        turn.node.send(requester.core, Mesh::Response { requester, response: response.into() });
     }
 
     /// Handles a response or a notification to `Issuer::Coordinator`.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, row: u32, response: ShardResponse) {
-        let Some(key) = self.followers.get(&token).copied() else { return };
+        let Some(key) = self.subscriptions.get(&token).copied() else { return };
         if let Some(code) = markers::result(&response) {
-            return self.marked(turn, key, row, code);
+            return self.on_marker_response(turn, key, row, code);
         }
         match response {
-            ShardResponse::Notification(change) => self.changed(turn, key, change),
-            ShardResponse::Fetch(fetched) if self.hosts[&key].life == row => self.located(turn, key, fetched),
+            ShardResponse::Notification(change) => self.on_partition_change(turn, key, change),
+            ShardResponse::Fetch(fetched) if self.hosts[&key].generation == row => {
+                self.on_fetch_result(turn, key, fetched)
+            }
             ShardResponse::ShareState(response) => {
                 if let Some(Host { state: State::Serving(served), .. }) = self.hosts.get_mut(&key) {
                     served.on_share_state(turn, &self.view, row, *response);
@@ -443,20 +457,20 @@ impl Coordinators {
     }
 
     /// A partition says what became of a marker that a coordinator owes it.
-    fn marked(&mut self, turn: &mut Turn<'_>, key: PartitionKey, row: u32, code: ErrorCode) {
+    fn on_marker_response(&mut self, turn: &mut Turn<'_>, key: PartitionKey, row: u32, code: ErrorCode) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         if let State::Serving(served) = &mut host.state {
-            served.marked(turn, &self.view, row, code);
+            served.on_marker_response(turn, &self.view, row, code);
             self.settle(turn, key);
         }
     }
 
-    fn changed(&mut self, turn: &mut Turn<'_>, key: PartitionKey, change: PartitionChange) {
+    fn on_partition_change(&mut self, turn: &mut Turn<'_>, key: PartitionKey, change: PartitionChange) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         match (&mut host.state, change) {
             (_, PartitionChange::Resigned) => return self.stop(turn, key),
-            (State::Away, PartitionChange::BecameLeader { epoch, end }) => {
-                host.life += 1;
+            (State::Unloaded, PartitionChange::BecameLeader { epoch, end }) => {
+                host.generation += 1;
                 let coordinator = AnyCoordinator::new(host.kind, Rng::new(self.rng.next_u64()));
                 host.state = State::Loading(Box::new(Load::new(turn.now.mono, epoch, end, coordinator)));
             }
@@ -470,7 +484,7 @@ impl Coordinators {
             (State::Serving(served), PartitionChange::RolledBack(from)) => {
                 served.lost(turn, &self.view, from)
             }
-            (State::Away, _) | (State::Loading(_), PartitionChange::Committed(_)) => {}
+            (State::Unloaded, _) | (State::Loading(_), PartitionChange::Committed(_)) => {}
         }
         self.load(turn, key);
         self.settle(turn, key);
@@ -479,11 +493,11 @@ impl Coordinators {
     /// A partition does not lead here any more.
     fn stop(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
-        if let State::Serving(served) = std::mem::replace(&mut host.state, State::Away) {
-            self.followers.remove(&served.token());
+        if let State::Serving(served) = std::mem::replace(&mut host.state, State::Unloaded) {
+            self.subscriptions.remove(&served.token());
             served.stop(turn);
         }
-        self.turn_away(turn, key);
+        self.fail_unverified(turn, key);
         self.arm(turn, key, Mono::NEVER);
     }
 
@@ -498,12 +512,12 @@ impl Coordinators {
         }
         let slice_count = turn.node.identity.slices.load_records_count;
         if load.wants_more(slice_count) {
-            let ask = fetch(load.next, load.epoch);
-            self.read(turn, key, PartitionRequest::Fetch(ask));
+            let request = fetch(load.next, load.epoch);
+            self.read(turn, key, PartitionRequest::Fetch(request));
         }
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
-        if load.take_in(slice_count) {
+        if load.replay_slice(slice_count) {
             turn.node.metrics.deferred.load_slices += 1;
             self.arm(turn, key, turn.now.mono);
         } else if load.is_done() {
@@ -512,29 +526,29 @@ impl Coordinators {
     }
 
     /// Asks where a piece of the log lies.
-    fn read(&mut self, turn: &mut Turn<'_>, key: PartitionKey, ask: PartitionRequest) {
+    fn read(&mut self, turn: &mut Turn<'_>, key: PartitionKey, request: PartitionRequest) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
         load.is_busy = true;
-        let asker = guest(self.core, host.token, host.life);
-        let answer = turn.partitions.ask(turn.now, turn.node, asker, key, ask, turn.effects);
-        if let Some(ShardResponse::Fetch(fetched)) = answer {
-            self.located(turn, key, fetched);
+        let requester = internal_requester(self.core, host.token, host.generation);
+        let response = turn.partitions.ask(turn.now, turn.node, requester, key, request, turn.effects);
+        if let Some(ShardResponse::Fetch(fetched)) = response {
+            self.on_fetch_result(turn, key, fetched);
         }
     }
 
-    fn located(&mut self, turn: &mut Turn<'_>, key: PartitionKey, fetched: FetchResult) {
+    fn on_fetch_result(&mut self, turn: &mut Turn<'_>, key: PartitionKey, fetched: FetchResult) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
         load.is_busy = false;
         match fetched.plan {
             Some(range) => {
-                let (life, piece) = (host.life, load.piece(range));
+                let (generation, chunk) = (host.generation, load.chunk(range));
                 turn.effects.job(JobQueue::Failover, move |disk| {
                     JobResult::CoordinatorLoaded(Box::new(LoadedChunk {
                         key,
-                        generation: life,
-                        result: io_result(piece.run(disk)),
+                        generation,
+                        result: io_result(chunk.run(disk)),
                     }))
                 });
             }
@@ -546,29 +560,31 @@ impl Coordinators {
             // The rest is not committed yet: the next change says so.
             None if fetched.error.is_none() => {}
             // Damage that was met is known by now, and passed over.
-            None => self.arm(turn, key, turn.now.mono.after_ms(AGAIN_MS)),
+            None => self.arm(turn, key, turn.now.mono.after_ms(RETRY_MS)),
         }
     }
 
     /// A piece of a log is taken apart.
-    pub fn loaded(&mut self, turn: &mut Turn<'_>, loaded: LoadedChunk) {
-        let LoadedChunk { key, generation: life, result } = loaded;
-        let Some(host) = self.hosts.get_mut(&key).filter(|host| host.life == life) else { return };
+    pub fn on_chunk_loaded(&mut self, turn: &mut Turn<'_>, loaded: LoadedChunk) {
+        let LoadedChunk { key, generation, result } = loaded;
+        let Some(host) = self.hosts.get_mut(&key).filter(|host| host.generation == generation) else {
+            return;
+        };
         let State::Loading(load) = &mut host.state else { return };
         load.is_busy = false;
         let Ok(read) = result else {
-            return self.arm(turn, key, turn.now.mono.after_ms(AGAIN_MS));
+            return self.arm(turn, key, turn.now.mono.after_ms(RETRY_MS));
         };
         let damage = read.damage;
         load.read(read);
         match damage {
             Some((segment, position)) => {
                 load.unread += 1;
-                let ask = fetch(load.next, load.epoch);
+                let request = fetch(load.next, load.epoch);
                 self.read(
                     turn,
                     key,
-                    PartitionRequest::FetchAfterCorruption { params: ask, segment, position },
+                    PartitionRequest::FetchAfterCorruption { params: request, segment, position },
                 );
             }
             None => self.load(turn, key),
@@ -578,7 +594,7 @@ impl Coordinators {
     /// Everything is read.
     fn serve(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
-        let State::Loading(load) = std::mem::replace(&mut host.state, State::Away) else { return };
+        let State::Loading(load) = std::mem::replace(&mut host.state, State::Unloaded) else { return };
         if load.unread > 0 {
             let fields = vec![("partition", key.partition.0.to_string()), ("count", load.unread.to_string())];
             turn.effects.log(Level::Error, "skipped unreadable records while loading a coordinator", fields);
@@ -588,7 +604,7 @@ impl Coordinators {
         let fields = vec![
             ("of", host.kind.label().to_owned()),
             ("partition", key.partition.0.to_string()),
-            ("records", load.taken_in.to_string()),
+            ("records", load.replayed_count.to_string()),
             ("ms", ms.to_string()),
         ];
         turn.effects.log(Level::Debug, "loaded coordinator", fields);
@@ -596,13 +612,13 @@ impl Coordinators {
         let timeout_ms = host.kind.write_timeout_ms(turn.node);
         let journal = Journal::new(host.kind.compression(turn.node), host.kind.limits(turn.node, key.topic));
         let token = turn.node.token(Issuer::Coordinator);
-        self.followers.insert(token, key);
-        let place = (key, host.life, token);
-        let mut served = Box::new(Served::new(place, epoch, coordinator, journal, timeout_ms));
-        served.act(turn, &self.view, |coordinator, sight, out| coordinator.loaded(sight, end, out));
+        self.subscriptions.insert(token, key);
+        let identity = (key, host.generation, token);
+        let mut served = Box::new(Served::new(identity, epoch, coordinator, journal, timeout_ms));
+        served.act(turn, &self.view, |coordinator, context, out| coordinator.loaded(context, end, out));
         if !deleted.is_empty() {
-            served.act(turn, &self.view, |coordinator, sight, out| {
-                coordinator.topics_deleted(sight, &deleted, out);
+            served.act(turn, &self.view, |coordinator, context, out| {
+                coordinator.on_topics_deleted(context, &deleted, out);
             });
         }
         host.state = State::Serving(served);
@@ -610,18 +626,21 @@ impl Coordinators {
     }
 
     /// What a coordinator wanted to be computed is.
-    pub fn computed(&mut self, turn: &mut Turn<'_>, computed: ComputedWork) {
-        let ComputedWork { key, generation: life, computed } = computed;
-        let Some(host) = self.hosts.get_mut(&key).filter(|host| host.life == life) else { return };
+    pub fn on_computed(&mut self, turn: &mut Turn<'_>, computed: ComputedWork) {
+        let ComputedWork { key, generation, computed } = computed;
+        let Some(host) = self.hosts.get_mut(&key).filter(|host| host.generation == generation) else {
+            return;
+        };
         if let State::Serving(served) = &mut host.state {
-            served
-                .act(turn, &self.view, |coordinator, sight, out| coordinator.computed(sight, computed, out));
+            served.act(turn, &self.view, |coordinator, context, out| {
+                coordinator.computed(context, computed, out)
+            });
             self.settle(turn, key);
         }
     }
 
     /// A timer has run out.
-    pub fn due(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
+    pub fn on_timer(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(host) = self.hosts.get_mut(&key).filter(|host| host.timer <= turn.now.mono) else { return };
         host.timer = Mono::NEVER;
         if let State::Serving(served) = &mut host.state {
@@ -643,10 +662,10 @@ impl Coordinators {
         self.persister.finish(turn.now.mono, turn.node, turn.effects);
         for key in std::mem::take(&mut self.dirty) {
             let Some(host) = self.hosts.get_mut(&key) else { continue };
-            let asker = guest(self.core, host.token, host.life);
+            let requester = internal_requester(self.core, host.token, host.generation);
             if let State::Serving(served) = &mut host.state {
                 served.is_dirty = false;
-                served.append(turn, &self.view, asker);
+                served.append(turn, &self.view, requester);
                 self.settle(turn, key);
             }
         }
@@ -677,7 +696,7 @@ impl Coordinators {
 }
 
 /// The coordinator that is known by a token; the row says in which of its lives it asks.
-fn guest(core: CoreId, token: Token, row: u32) -> Requester {
+fn internal_requester(core: CoreId, token: Token, row: u32) -> Requester {
     Requester { kind: RequesterKind::Internal(token), row, core }
 }
 
@@ -685,7 +704,7 @@ fn guest(core: CoreId, token: Token, row: u32) -> Requester {
 fn fetch(offset: Offset, leader_epoch: LeaderEpoch) -> FetchParams {
     FetchParams {
         offset,
-        max_bytes: PIECE_BYTES_MAX,
+        max_bytes: CHUNK_BYTES_MAX,
         leader_epoch,
         last_fetched_epoch: LeaderEpoch::NONE,
         committed: false,

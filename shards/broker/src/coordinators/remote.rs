@@ -45,8 +45,8 @@ pub fn leader_elsewhere(node: &Node, key: PartitionKey) -> Option<BrokerId> {
 /// See the module's comment.
 #[derive(Default)]
 pub struct Remote {
-    marks: Queues<PendingMarker>,
-    adds: Queues<AddPartitionsToTxnTransaction<'static>>,
+    markers: Queues<PendingMarker>,
+    verifications: Queues<AddPartitionsToTxnTransaction<'static>>,
 }
 
 impl Remote {
@@ -58,7 +58,7 @@ impl Remote {
         broker: BrokerId,
         marker: PendingMarker,
     ) {
-        self.marks.push(node, requester, broker, marker);
+        self.markers.push(node, requester, broker, marker);
     }
 
     /// The same for a verification.
@@ -69,30 +69,30 @@ impl Remote {
         broker: BrokerId,
         transaction: AddPartitionsToTxnTransaction<'static>,
     ) {
-        self.adds.push(node, requester, broker, transaction);
+        self.verifications.push(node, requester, broker, transaction);
     }
 
     /// Whether a request can leave.
     #[must_use]
     pub fn has_ready(&self) -> bool {
-        !self.marks.ready.is_empty() || !self.adds.ready.is_empty()
+        !self.markers.ready.is_empty() || !self.verifications.ready.is_empty()
     }
 
     /// Ends a pass.
     pub fn finish(&mut self, node: &mut Node, effects: &mut Effects) {
-        self.marks.finish(node, effects);
-        self.adds.finish(node, effects);
+        self.markers.finish(node, effects);
+        self.verifications.finish(node, effects);
     }
 
     /// A broker has answered, or has not.
-    pub fn answered(&mut self, node: &mut Node, token: Token, result: &Result<Bytes, PeerError>) {
-        self.marks.answered(node, token, result.as_deref().ok());
-        self.adds.answered(node, token, result.as_deref().ok());
+    pub fn on_peer_response(&mut self, node: &mut Node, token: Token, result: &Result<Bytes, PeerError>) {
+        self.markers.on_peer_response(node, token, result.as_deref().ok());
+        self.verifications.on_peer_response(node, token, result.as_deref().ok());
     }
 }
 
 /// A kind of errand: a row of a request.
-trait Row: Sized {
+trait InterBrokerRequest: Sized {
     /// By what the answer names its transaction.
     type Name: Ord;
 
@@ -100,40 +100,43 @@ trait Row: Sized {
     fn partitions(&self) -> impl Iterator<Item = (&str, i32)>;
     /// Whether two of one name differ in their partitions alone.
     fn is_like(&self, other: &Self) -> bool;
-    fn ask(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token>;
+    fn send(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token>;
     fn read(body: &[u8]) -> Option<Codes<Self::Name>>;
     /// `code_of` gives no code for a partition that is missing from the broker's response.
-    fn answer(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse;
+    fn into_response(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse;
 }
 
 /// The rows of a request; no name is without one.
-type Batch<T> = BTreeMap<<T as Row>::Name, Vec<(Requester, T)>>;
+type Batch<T> = BTreeMap<<T as InterBrokerRequest>::Name, Vec<(Requester, T)>>;
 type Codes<Name> = BTreeMap<Name, BTreeMap<(String, i32), i16>>;
 
-struct Queues<T: Row> {
+struct Queues<T: InterBrokerRequest> {
     /// A broker that has an entry is ready, or has a request in flight.
     waiting: Map<BrokerId, VecDeque<(Requester, T)>>,
     ready: Vec<BrokerId>,
     in_flight: Map<Token, (BrokerId, Batch<T>)>,
 }
 
-impl<T: Row> Default for Queues<T> {
+impl<T: InterBrokerRequest> Default for Queues<T> {
     fn default() -> Self {
         Self { waiting: Map::default(), ready: Vec::new(), in_flight: Map::default() }
     }
 }
 
-impl<T: Row> Queues<T> {
-    fn push(&mut self, node: &mut Node, asker: Requester, broker: BrokerId, row: T) {
+impl<T: InterBrokerRequest> Queues<T> {
+    fn push(&mut self, node: &mut Node, requester: Requester, broker: BrokerId, entry: T) {
         let queue = self.waiting.entry(broker).or_insert_with(|| {
             self.ready.push(broker);
             VecDeque::new()
         });
         if queue.len() < QUEUED_COUNT_MAX {
-            queue.push_back((asker, row));
+            queue.push_back((requester, entry));
         } else {
             node.metrics.refused.transaction_requests += 1;
-            node.send(asker.core, Mesh::Response { requester: asker, response: row.answer(|_, _| None) });
+            node.send(
+                requester.core,
+                Mesh::Response { requester, response: entry.into_response(|_, _| None) },
+            );
         }
     }
 
@@ -141,20 +144,20 @@ impl<T: Row> Queues<T> {
         for broker in std::mem::take(&mut self.ready) {
             let Some(queue) = self.waiting.get_mut(&broker) else { continue };
             let (mut batch, mut later) = (Batch::<T>::new(), Vec::new());
-            for (asker, row) in queue.drain(..queue.len().min(BATCH_COUNT_MAX)) {
-                let rows = batch.entry(row.name()).or_default();
-                let fits = rows.first().is_none_or(|(_, first)| first.is_like(&row));
-                if fits { rows } else { &mut later }.push((asker, row));
+            for (requester, entry) in queue.drain(..queue.len().min(BATCH_COUNT_MAX)) {
+                let entries = batch.entry(entry.name()).or_default();
+                let fits = entries.first().is_none_or(|(_, first)| first.is_like(&entry));
+                if fits { entries } else { &mut later }.push((requester, entry));
             }
-            later.into_iter().rev().for_each(|row| queue.push_front(row));
-            match T::ask(&batch, node, Peer::Broker(broker), effects) {
+            later.into_iter().rev().for_each(|entry| queue.push_front(entry));
+            match T::send(&batch, node, Peer::Broker(broker), effects) {
                 Some(token) => drop(self.in_flight.insert(token, (broker, batch))),
                 None => self.conclude(node, broker, batch, None),
             }
         }
     }
 
-    fn answered(&mut self, node: &mut Node, token: Token, body: Option<&[u8]>) {
+    fn on_peer_response(&mut self, node: &mut Node, token: Token, body: Option<&[u8]>) {
         if let Some((broker, batch)) = self.in_flight.remove(&token) {
             self.conclude(node, broker, batch, body.and_then(T::read));
         }
@@ -167,27 +170,27 @@ impl<T: Row> Queues<T> {
         batch: Batch<T>,
         codes: Option<Codes<T::Name>>,
     ) {
-        let mut rows: Vec<(Requester, T)> = batch.into_values().flatten().collect();
+        let mut entries: Vec<(Requester, T)> = batch.into_values().flatten().collect();
         // What waits for a broker that is not reached may be for another one by now.
         if codes.is_none() || self.waiting.get(&broker).is_none_or(VecDeque::is_empty) {
-            rows.extend(self.waiting.remove(&broker).into_iter().flatten());
+            entries.extend(self.waiting.remove(&broker).into_iter().flatten());
         } else {
             self.ready.push(broker);
         }
-        for (asker, row) in rows {
-            let codes = codes.as_ref().and_then(|codes| codes.get(&row.name()));
-            let answer = row.answer(|topic, partition| {
+        for (requester, entry) in entries {
+            let codes = codes.as_ref().and_then(|codes| codes.get(&entry.name()));
+            let response = entry.into_response(|topic, partition| {
                 ErrorCode::try_from(*codes?.get(&(topic.to_owned(), partition))?).ok()
             });
-            node.send(asker.core, Mesh::Response { requester: asker, response: answer });
+            node.send(requester.core, Mesh::Response { requester, response });
         }
     }
 }
 
 /// Each partition once.
-fn by_topic<T: Row>(rows: &[(Requester, T)]) -> impl Iterator<Item = (&str, Vec<i32>)> {
+fn by_topic<T: InterBrokerRequest>(entries: &[(Requester, T)]) -> impl Iterator<Item = (&str, Vec<i32>)> {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-    for (topic, partition) in rows.iter().flat_map(|(_, row)| row.partitions()) {
+    for (topic, partition) in entries.iter().flat_map(|(_, entry)| entry.partitions()) {
         topics.entry(topic).or_default().push(partition);
     }
     for partitions in topics.values_mut() {
@@ -197,7 +200,7 @@ fn by_topic<T: Row>(rows: &[(Requester, T)]) -> impl Iterator<Item = (&str, Vec<
     topics.into_iter()
 }
 
-impl Row for PendingMarker {
+impl InterBrokerRequest for PendingMarker {
     type Name = i64;
 
     fn name(&self) -> i64 {
@@ -212,10 +215,10 @@ impl Row for PendingMarker {
         self.marker == other.marker
     }
 
-    fn ask(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token> {
-        let markers = batch.values().map(|rows| {
-            let marker = rows[0].1.marker;
-            let topics = by_topic(rows).map(|(name, partition_indexes)| WritableTxnMarkerTopic {
+    fn send(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token> {
+        let markers = batch.values().map(|entries| {
+            let marker = entries[0].1.marker;
+            let topics = by_topic(entries).map(|(name, partition_indexes)| WritableTxnMarkerTopic {
                 name: name.into(),
                 partition_indexes,
             });
@@ -237,22 +240,22 @@ impl Row for PendingMarker {
         for marker in peers::read::<WriteTxnMarkersRequest<'_>>(body).ok()?.markers {
             let codes = codes.entry(marker.producer_id).or_default();
             for topic in &marker.topics {
-                for row in &topic.partitions {
-                    codes.insert((topic.name.to_string(), row.partition_index), row.error_code);
+                for entry in &topic.partitions {
+                    codes.insert((topic.name.to_string(), entry.partition_index), entry.error_code);
                 }
             }
         }
         Some(codes)
     }
 
-    fn answer(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse {
+    fn into_response(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse {
         ShardResponse::WriteMarker(
             code_of(&self.topic, self.partition).unwrap_or(ErrorCode::NetworkException),
         )
     }
 }
 
-impl Row for AddPartitionsToTxnTransaction<'static> {
+impl InterBrokerRequest for AddPartitionsToTxnTransaction<'static> {
     type Name = String;
 
     fn name(&self) -> String {
@@ -268,14 +271,14 @@ impl Row for AddPartitionsToTxnTransaction<'static> {
         of(self) == of(other)
     }
 
-    fn ask(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token> {
-        let transactions = batch.iter().map(|(id, rows)| {
-            let topics = by_topic(rows)
+    fn send(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token> {
+        let transactions = batch.iter().map(|(id, entries)| {
+            let topics = by_topic(entries)
                 .map(|(name, partitions)| AddPartitionsToTxnTopic { name: name.into(), partitions });
             AddPartitionsToTxnTransaction {
                 transactional_id: id.into(),
                 topics: topics.collect(),
-                ..rows[0].1
+                ..entries[0].1
             }
         });
         let request =
@@ -288,15 +291,15 @@ impl Row for AddPartitionsToTxnTransaction<'static> {
         for result in peers::read::<AddPartitionsToTxnRequest<'_>>(body).ok()?.results_by_transaction {
             let codes = codes.entry(result.transactional_id.to_string()).or_default();
             for topic in &result.topic_results {
-                for row in &topic.results_by_partition {
-                    codes.insert((topic.name.to_string(), row.partition_index), row.partition_error_code);
+                for entry in &topic.results_by_partition {
+                    codes.insert((topic.name.to_string(), entry.partition_index), entry.partition_error_code);
                 }
             }
         }
         Some(codes)
     }
 
-    fn answer(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse {
+    fn into_response(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse {
         let code_of = |topic: &str, partition| match code_of(topic, partition) {
             // The coordinator's broker may not have heard of a new topic yet.
             None | Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::OperationNotAttempted) => {

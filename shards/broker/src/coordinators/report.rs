@@ -17,7 +17,7 @@ impl Coordinators {
         let mut counts = [0; 2];
         for host in self.hosts.values().filter(|host| host.kind == CoordinatorKind::Share) {
             match host.state {
-                State::Away => {}
+                State::Unloaded => {}
                 State::Loading(_) => counts[0] += 1,
                 State::Serving(_) => counts[1] += 1,
             }
@@ -54,15 +54,15 @@ impl Coordinators {
         };
         let mut keys: Vec<PartitionKey> = self.hosts.keys().copied().collect();
         keys.sort_unstable();
-        let is_behind = |key: &PartitionKey| match first {
+        let is_remaining = |key: &PartitionKey| match first {
             Bound::Included(first) => *key >= first,
             _ => true,
         };
-        let (mut rows, mut offsets, mut room) = (Vec::<GroupCount>::new(), 0, coordinator::GROUPS_SLICE);
-        for key in keys.into_iter().filter(is_behind) {
+        let (mut rows, mut offsets, mut budget) = (Vec::<GroupCount>::new(), 0, coordinator::GROUPS_SLICE);
+        for key in keys.into_iter().filter(is_remaining) {
             let State::Serving(served) = &self.hosts[&key].state else { continue };
             let AnyCoordinator::Groups(groups) = served.coordinator() else { continue };
-            let counted = groups.count(after.take(), &mut room, |kind, state, committed| {
+            let counted = groups.count(after.take(), &mut budget, |kind, state, committed| {
                 offsets += committed as u64;
                 match rows.iter_mut().find(|row| (row.kind, row.state) == (kind, state)) {
                     Some(row) => row.count += 1,

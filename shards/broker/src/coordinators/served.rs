@@ -5,14 +5,14 @@
 //! What the log does not take, or loses, the coordinator takes back, and those who have waited for it are refused. Then nothing
 //! is appended for a moment, so that a full disk is not asked again and again; where one producer alone was refused, all others go on.
 
-use coordinator::ask::{Kind, LogRecord};
 use coordinator::log::LogEvent;
+use coordinator::messages::{Kind, LogRecord};
 use coordinator::work::Task;
-use coordinator::{Asker as Number, Output, Response, WriteId, share_state, transactions};
+use coordinator::{Output, RequestId, Response, WriteId, share_state, transactions};
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, ProducerId};
 use storage::producers::Origin;
 
-use super::any::{AnyCoordinator, AnyResponse, Outputs, Sight};
+use super::any::{AnyCoordinator, AnyResponse, Context, Outputs};
 use super::event_log::EventLog;
 use super::journal::{Deferred, Journal};
 use super::kind::CoordinatorKind;
@@ -20,7 +20,7 @@ use super::markers::PendingMarker;
 use super::markers::queue::MarkerQueue;
 use super::remote::Remote;
 use super::world::View;
-use super::{guest, persister, refusal, transaction_errors};
+use super::{group_errors, internal_requester, persister, transaction_errors};
 use crate::messages::coordinator::{AnyRequest, ComputedWork, CoordinatorRequest};
 use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::job::{JobQueue, JobResult};
@@ -29,16 +29,16 @@ use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::turn::Turn;
 
 /// How long nothing is appended after a write has failed.
-const AGAIN_MS: i64 = 100;
+const RETRY_MS: i64 = 100;
 
 /// Somebody who waits for an answer.
-struct Asked {
-    asker: Requester,
+struct PendingRequest {
+    requester: Requester,
     /// Of the request.
     version: i16,
     /// What they are told if the coordinator goes while it lets them wait: only members that join or wait for what they
     /// are to own are let wait, in either protocol, and who ends a transaction.
-    refusal: Option<AnyResponse>,
+    rejection: Option<AnyResponse>,
     /// The response waits for no write: see [`Request::reads_committed`].
     reads_committed: bool,
     /// Of a WriteShareGroupState, for its metrics: when it arrived.
@@ -50,7 +50,7 @@ pub struct Served {
     /// Of which partition.
     key: PartitionKey,
     /// Which of the coordinators that the partition has had.
-    life: u32,
+    generation: u32,
     /// In which the partition leads.
     pub epoch: LeaderEpoch,
     /// What it has written.
@@ -65,10 +65,10 @@ pub struct Served {
     share_requests: Map<u32, u64>,
     next_share_row: u32,
     event_log: EventLog,
-    asked: Map<Number, Asked>,
+    requests: Map<RequestId, PendingRequest>,
     next: u64,
     /// Nothing is appended before.
-    again_at: Mono,
+    retry_at: Mono,
     /// How long a response waits for its write.
     commit_timeout_ms: i64,
 }
@@ -82,7 +82,7 @@ impl Served {
     /// One that is loaded.
     #[must_use]
     pub fn new(
-        (key, life, token): (PartitionKey, u32, Token),
+        (key, generation, token): (PartitionKey, u32, Token),
         epoch: LeaderEpoch,
         coordinator: AnyCoordinator,
         journal: Journal,
@@ -90,7 +90,7 @@ impl Served {
     ) -> Self {
         Self {
             key,
-            life,
+            generation,
             epoch,
             journal,
             is_dirty: false,
@@ -100,9 +100,9 @@ impl Served {
             share_requests: Map::default(),
             next_share_row: 0,
             event_log: EventLog::default(),
-            asked: Map::default(),
+            requests: Map::default(),
             next: 0,
-            again_at: Mono(0),
+            retry_at: Mono(0),
             commit_timeout_ms,
         }
     }
@@ -114,19 +114,26 @@ impl Served {
     }
 
     /// Somebody asks.
-    pub fn ask(&mut self, turn: &mut Turn<'_>, view: &View, asker: Requester, question: CoordinatorRequest) {
-        let CoordinatorRequest { client, request } = question;
+    pub fn handle_request(
+        &mut self,
+        turn: &mut Turn<'_>,
+        view: &View,
+        requester: Requester,
+        incoming: CoordinatorRequest,
+    ) {
+        let CoordinatorRequest { client, request } = incoming;
         let code = ErrorCode::NotCoordinator;
-        let (refusal, reads_committed) = match &request {
+        let (rejection, reads_committed) = match &request {
             AnyRequest::Group(request) => {
-                let refusal =
-                    request.may_wait().then(|| refusal::to_request(request, client.version, code).into());
-                (refusal, request.reads_committed())
+                let rejection = request
+                    .may_wait()
+                    .then(|| group_errors::to_request(request, client.version, code).into());
+                (rejection, request.reads_committed())
             }
             AnyRequest::Transaction(request) => {
                 let may_wait = matches!(request, transactions::Request::EndTransaction(_));
-                let refusal = may_wait.then(|| transaction_errors::to_request(request, code).into());
-                (refusal, request.reads_committed())
+                let rejection = may_wait.then(|| transaction_errors::to_request(request, code).into());
+                (rejection, request.reads_committed())
             }
             AnyRequest::ShareState(_) => (None, false),
         };
@@ -134,11 +141,13 @@ impl Served {
             if matches!(request.operation, share_state::Operation::Write(_)));
         let write_since = is_write.then_some(turn.now.mono);
         self.next += 1;
-        let number = Number(self.next);
-        self.asked
-            .insert(number, Asked { asker, version: client.version, refusal, reads_committed, write_since });
-        self.act(turn, view, |coordinator, sight, out| {
-            coordinator.request(sight, number, &client, request, out);
+        let number = RequestId(self.next);
+        self.requests.insert(
+            number,
+            PendingRequest { requester, version: client.version, rejection, reads_committed, write_since },
+        );
+        self.act(turn, view, |coordinator, context, out| {
+            coordinator.request(context, number, &client, request, out);
         });
     }
 
@@ -164,39 +173,41 @@ impl Served {
         &mut self,
         turn: &mut Turn<'_>,
         view: &View,
-        act: impl FnOnce(&mut AnyCoordinator, Sight<'_>, &mut Outputs),
+        act: impl FnOnce(&mut AnyCoordinator, Context<'_>, &mut Outputs),
     ) {
-        let sight = Sight { now: turn.now, view };
+        let context = Context { now: turn.now, view };
         let mut out = Outputs::default();
-        act(&mut self.coordinator, sight, &mut out);
+        act(&mut self.coordinator, context, &mut out);
         if let AnyCoordinator::Groups(groups) = &mut self.coordinator {
             groups.collect_rebalances(&mut turn.node.metrics.rebalances);
         }
-        self.carry_out_all(turn, sight, out);
+        self.apply_all_outputs(turn, context, out);
     }
 
-    fn carry_out_all(&mut self, turn: &mut Turn<'_>, sight: Sight<'_>, mut out: Outputs) {
-        while let Some((refused, code)) = match self.coordinator.kind() {
-            CoordinatorKind::Group => self.carry_out(turn, &mut out.groups),
-            CoordinatorKind::Transaction => self.carry_out(turn, &mut out.transactions),
-            CoordinatorKind::Share => self.carry_out(turn, &mut out.share_state),
+    fn apply_all_outputs(&mut self, turn: &mut Turn<'_>, context: Context<'_>, mut out: Outputs) {
+        while let Some((rejected, code)) = match self.coordinator.kind() {
+            CoordinatorKind::Group => self.apply_outputs(turn, &mut out.groups),
+            CoordinatorKind::Transaction => self.apply_outputs(turn, &mut out.transactions),
+            CoordinatorKind::Share => self.apply_outputs(turn, &mut out.share_state),
         } {
-            self.roll_back(turn, sight, refused, code, &mut out);
+            self.roll_back_coordinator(turn, context, rejected, code, &mut out);
         }
     }
 
     /// Has the coordinator undo its writes from this one on, and rejects the heartbeats that waited for the assignor after them.
-    fn roll_back(
+    fn roll_back_coordinator(
         &mut self,
         turn: &mut Turn<'_>,
-        sight: Sight<'_>,
+        context: Context<'_>,
         from: WriteId,
         code: ErrorCode,
         out: &mut Outputs,
     ) {
-        for number in self.coordinator.taken_back(sight, from, out) {
-            if let Some(response) = self.asked.get_mut(&number).and_then(|asked| asked.refusal.take()) {
-                self.refuse(turn, number, response, code);
+        for number in self.coordinator.on_rollback(context, from, out) {
+            if let Some(response) =
+                self.requests.get_mut(&number).and_then(|requests| requests.rejection.take())
+            {
+                self.reject(turn, number, response, code);
             }
         }
     }
@@ -210,14 +221,18 @@ impl Served {
     /// Sends the markers that may leave.
     pub fn send_markers(&mut self, turn: &mut Turn<'_>, view: &View, remote: &mut Remote) {
         while let Some(number) = self.markers.send(turn.node, remote, turn.now.mono, self.token, self.epoch) {
-            self.act(turn, view, |coordinator, sight, out| coordinator.marked(sight, number, out));
+            self.act(turn, view, |coordinator, context, out| {
+                coordinator.on_marker_written(context, number, out)
+            });
         }
     }
 
     /// A partition says what became of a marker.
-    pub fn marked(&mut self, turn: &mut Turn<'_>, view: &View, row: u32, code: ErrorCode) {
+    pub fn on_marker_response(&mut self, turn: &mut Turn<'_>, view: &View, row: u32, code: ErrorCode) {
         if let Some(number) = self.markers.on_response(row, code, turn.now.mono) {
-            self.act(turn, view, |coordinator, sight, out| coordinator.marked(sight, number, out));
+            self.act(turn, view, |coordinator, context, out| {
+                coordinator.on_marker_written(context, number, out)
+            });
         }
     }
 
@@ -230,47 +245,50 @@ impl Served {
         response: share_state::Response,
     ) {
         if let Some(number) = self.share_requests.remove(&row) {
-            self.act(turn, view, |coordinator, sight, out| {
-                coordinator.on_share_state(sight, number, response, out)
+            self.act(turn, view, |coordinator, context, out| {
+                coordinator.on_share_state(context, number, response, out)
             });
         }
     }
 
     /// Empties `out`. If no batch can hold a write, that and everything behind it is refused; says which it was.
-    fn carry_out<R: LogRecord, A: Into<AnyResponse>>(
+    fn apply_outputs<R: LogRecord, A: Into<AnyResponse>>(
         &mut self,
         turn: &mut Turn<'_>,
         out: &mut Vec<Output<R, A>>,
     ) -> Option<(WriteId, ErrorCode)> {
         let deadline = turn.now.mono.after_ms(self.commit_timeout_ms);
-        let mut refused: Option<(WriteId, ErrorCode)> = None;
+        let mut rejected: Option<(WriteId, ErrorCode)> = None;
         for output in out.drain(..) {
-            match (output, refused) {
+            match (output, rejected) {
                 (Output::Write(write), None) => {
                     let taken = self.journal.write(turn.now.wall, &write);
                     let Err(code) = taken else { continue };
-                    refused = Some((write.id, refusal::of_append(code)));
+                    rejected = Some((write.id, group_errors::from_append_error(code)));
                     let event =
                         LogEvent::warn("coordinator records do not fit in a batch; rejecting the change")
                             .maybe_with("id", write.records.first().map(R::subject));
                     self.event_log.write(turn.now.mono, self.with_partition(event, code), turn.effects);
                 }
                 (Output::Write(_), Some(_)) => {}
-                (Output::Answer(number, response), _)
-                    if self.asked.get(&number).is_some_and(|asked| asked.reads_committed) =>
+                (Output::Response(number, response), _)
+                    if self.requests.get(&number).is_some_and(|requests| requests.reads_committed) =>
                 {
-                    self.answer(turn, number, response.into());
+                    self.respond(turn, number, response.into());
                 }
-                (Output::Answer(number, response), None) => {
-                    if let Some(response) = self.journal.answer(number, response.into(), deadline) {
-                        self.answer(turn, number, response);
+                (Output::Response(number, response), None) => {
+                    if let Some(response) = self.journal.park(number, response.into(), deadline) {
+                        self.respond(turn, number, response);
                     }
                 }
-                (Output::Answer(number, response), Some((_, code))) => {
-                    self.refuse(turn, number, response.into(), code);
+                (Output::Response(number, response), Some((_, code))) => {
+                    self.reject(turn, number, response.into(), code);
                 }
-                (Output::Mark(owed), None) => {
-                    self.defer(turn, Deferred::Marker(owed.number, PendingMarker::new(owed, self.epoch)));
+                (Output::WriteMarker(pending), None) => {
+                    self.defer(
+                        turn,
+                        Deferred::Marker(pending.number, PendingMarker::new(pending, self.epoch)),
+                    );
                 }
                 (Output::ShareState(number, request), None) => {
                     self.defer(turn, Deferred::ShareState(number, request))
@@ -280,22 +298,25 @@ impl Served {
                     turn.node.group_events.record(turn.now.wall, &event);
                     self.event_log.write(turn.now.mono, event, turn.effects);
                 }
-                (Output::Mark(_) | Output::ShareState(..) | Output::Prune(_) | Output::Log(_), Some(_)) => {}
+                (
+                    Output::WriteMarker(_) | Output::ShareState(..) | Output::Prune(_) | Output::Log(_),
+                    Some(_),
+                ) => {}
                 (Output::Compute(work), _) => {
                     turn.node.metrics.deferred.assignments +=
                         u64::from(!matches!(work.task, Task::Match { .. }));
-                    let (key, life) = (self.key, self.life);
+                    let (key, generation) = (self.key, self.generation);
                     turn.effects.job(JobQueue::Compute, move |_| {
                         JobResult::CoordinatorComputed(Box::new(ComputedWork {
                             key,
-                            generation: life,
+                            generation,
                             computed: work.run(),
                         }))
                     });
                 }
             }
         }
-        refused
+        rejected
     }
 
     /// Performs the action once all earlier writes are committed.
@@ -311,53 +332,59 @@ impl Served {
             Deferred::ShareState(number, request) => {
                 self.next_share_row = self.next_share_row.wrapping_add(1);
                 self.share_requests.insert(self.next_share_row, number);
-                persister::send(turn.node, guest(turn.node.core, self.token, self.next_share_row), request);
+                persister::send(
+                    turn.node,
+                    internal_requester(turn.node.core, self.token, self.next_share_row),
+                    request,
+                );
             }
             // If it fails, a later one covers these records too.
             Deferred::Prune(before) => {
                 let deadline = turn.now.mono.after_ms(self.commit_timeout_ms);
                 let request = PartitionRequest::DeleteRecords { before, deadline };
-                let requester = guest(turn.node.core, Token::NONE, 0);
+                let requester = internal_requester(turn.node.core, Token::NONE, 0);
                 turn.node.send(turn.node.core, Mesh::PartitionRequest { requester, key: self.key, request });
             }
         }
     }
 
-    fn answer(&mut self, turn: &mut Turn<'_>, number: Number, response: AnyResponse) {
-        let Some(Asked { asker, write_since, .. }) = self.asked.remove(&number) else { return };
+    fn respond(&mut self, turn: &mut Turn<'_>, number: RequestId, response: AnyResponse) {
+        let Some(PendingRequest { requester, write_since, .. }) = self.requests.remove(&number) else {
+            return;
+        };
         if let Some(since) = write_since {
             turn.node.metrics.share_writes.record(turn.now.mono.since(since).as_millis() as u64);
         }
-        turn.node.send(asker.core, Mesh::Response { requester: asker, response: response.into() });
+        turn.node.send(requester.core, Mesh::Response { requester, response: response.into() });
     }
 
     /// Refuses what the coordinator has granted.
-    fn refuse(&mut self, turn: &mut Turn<'_>, number: Number, response: AnyResponse, code: ErrorCode) {
-        let version = self.asked.get(&number).map_or(0, |asked| asked.version);
-        self.answer(turn, number, response.into_error(version, code));
+    fn reject(&mut self, turn: &mut Turn<'_>, number: RequestId, response: AnyResponse, code: ErrorCode) {
+        let version = self.requests.get(&number).map_or(0, |requests| requests.version);
+        self.respond(turn, number, response.into_error(version, code));
     }
 
     /// Whether something is to be appended now.
     #[must_use]
     pub fn may_append(&self, now: Mono) -> bool {
-        self.journal.has_ready() && self.again_at <= now
+        self.journal.has_ready() && self.retry_at <= now
     }
 
     /// Ends a pass: what was written in it goes to the log.
-    pub fn append(&mut self, turn: &mut Turn<'_>, view: &View, asker: Requester) {
+    pub fn append(&mut self, turn: &mut Turn<'_>, view: &View, requester: Requester) {
         while self.may_append(turn.now.mono)
             && let Some((records, kind)) = self.journal.next()
         {
             let origin = match kind {
                 Kind::Marker(marker) => Origin::Marker(marker.transaction_version),
-                Kind::Plain | Kind::OfTransaction(..) => Origin::Coordinator,
+                Kind::Plain | Kind::Transactional(..) => Origin::Coordinator,
             };
-            let ask = PartitionRequest::Append { records, epoch: self.epoch, origin };
-            match turn.partitions.ask(turn.now, turn.node, asker, self.key, ask, turn.effects) {
+            let request = PartitionRequest::Append { records, epoch: self.epoch, origin };
+            match turn.partitions.ask(turn.now, turn.node, requester, self.key, request, turn.effects) {
                 Some(ShardResponse::Append(Ok(end))) => self.journal.appended(end),
                 Some(ShardResponse::Append(Err(code))) => {
-                    let first = self.journal.refused();
-                    self.take_back(turn, view, first, code);
+                    let first = self.journal.first_ready();
+                    self.roll_back(turn, view, first, code);
                 }
                 _ => unreachable!("an append is answered at once"),
             }
@@ -373,50 +400,50 @@ impl Served {
             self.perform(turn, action);
         }
         while let Some((number, response)) = self.journal.due() {
-            self.answer(turn, number, response);
+            self.respond(turn, number, response);
         }
     }
 
     /// A write has failed: what was planned from `from` on is not in the log.
     pub fn lost(&mut self, turn: &mut Turn<'_>, view: &View, from: Offset) {
         if let Some(first) = self.journal.lost(from) {
-            self.take_back(turn, view, first, ErrorCode::KafkaStorageError);
+            self.roll_back(turn, view, first, ErrorCode::KafkaStorageError);
         }
     }
 
-    fn take_back(&mut self, turn: &mut Turn<'_>, view: &View, from: WriteId, code: ErrorCode) {
-        self.journal.take_back(from);
-        if !refusal::is_of_producer(code) {
-            self.again_at = turn.now.mono.after_ms(AGAIN_MS);
+    fn roll_back(&mut self, turn: &mut Turn<'_>, view: &View, from: WriteId, code: ErrorCode) {
+        self.journal.roll_back(from);
+        if !group_errors::is_producer_error(code) {
+            self.retry_at = turn.now.mono.after_ms(RETRY_MS);
             let event = LogEvent::warn("coordinator write failed; rolling back and rejecting its requests");
             self.event_log.write(turn.now.mono, self.with_partition(event, code), turn.effects);
         }
-        let code = refusal::of_append(code);
-        while let Some((behind, number, response)) = self.journal.undone(from) {
-            let is_of_producer = matches!(&response, AnyResponse::Group(response)
-                if matches!(**response, Response::CommitInTransaction(_) | Response::Mark(_)));
-            let is_to_blame = behind == from && is_of_producer;
-            let code = if is_to_blame { code } else { refusal::of_others(code) };
-            self.refuse(turn, number, response, code);
+        let code = group_errors::from_append_error(code);
+        while let Some((depends_on, number, response)) = self.journal.pop_rolled_back(from) {
+            let is_producer_error = matches!(&response, AnyResponse::Group(response)
+                if matches!(**response, Response::CommitInTransaction(_) | Response::WriteMarker(_)));
+            let is_cause = depends_on == from && is_producer_error;
+            let code = if is_cause { code } else { group_errors::for_later_writes(code) };
+            self.reject(turn, number, response, code);
         }
-        let (sight, mut out) = (Sight { now: turn.now, view }, Outputs::default());
-        self.roll_back(turn, sight, from, refusal::of_others(code), &mut out);
-        self.carry_out_all(turn, sight, out);
+        let (context, mut out) = (Context { now: turn.now, view }, Outputs::default());
+        self.roll_back_coordinator(turn, context, from, group_errors::for_later_writes(code), &mut out);
+        self.apply_all_outputs(turn, context, out);
     }
 
     /// Something is due.
     pub fn tick(&mut self, turn: &mut Turn<'_>, view: &View) {
         self.event_log.maybe_end_window(turn.now.mono, turn.effects);
-        while let Some((number, response)) = self.journal.late(turn.now.mono) {
-            let code = refusal::of_append(ErrorCode::RequestTimedOut);
-            self.refuse(turn, number, response, code);
+        while let Some((number, response)) = self.journal.pop_timed_out(turn.now.mono) {
+            let code = group_errors::from_append_error(ErrorCode::RequestTimedOut);
+            self.reject(turn, number, response, code);
         }
         for _ in 0..turn.node.identity.slices.timer_groups_count {
             let mut has_more = false;
             if self.coordinator.deadline() <= turn.now.mono {
                 // Where there is none yet, the next look finds one.
                 self.awaits_id(turn, view, None);
-                self.act(turn, view, |coordinator, sight, out| has_more = coordinator.tick(sight, out));
+                self.act(turn, view, |coordinator, context, out| has_more = coordinator.tick(context, out));
             }
             if !has_more {
                 break;
@@ -429,7 +456,7 @@ impl Served {
     /// When something is due next.
     #[must_use]
     pub fn deadline(&self) -> Mono {
-        let append = if self.journal.has_ready() { self.again_at } else { Mono::NEVER };
+        let append = if self.journal.has_ready() { self.retry_at } else { Mono::NEVER };
         let host = self.journal.deadline().min(self.markers.deadline()).min(self.event_log.deadline());
         self.coordinator.deadline().min(host).min(append)
     }
@@ -437,14 +464,16 @@ impl Served {
     /// Another broker leads, or none: whoever waits looks for the coordinator again.
     pub fn stop(mut self, turn: &mut Turn<'_>) {
         self.event_log.end_window(turn.effects);
-        while let Some((_, number, response)) = self.journal.undone(WriteId(0)) {
-            self.refuse(turn, number, response, ErrorCode::NotCoordinator);
+        while let Some((_, number, response)) = self.journal.pop_rolled_back(WriteId(0)) {
+            self.reject(turn, number, response, ErrorCode::NotCoordinator);
         }
-        let mut waiting: Vec<Number> = self.asked.keys().copied().collect();
+        let mut waiting: Vec<RequestId> = self.requests.keys().copied().collect();
         waiting.sort_unstable();
         for number in waiting {
-            if let Some(refusal) = self.asked.get_mut(&number).and_then(|asked| asked.refusal.take()) {
-                self.answer(turn, number, refusal);
+            if let Some(rejection) =
+                self.requests.get_mut(&number).and_then(|requests| requests.rejection.take())
+            {
+                self.respond(turn, number, rejection);
             }
         }
     }

@@ -16,7 +16,10 @@ use crate::node::Node;
 /// The response if the coordinator is not here, or not loaded. As in Kafka, a request that is invalid in itself gets that error.
 #[must_use]
 pub fn without_coordinator(node: &Node, request: &Request, code: ErrorCode) -> Response {
-    to_request(request, transactions::objection(&world::of_transactions(node), request).unwrap_or(code))
+    to_request(
+        request,
+        transactions::validation_error(&world::of_transactions(node), request).unwrap_or(code),
+    )
 }
 
 /// The response to a request that no coordinator has handled.
@@ -60,7 +63,7 @@ pub fn to_request(request: &Request, code: ErrorCode) -> Response {
 
 /// Replaces a response whose write was not committed.
 #[must_use]
-pub fn instead_of(response: Response, code: ErrorCode) -> Response {
+pub fn replace_with_error(response: Response, code: ErrorCode) -> Response {
     let number = code.code();
     match response {
         Response::InitProducer(_) => Response::InitProducer(no_producer(code)),

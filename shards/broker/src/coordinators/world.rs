@@ -95,8 +95,8 @@ impl View {
     }
 
     /// Hands it to a coordinator of transactions.
-    pub fn show_transactions<R>(&self, now: Now, look: impl FnOnce(&transactions::World<'_>) -> R) -> R {
-        look(&transactions::World {
+    pub fn with_transactions_world<R>(&self, now: Now, run: impl FnOnce(&transactions::World<'_>) -> R) -> R {
+        run(&transactions::World {
             now,
             retention_time: self.retention_hold.apply(now).wall,
             settings: &self.transactions,
@@ -105,20 +105,20 @@ impl View {
     }
 
     /// Hands it to a share coordinator.
-    pub fn show_share_state<R>(&self, now: Now, look: impl FnOnce(&share_state::World<'_>) -> R) -> R {
+    pub fn with_share_world<R>(&self, now: Now, run: impl FnOnce(&share_state::World<'_>) -> R) -> R {
         let partitions_count = |id| self.image.topic(id).map(|topic| topic.partitions.len() as i32);
-        look(&share_state::World { now, settings: &self.share_state, partitions_count: &partitions_count })
+        run(&share_state::World { now, settings: &self.share_state, partitions_count: &partitions_count })
     }
 
     /// Hands it to a coordinator of groups.
-    pub fn show_groups<R>(&self, now: Now, look: impl FnOnce(&World<'_>) -> R) -> R {
+    pub fn with_groups_world<R>(&self, now: Now, run: impl FnOnce(&World<'_>) -> R) -> R {
         let group_settings = |group: &str| {
             let resource = Resource { kind: ResourceKind::GROUP, name: group.to_owned() };
             self.image
                 .config(&resource)
                 .map_or_else(|| self.defaults.clone(), |own| of_group(&self.layers, own))
         };
-        look(&World {
+        run(&World {
             now,
             retention_time: self.retention_hold.apply(now).wall,
             topics: self,

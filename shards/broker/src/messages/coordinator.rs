@@ -1,6 +1,6 @@
 //! Requests to the coordinators, and the results of their jobs.
 
-use coordinator::ask::Client;
+use coordinator::messages::Client;
 use coordinator::work::Computed;
 use coordinator::{Record, Request, share_state, transactions};
 use protocol::wire::DecodeError;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use coordinator::Response;
-use coordinator::ask::Marker;
+use coordinator::messages::Marker;
 use metadata::controller::Refusal;
 use protocol::client::describe_producers::ProducerState;
 use protocol::client::fetch::AbortedTransaction;

@@ -25,7 +25,7 @@ impl Partitions {
         }
         self.check_cleaning();
         self.open().for_each(Partition::check);
-        self.admission.check();
+        self.verifier.check();
     }
 
     /// Those whose logs are open.

@@ -43,8 +43,8 @@ use storage::remote::records::METADATA_TOPIC;
 use storage::work::{SyncPlan, Work};
 use storage::{Disk, LogConfig, SegmentId, TakeBack};
 
-use crate::admission::{Admission, Patience};
 use crate::node::{Identity, Node, TopicEntry};
+use crate::txn_verification::{TxnVerifier, VerificationTimeout};
 
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, Token};
@@ -84,7 +84,7 @@ pub struct Partitions {
     pub restorable: protocol::Set<PartitionKey>,
     remote_reads: remote::RemoteReads,
     /// Batches that wait for those answers.
-    admission: Admission<transactions::Batch>,
+    verifier: TxnVerifier<transactions::Batch>,
     rejections: rejections::Rejections,
     core: CoreId,
     identity: Arc<Identity>,
@@ -165,7 +165,7 @@ impl Partitions {
             remote_logs: Map::default(),
             restorable: protocol::Set::default(),
             remote_reads: remote::RemoteReads::default(),
-            admission: Admission::new(Patience::of(identity)),
+            verifier: TxnVerifier::new(VerificationTimeout::of(identity)),
             rejections: rejections::Rejections::default(),
             core,
             identity: Arc::clone(identity),

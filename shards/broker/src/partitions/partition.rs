@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use coordinator::ask::Marker;
+use coordinator::messages::Marker;
 use metadata::config::topic::TopicConfig;
 use protocol::records::{self, BatchBuilder, EndTxnMarker, TimestampType};
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, ProducerId, Timestamp};

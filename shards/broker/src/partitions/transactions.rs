@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use coordinator::ask::{Kind, Marker, OpenTransaction};
+use coordinator::messages::{Kind, Marker, OpenTransaction};
 use coordinator::transactions::Response;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::client::describe_producers::ProducerState;
@@ -19,13 +19,13 @@ use storage::producers::{Origin, ProducerEntry};
 use super::Partitions;
 use super::lifecycle::Entry;
 use super::partition::{Partition, Role, refused};
-use crate::admission::{Decided, Place};
 use crate::error;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::txn_verification::{Decided, ProducerPartition};
 
 /// A batch of a Produce that is part of a transaction.
 pub struct Batch {
@@ -38,8 +38,8 @@ pub struct Batch {
 }
 
 impl Batch {
-    fn place(&self, partition: PartitionKey) -> Place {
-        Place { partition, producer: self.info.producer_id }
+    fn place(&self, partition: PartitionKey) -> ProducerPartition {
+        ProducerPartition { partition, producer: self.info.producer_id }
     }
 }
 
@@ -156,7 +156,7 @@ impl Partitions {
         };
         let (info, origin) = match kind {
             Kind::Plain => return None,
-            Kind::OfTransaction(producer, epoch) => (of((producer, epoch), false), Origin::Coordinator),
+            Kind::Transactional(producer, epoch) => (of((producer, epoch), false), Origin::Coordinator),
             Kind::Marker(marker) => {
                 let end = batch::Marker {
                     commit: marker.is_committed,
@@ -208,7 +208,7 @@ impl Partitions {
         let (place, transaction) = (batch.place(key), Arc::clone(&batch.transaction));
         let (epoch, sequence) = (batch.info.producer_epoch, batch.info.base_sequence);
         let mut decided = Vec::new();
-        if self.admission.enter(place, epoch, sequence, batch, &mut decided) {
+        if self.verifier.enqueue(place, epoch, sequence, batch, &mut decided) {
             let question = AddPartitionsToTxnTransaction {
                 transactional_id: transaction.id.clone().into(),
                 producer_id: place.producer.0,
@@ -226,12 +226,12 @@ impl Partitions {
         &mut self,
         now: Now,
         node: &mut Node,
-        place: Place,
+        place: ProducerPartition,
         question: AddPartitionsToTxnTransaction<'static>,
     ) {
-        let Some(batch) = self.admission.first(place) else { return };
+        let Some(batch) = self.verifier.first(place) else { return };
         let (token, produce) = (node.token(Issuer::Partition), Arc::clone(&batch.transaction));
-        self.admission.ask(now.mono, place, token, &question);
+        self.verifier.on_request_sent(now.mono, place, token, &question);
         self.verifications.push(token, question, produce);
     }
 
@@ -242,7 +242,7 @@ impl Partitions {
         let mut retry_at = None;
         for (token, code) in self.verifications.on_response(token, &result) {
             let mut decided = Vec::new();
-            let Some((place, again)) = self.admission.answered(now.mono, token, code, &mut decided) else {
+            let Some((place, again)) = self.verifier.on_response(now.mono, token, code, &mut decided) else {
                 continue;
             };
             retry_at = retry_at.or(again);
@@ -255,7 +255,7 @@ impl Partitions {
 
     /// Coordinators that were ending the transaction before may be done with it.
     pub(super) fn ask_again(&mut self, now: Now, node: &mut Node) {
-        while let Some((place, question)) = self.admission.due(now.mono) {
+        while let Some((place, question)) = self.verifier.due(now.mono) {
             self.ask_coordinator(now, node, place, question);
         }
     }
@@ -308,7 +308,7 @@ impl Partitions {
             self.rejections.insert(now.mono, key, (&info).into(), error);
         }
         if !partition.must_be_let_in(&info) {
-            self.admission.opened(place);
+            self.verifier.on_opened(place);
         }
         if answer.is_none() && !std::mem::replace(&mut partition.dirty, true) {
             self.dirty.push(key);
@@ -337,8 +337,8 @@ impl Partitions {
             self.dirty.push(key);
         }
         let mut decided = Vec::new();
-        self.admission.marked(
-            Place { partition: key, producer: marker.producer_id },
+        self.verifier.on_marker_written(
+            ProducerPartition { partition: key, producer: marker.producer_id },
             marker.producer_epoch,
             &mut decided,
         );
@@ -351,11 +351,11 @@ impl Partitions {
 
     /// A partition is led elsewhere, or in another epoch: whoever waits for it is told so.
     pub(super) fn turn_away(&mut self, key: PartitionKey, code: ErrorCode) {
-        if self.admission.is_empty() {
+        if self.verifier.is_empty() {
             return;
         }
         let mut decided = Vec::new();
-        self.admission.left(key, code, &mut decided);
+        self.verifier.on_resigned(key, code, &mut decided);
         for (batch, code) in decided {
             self.rejections.insert(batch.arrived_at, key, (&batch.info).into(), code);
             self.answers.push((batch.requester, refused(code, None)));

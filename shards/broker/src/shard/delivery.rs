@@ -78,7 +78,7 @@ impl Shard {
     pub(super) fn send_verifications(&mut self, now: Now, effects: &mut Effects) {
         while let Some((token, transaction)) = self.partitions.verifications.next_request(&mut self.node) {
             let requester = Requester { kind: RequesterKind::Internal(token), row: 0, core: self.node.core };
-            coordinators::ask_transaction(&mut self.node, requester, transaction);
+            coordinators::verify_transaction(&mut self.node, requester, transaction);
         }
         self.deliver(now, effects);
     }
@@ -195,7 +195,7 @@ impl Shard {
             }
             Mesh::CoordinatorRequest { requester, key, request: question } => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
-                coordinators.ask(&mut turn, requester, key, *question);
+                coordinators.handle_request(&mut turn, requester, key, *question);
             }
             Mesh::RemoteVerification { requester, broker, transaction } => {
                 self.coordinators.remote.push_verification(&mut self.node, requester, broker, *transaction);

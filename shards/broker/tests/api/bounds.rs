@@ -14,7 +14,7 @@ use broker::node::Node;
 use broker::peers;
 use broker::peers::links::Links;
 use broker::report::{Question, Report};
-use coordinator::ask::Marker;
+use coordinator::messages::Marker;
 use protocol::client::api_versions::ApiVersionsRequest;
 use protocol::client::create_topics::CreateTopicsRequest;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};

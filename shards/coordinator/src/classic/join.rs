@@ -6,9 +6,9 @@
 use protocol::ErrorCode;
 use protocol::client::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember};
 
-use super::{Due, Group, Member, Replaced, State, Step, members_count_max, refusal};
-use crate::ask::{Asker, Client, Response};
+use super::{Due, Group, Member, Replaced, State, Step, error_response, members_count_max};
 use crate::events::{self, Cause};
+use crate::messages::{Client, RequestId, Response};
 
 /// How long a new member is waited for that cannot send heartbeats because its JoinGroup is not answered yet.
 const NEW_MEMBER_TIMEOUT_MS: i64 = 5 * 60 * 1000;
@@ -20,7 +20,7 @@ impl Group {
     /// JoinGroup. `member_id` is the member's, or a new one where the request has none.
     pub(super) fn join(
         &mut self,
-        asker: Asker,
+        request_id: RequestId,
         client: &Client,
         request: JoinGroupRequest<'static>,
         member_id: String,
@@ -29,14 +29,15 @@ impl Group {
         let is_unknown = request.member_id.is_empty();
         let given_id = if is_unknown { "" } else { &*member_id };
         let instance_id = request.group_instance_id.as_deref();
-        let refuse = |member_id: &str, error| Response::Join(refusal(client.version, member_id, error));
+        let reject =
+            |member_id: &str, error| Response::Join(error_response(client.version, member_id, error));
 
-        if !self.has_room_for(given_id, step) {
+        if !self.has_capacity_for(given_id, step) {
             self.remove(given_id, step);
-            return step.answer(asker, refuse("", ErrorCode::GroupMaxSizeReached));
+            return step.respond(request_id, reject("", ErrorCode::GroupMaxSizeReached));
         }
-        if !self.understands(&request.protocol_type, &request.protocols) {
-            return step.answer(asker, refuse(given_id, ErrorCode::InconsistentGroupProtocol));
+        if !self.supports_protocols(&request.protocol_type, &request.protocols) {
+            return step.respond(request_id, reject(given_id, ErrorCode::InconsistentGroupProtocol));
         }
         let is_pending = self.pending_members.contains(given_id);
         if is_unknown && instance_id.is_none() && client.version >= 4 {
@@ -45,22 +46,22 @@ impl Group {
                 step.now.mono.after_ms(request.session_timeout_ms.into()),
             );
             self.pending_members.insert(member_id.clone());
-            return step.answer(asker, refuse(&member_id, ErrorCode::MemberIdRequired));
+            return step.respond(request_id, reject(&member_id, ErrorCode::MemberIdRequired));
         }
         if is_pending && instance_id.is_some() {
-            return step.answer(asker, refuse("", ErrorCode::UnknownServerError));
+            return step.respond(request_id, reject("", ErrorCode::UnknownServerError));
         }
         if !is_unknown
             && !is_pending
             && let Err(error) = self.check_member(&member_id, instance_id)
         {
-            return step.answer(asker, refuse(&member_id, error));
+            return step.respond(request_id, reject(&member_id, error));
         }
         // Kafka never answers who names one protocol twice.
         let mut names: Vec<_> = request.protocols.iter().map(|protocol| &protocol.name).collect();
         names.sort_unstable();
         if names.windows(2).any(|pair| pair[0] == pair[1]) {
-            return step.answer(asker, refuse(given_id, ErrorCode::InconsistentGroupProtocol));
+            return step.respond(request_id, reject(given_id, ErrorCode::InconsistentGroupProtocol));
         }
 
         let old_id = instance_id.and_then(|id| self.static_members.get(id)).cloned();
@@ -75,7 +76,7 @@ impl Group {
             rebalance_timeout_ms,
             session_timeout_ms: request.session_timeout_ms,
             protocols: request.protocols,
-            waiting_join: Some((asker, client.version)),
+            waiting_join: Some((request_id, client.version)),
             is_new: true,
             ..Member::default()
         };
@@ -90,7 +91,7 @@ impl Group {
                     initial.has_new_member = true;
                 }
                 self.add(member_id.clone(), &protocol_type, member);
-                self.hear_of(&member_id, step.now.mono.after_ms(NEW_MEMBER_TIMEOUT_MS));
+                self.extend_session(&member_id, step.now.mono.after_ms(NEW_MEMBER_TIMEOUT_MS));
                 self.maybe_rebalance(&cause(events::JOINED), step);
             }
             _ => self.rejoin(&member_id, member, cause, step),
@@ -98,7 +99,7 @@ impl Group {
     }
 
     /// Whether one more would not be too many. While all join, those who have done so count; the last to come have to go.
-    fn has_room_for(&self, member_id: &str, step: &Step<'_>) -> bool {
+    fn has_capacity_for(&self, member_id: &str, step: &Step<'_>) -> bool {
         let max = members_count_max(step.settings);
         let member = self.members.get(member_id);
         let is_pending = self.pending_members.contains(member_id);
@@ -118,24 +119,24 @@ impl Group {
     fn rejoin(
         &mut self,
         member_id: &str,
-        news: Member,
+        updated: Member,
         cause: impl FnOnce(&'static str) -> Cause,
         step: &mut Step<'_>,
     ) {
-        let is_same = self.members[member_id].protocols == news.protocols;
+        let is_same = self.members[member_id].protocols == updated.protocols;
         let is_leader = self.leader.as_deref() == Some(member_id);
         // Who has lost the answer is given it again. A leader who joins a stable group has seen something that asks for another assignment.
-        let is_answered = match self.state {
+        let responds_at_once = match self.state {
             State::CompletingRebalance => is_same,
             State::Stable => is_same && !is_leader,
             State::PreparingRebalance | State::Empty => false,
         };
-        if is_answered {
-            let (asker, _) = news.waiting_join.expect("it comes with its JoinGroup");
+        if responds_at_once {
+            let (request_id, _) = updated.waiting_join.expect("it comes with its JoinGroup");
             let response = self.joined(member_id);
-            step.answer(asker, Response::Join(response));
+            step.respond(request_id, Response::Join(response));
         } else {
-            self.update(member_id, news, step);
+            self.update(member_id, updated, step);
             let reason = if is_same { "leader rejoined" } else { "member rejoined with other metadata" };
             self.maybe_rebalance(&cause(reason), step);
         }
@@ -146,7 +147,7 @@ impl Group {
         &mut self,
         old_id: &str,
         member_id: &str,
-        news: Member,
+        updated: Member,
         cause: &Cause,
         step: &mut Step<'_>,
     ) {
@@ -154,13 +155,13 @@ impl Group {
         step.log(events::member_replaced(step.name, old_id, cause));
         self.replace(old_id, member_id, step);
         let old = self.members[member_id].clone();
-        self.update(member_id, news, step);
+        self.update(member_id, updated, step);
         match self.state {
             State::Stable if self.protocol == self.choose_protocol() => {
                 let (old_id, new_id) = (old_id.to_owned(), member_id.to_owned());
                 let replaced = Replaced { old_id, new_id, generation: self.generation, old };
                 step.records.push((self.record(step.name), Some(Box::new(replaced))));
-                let Some((asker, version)) = self.end_wait_for_join(member_id) else { return };
+                let Some((request_id, version)) = self.end_wait_for_join(member_id) else { return };
                 let mut response = self.joined(member_id);
                 // Before version 9 a leader cannot be told to leave the assignment as it is, so he is not told that he leads.
                 if version >= 9 {
@@ -169,7 +170,7 @@ impl Group {
                     response.leader = old_leader.into();
                     response.members.clear();
                 }
-                step.answer(asker, Response::Join(response));
+                step.respond(request_id, Response::Join(response));
             }
             State::Stable | State::CompletingRebalance => self.prepare_rebalance(cause, step),
             State::PreparingRebalance | State::Empty => self.maybe_complete_join(step),
@@ -184,7 +185,7 @@ impl Group {
             members.extend(self.members.iter().map(|(id, member)| JoinGroupResponseMember {
                 member_id: id.clone().into(),
                 group_instance_id: member.instance_id.clone().map(Into::into),
-                metadata: member.said_in(protocol).to_vec().into(),
+                metadata: member.metadata_for(protocol).to_vec().into(),
             }));
         }
         JoinGroupResponse {

@@ -6,15 +6,18 @@ use protocol::client::join_group::JoinGroupRequestProtocol;
 use protocol::client::sync_group::SyncGroupResponse;
 use protocol::{ErrorCode, Mono};
 
-use super::{Due, Group, Member, State, Step, refusal};
-use crate::ask::{Asker, Output, Response};
+use super::{Due, Group, Member, State, Step, error_response};
 use crate::events::{self, Cause, MemberFields};
+use crate::messages::{Output, RequestId, Response};
 
 impl Member {
     /// What it says in that protocol.
     #[must_use]
-    pub fn said_in(&self, protocol: &str) -> &[u8] {
-        self.protocols.iter().find(|said| said.name == protocol).map_or(&[], |said| &*said.metadata)
+    pub fn metadata_for(&self, protocol: &str) -> &[u8] {
+        self.protocols
+            .iter()
+            .find(|supported| supported.name == protocol)
+            .map_or(&[], |supported| &*supported.metadata)
     }
 
     fn is_waiting(&self) -> bool {
@@ -25,13 +28,17 @@ impl Member {
 impl Group {
     /// Whether somebody could be in it who speaks these protocols: one of them has to be spoken by all.
     #[must_use]
-    pub fn understands(&self, protocol_type: &str, protocols: &[JoinGroupRequestProtocol<'_>]) -> bool {
+    pub fn supports_protocols(
+        &self,
+        protocol_type: &str,
+        protocols: &[JoinGroupRequestProtocol<'_>],
+    ) -> bool {
         if self.state == State::Empty {
             return !protocol_type.is_empty() && !protocols.is_empty();
         }
-        let speakers = |name: &str| self.speakers.get(name).copied().unwrap_or(0);
+        let supporters = |name: &str| self.supporters.get(name).copied().unwrap_or(0);
         self.protocol_type.as_deref() == Some(protocol_type)
-            && protocols.iter().any(|protocol| speakers(&protocol.name) == self.members.len())
+            && protocols.iter().any(|protocol| supporters(&protocol.name) == self.members.len())
     }
 
     /// Whether that is a member; a static one has to be the newest of its instance id.
@@ -79,7 +86,7 @@ impl Group {
         if self.leader.as_deref() == Some(member_id) {
             self.leader = self.members.keys().next().cloned();
         }
-        refuse(&mut member, "", ErrorCode::UnknownMemberId, &mut step.answers);
+        reject(&mut member, "", ErrorCode::UnknownMemberId, &mut step.outputs);
     }
 
     /// Removes a member after a timeout. Returns the cause for the rebalance that follows.
@@ -103,9 +110,9 @@ impl Group {
         self.timers.cancel(&Due::Session(old_id.to_owned()));
         let mut member = self.members.remove(old_id).expect("static members are members");
         self.count(&member, false);
-        refuse(&mut member, old_id, ErrorCode::FencedInstanceId, &mut step.answers);
+        reject(&mut member, old_id, ErrorCode::FencedInstanceId, &mut step.outputs);
         member.is_new = false;
-        member.looked_at = None;
+        member.timer_at = None;
         self.count(&member, true);
         if self.leader.as_deref() == Some(old_id) {
             self.leader = Some(new_id.to_owned());
@@ -118,18 +125,18 @@ impl Group {
         }
         let timeout_ms = member.session_timeout_ms;
         self.members.insert(new_id.to_owned(), member);
-        self.hear_of(new_id, step.now.mono.after_ms(timeout_ms.into()));
+        self.extend_session(new_id, step.now.mono.after_ms(timeout_ms.into()));
     }
 
     /// A member joins again, perhaps with something else to say.
-    pub(super) fn update(&mut self, member_id: &str, news: Member, step: &mut Step<'_>) {
+    pub(super) fn update(&mut self, member_id: &str, updated: Member, step: &mut Step<'_>) {
         let mut member = self.members.remove(member_id).expect("whoever calls has found it");
         self.count(&member, false);
-        refuse(&mut member, member_id, ErrorCode::RebalanceInProgress, &mut step.answers);
-        member.protocols = news.protocols;
-        member.rebalance_timeout_ms = news.rebalance_timeout_ms;
-        member.session_timeout_ms = news.session_timeout_ms;
-        member.waiting_join = news.waiting_join;
+        reject(&mut member, member_id, ErrorCode::RebalanceInProgress, &mut step.outputs);
+        member.protocols = updated.protocols;
+        member.rebalance_timeout_ms = updated.rebalance_timeout_ms;
+        member.session_timeout_ms = updated.session_timeout_ms;
+        member.waiting_join = updated.waiting_join;
         self.count(&member, true);
         self.members.insert(member_id.to_owned(), member);
     }
@@ -141,45 +148,45 @@ impl Group {
             change(&mut self.waiting_joins);
         }
         for protocol in &member.protocols {
-            let speakers = self.speakers.entry(protocol.name.to_string()).or_default();
-            change(speakers);
-            if *speakers == 0 {
-                self.speakers.remove(&*protocol.name);
+            let supporters = self.supporters.entry(protocol.name.to_string()).or_default();
+            change(supporters);
+            if *supporters == 0 {
+                self.supporters.remove(&*protocol.name);
             }
         }
     }
 
     /// Whose JoinGroup that was; it waits no longer.
-    pub(super) fn end_wait_for_join(&mut self, member_id: &str) -> Option<(Asker, i16)> {
-        let asker = self.members.get_mut(member_id)?.waiting_join.take()?;
+    pub(super) fn end_wait_for_join(&mut self, member_id: &str) -> Option<(RequestId, i16)> {
+        let request_id = self.members.get_mut(member_id)?.waiting_join.take()?;
         self.waiting_joins -= 1;
-        Some(asker)
+        Some(request_id)
     }
 
     /// Answers everybody who waits for a rebalance with an error: the group changes its protocol, or is no more.
-    pub fn refuse_waiting(&mut self, error: ErrorCode, out: &mut Vec<Output>) {
+    pub fn reject_waiting(&mut self, error: ErrorCode, out: &mut Vec<Output>) {
         for (id, member) in &mut self.members {
-            refuse(member, id, error, out);
+            reject(member, id, error, out);
         }
         self.waiting_joins = 0;
     }
 
     /// A member is alive: it is given up at that time unless it is heard of again. Timers are touched only where it is earlier.
-    pub(super) fn hear_of(&mut self, member_id: &str, expires: Mono) {
+    pub(super) fn extend_session(&mut self, member_id: &str, expires: Mono) {
         let Some(member) = self.members.get_mut(member_id) else { return };
         member.expires = expires;
-        if member.looked_at.is_none_or(|at| at > expires) {
-            member.looked_at = Some(expires);
+        if member.timer_at.is_none_or(|at| at > expires) {
+            member.timer_at = Some(expires);
             self.timers.set(Due::Session(member_id.to_owned()), expires);
         }
     }
 
     /// Gives every member its session timeout from now on.
-    pub(super) fn hear_of_all(&mut self, step: &Step<'_>) {
+    pub(super) fn extend_all_sessions(&mut self, step: &Step<'_>) {
         for (id, member) in &mut self.members {
             let expires = step.now.mono.after_ms(member.session_timeout_ms.into());
             member.expires = expires;
-            member.looked_at = Some(expires);
+            member.timer_at = Some(expires);
             self.timers.set(Due::Session(id.clone()), expires);
         }
     }
@@ -193,10 +200,10 @@ impl Group {
             return;
         }
         let Some(member) = self.members.get_mut(member_id) else { return };
-        member.looked_at = None;
+        member.timer_at = None;
         let expires = member.expires;
         if expires > step.now.mono {
-            self.hear_of(member_id, expires);
+            self.extend_session(member_id, expires);
         } else if member.is_new || !member.is_waiting() {
             let cause = self.expire(member_id, events::SESSION_TIMEOUT, step);
             match self.state {
@@ -209,12 +216,12 @@ impl Group {
 }
 
 /// Answers what a member waits for with an error.
-fn refuse(member: &mut Member, member_id: &str, error: ErrorCode, out: &mut Vec<Output>) {
-    if let Some((asker, version)) = member.waiting_join.take() {
-        out.push(Output::Answer(asker, Response::Join(refusal(version, member_id, error))));
+fn reject(member: &mut Member, member_id: &str, error: ErrorCode, out: &mut Vec<Output>) {
+    if let Some((request_id, version)) = member.waiting_join.take() {
+        out.push(Output::Response(request_id, Response::Join(error_response(version, member_id, error))));
     }
-    if let Some(asker) = member.waiting_sync.take() {
+    if let Some(request_id) = member.waiting_sync.take() {
         let response = SyncGroupResponse { error_code: error.code(), ..SyncGroupResponse::default() };
-        out.push(Output::Answer(asker, Response::Sync(response)));
+        out.push(Output::Response(request_id, Response::Sync(response)));
     }
 }

@@ -11,7 +11,7 @@
 //! Invariants:
 //! - who waits for a join does not wait for a sync; nobody waits while the group is empty or stable;
 //! - there is a leader if there is a member, and he is one;
-//! - `waiting_joins` and `speakers` count what the members say.
+//! - `waiting_joins` and `supporters` count what the members say.
 
 mod join;
 mod members;
@@ -28,11 +28,11 @@ use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::group::group_metadata::{GroupMetadataKey, GroupMetadataValue};
 use protocol::{ErrorCode, Mono, Now, Rng, Timestamp};
 
-use crate::ask::{Asker, Client, Output, Response};
 use crate::checks;
 use crate::events::{Cause, MemberFields};
 use crate::groups::{self, Before, Groups, World};
 use crate::log::LogEvent;
+use crate::messages::{Client, Output, RequestId, Response};
 use crate::offsets::{Access, Retention};
 use crate::record::Record;
 use crate::settings::Settings;
@@ -91,7 +91,7 @@ pub struct Group {
     /// The topics that the members of a `consumer` group want. None if that is not known.
     pub subscribed_topics: Option<BTreeSet<String>>,
     /// How many members speak a protocol.
-    speakers: BTreeMap<String, usize>,
+    supporters: BTreeMap<String, usize>,
     waiting_joins: usize,
     /// Who has not asked for his assignment in this generation.
     pending_syncs: BTreeSet<String>,
@@ -115,14 +115,14 @@ pub struct Member {
     pub protocols: Vec<JoinGroupRequestProtocol<'static>>,
     pub assignment: Vec<u8>,
     /// Its JoinGroup, and in which version that came.
-    waiting_join: Option<(Asker, i16)>,
-    waiting_sync: Option<Asker>,
+    waiting_join: Option<(RequestId, i16)>,
+    waiting_sync: Option<RequestId>,
     /// It has not got through its first rebalance: it cannot send heartbeats, so it is not waited for without end.
     is_new: bool,
     /// When it is given up unless it is heard of.
     expires: Mono,
     /// When somebody looks at `expires`: never after it.
-    looked_at: Option<Mono>,
+    timer_at: Option<Mono>,
 }
 
 /// What undoes the replacement of a static member in a stable group.
@@ -141,16 +141,16 @@ struct Step<'a> {
     /// Each with what undoes it, if that needs no rebalance.
     records: Vec<(Record, Option<Box<Replaced>>)>,
     /// Responses and log events.
-    answers: Vec<Output>,
+    outputs: Vec<Output>,
 }
 
 impl Step<'_> {
-    fn answer(&mut self, asker: Asker, response: Response) {
-        self.answers.push(Output::Answer(asker, response));
+    fn respond(&mut self, request_id: RequestId, response: Response) {
+        self.outputs.push(Output::Response(request_id, response));
     }
 
     fn log(&mut self, event: LogEvent) {
-        self.answers.push(event.into());
+        self.outputs.push(event.into());
     }
 }
 
@@ -175,14 +175,14 @@ fn act<T>(
 ) -> Option<T> {
     let Some(groups::Group::Classic(group)) = groups.group_mut(name) else { return None };
     let mut step =
-        Step { name, now: world.now, settings: world.settings, records: Vec::new(), answers: Vec::new() };
+        Step { name, now: world.now, settings: world.settings, records: Vec::new(), outputs: Vec::new() };
     let result = event(group, &mut step);
-    let Step { records, answers, .. } = step;
+    let Step { records, outputs, .. } = step;
     for (record, replaced) in records {
         groups.put_applied(record, Before::ClassicWrite(name.into(), replaced));
     }
     groups.write(Vec::new(), out);
-    out.extend(answers);
+    out.extend(outputs);
     Some(result)
 }
 
@@ -222,7 +222,7 @@ pub(crate) fn loaded(
     out: &mut Vec<Output>,
 ) {
     act(groups, world, name, out, |group, step| {
-        group.hear_of_all(step);
+        group.extend_all_sessions(step);
         if group.state == State::PreparingRebalance {
             group.prepare_rebalance(cause.unwrap_or(&Cause::new("loaded during a rebalance")), step);
         } else if group.members.len() > members_count_max(step.settings) {
@@ -234,7 +234,7 @@ pub(crate) fn loaded(
 /// The group's removal was rolled back. Its members were not served meanwhile, so their timeouts restart.
 pub fn resume(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
     act(groups, world, name, out, |group, step| {
-        group.hear_of_all(step);
+        group.extend_all_sessions(step);
         let end = step.now.mono.after_ms(group.rebalance_timeout_ms().into());
         for due in [Due::Join, Due::Sync] {
             if group.initial.is_none() && group.timers.get(&due).is_some() {
@@ -245,10 +245,10 @@ pub fn resume(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<
 }
 
 /// What the group has written is taken back: all join again.
-pub fn taken_back(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
+pub fn on_rollback(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
     act(groups, world, name, out, |group, step| {
         if matches!(group.state, State::Stable | State::CompletingRebalance) {
-            group.hear_of_all(step);
+            group.extend_all_sessions(step);
             group.prepare_rebalance(&Cause::new("the assignment could not be written"), step);
         }
     });
@@ -294,7 +294,7 @@ pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Ou
 pub fn join(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     client: &Client,
     request: JoinGroupRequest<'static>,
     out: &mut Vec<Output>,
@@ -305,8 +305,8 @@ pub fn join(
     if !is_classic {
         let is_simple = groups.group(&name).is_none() && groups.held.contains_key(&*name);
         if !is_unknown && !is_simple {
-            let response = refusal(client.version, &request.member_id, ErrorCode::UnknownMemberId);
-            out.push(Output::Answer(asker, Response::Join(response)));
+            let response = error_response(client.version, &request.member_id, ErrorCode::UnknownMemberId);
+            out.push(Output::Response(request_id, Response::Join(response)));
             return;
         }
         groups.make_classic(world, &name, out);
@@ -316,24 +316,24 @@ pub fn join(
     } else {
         request.member_id.clone().into_owned()
     };
-    act(groups, world, &name, out, |group, step| group.join(asker, client, request, member_id, step));
+    act(groups, world, &name, out, |group, step| group.join(request_id, client, request, member_id, step));
 }
 
 /// SyncGroup.
 pub fn sync(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     request: SyncGroupRequest<'static>,
     out: &mut Vec<Output>,
 ) {
     let name = request.group_id.clone();
-    if act(groups, world, &name, out, |group, step| group.sync(asker, request, step)).is_none() {
+    if act(groups, world, &name, out, |group, step| group.sync(request_id, request, step)).is_none() {
         let response = SyncGroupResponse {
             error_code: ErrorCode::UnknownMemberId.code(),
             ..SyncGroupResponse::default()
         };
-        out.push(Output::Answer(asker, Response::Sync(response)));
+        out.push(Output::Response(request_id, Response::Sync(response)));
     }
 }
 
@@ -341,7 +341,7 @@ pub fn sync(
 pub fn heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     request: &HeartbeatRequest<'static>,
     out: &mut Vec<Output>,
 ) {
@@ -354,35 +354,35 @@ pub fn heartbeat(
             return error;
         }
         let timeout_ms = group.members[&*request.member_id].session_timeout_ms;
-        group.hear_of(&request.member_id, step.now.mono.after_ms(timeout_ms.into()));
+        group.extend_session(&request.member_id, step.now.mono.after_ms(timeout_ms.into()));
         (group.state == State::PreparingRebalance).then_some(ErrorCode::RebalanceInProgress)
     });
     let error = error.unwrap_or(Some(ErrorCode::UnknownMemberId)).unwrap_or(ErrorCode::None);
     let response = HeartbeatResponse { error_code: error.code(), ..HeartbeatResponse::default() };
-    out.push(Output::Answer(asker, Response::Heartbeat(response)));
+    out.push(Output::Response(request_id, Response::Heartbeat(response)));
 }
 
 /// LeaveGroup. The request names its members as it does from version 3.
 pub fn leave(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     client: &Client,
     request: &LeaveGroupRequest<'static>,
     out: &mut Vec<Output>,
 ) {
     let members = act(groups, world, &request.group_id, out, |group, step| group.leave(request, step));
     let members = members.unwrap_or_else(|| {
-        let refuse = |member| left(member, Err(ErrorCode::UnknownMemberId));
-        request.members.iter().map(refuse).collect()
+        let reject = |member| leave_result(member, Err(ErrorCode::UnknownMemberId));
+        request.members.iter().map(reject).collect()
     });
     let response = LeaveGroupResponse { members, ..LeaveGroupResponse::default() };
-    out.push(Output::Answer(asker, Response::Leave(checks::leave_answer(client, response))));
+    out.push(Output::Response(request_id, Response::Leave(checks::leave_response(client, response))));
 }
 
 /// The answer to who may not join. It names no protocol, which is a null from version 7 on.
 #[must_use]
-pub fn refusal(version: i16, member_id: &str, error: ErrorCode) -> JoinGroupResponse<'static> {
+pub fn error_response(version: i16, member_id: &str, error: ErrorCode) -> JoinGroupResponse<'static> {
     JoinGroupResponse {
         error_code: error.code(),
         protocol_name: (version < 7).then(|| "".into()),
@@ -392,7 +392,7 @@ pub fn refusal(version: i16, member_id: &str, error: ErrorCode) -> JoinGroupResp
 }
 
 /// What LeaveGroup answers for one member.
-pub fn left(
+pub fn leave_result(
     member: &protocol::client::leave_group::MemberIdentity<'static>,
     result: Result<(), ErrorCode>,
 ) -> MemberResponse<'static> {
@@ -517,7 +517,7 @@ impl Group {
             return;
         }
         if let Some(member) = self.members.get(member_id) {
-            self.hear_of(member_id, now.mono.after_ms(member.session_timeout_ms.into()));
+            self.extend_session(member_id, now.mono.after_ms(member.session_timeout_ms.into()));
         }
     }
 
@@ -530,7 +530,7 @@ impl Group {
             group_instance_id: member.instance_id.clone().map(Into::into),
             client_id: member.client_id.clone().into(),
             client_host: member.client_host.clone().into(),
-            member_metadata: protocol.map_or(&[][..], |name| member.said_in(name)).to_vec().into(),
+            member_metadata: protocol.map_or(&[][..], |name| member.metadata_for(name)).to_vec().into(),
             member_assignment: member.assignment.clone().into(),
         });
         DescribedGroup {

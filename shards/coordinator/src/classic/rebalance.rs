@@ -8,9 +8,9 @@ use protocol::client::leave_group::{LeaveGroupRequest, MemberResponse};
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::wire::{DecodeError, Reader};
 
-use super::{Due, Group, Initial, State, Step, left};
-use crate::ask::{Asker, Response};
+use super::{Due, Group, Initial, State, Step, leave_result};
 use crate::events::{self, CLASSIC, Cause};
+use crate::messages::{RequestId, Response};
 
 impl Group {
     /// Something has changed that asks for a new assignment. One that is under way takes it in.
@@ -30,7 +30,7 @@ impl Group {
             for member in self.members.values_mut() {
                 member.assignment.clear();
             }
-            self.answer_syncs(ErrorCode::RebalanceInProgress, step);
+            self.respond_to_syncs(ErrorCode::RebalanceInProgress, step);
         }
         self.pending_syncs.clear();
         self.timers.cancel(&Due::Sync);
@@ -102,14 +102,14 @@ impl Group {
         }
         self.enter(State::CompletingRebalance, step);
         for member_id in self.members.keys().cloned().collect::<Vec<_>>() {
-            if let Some((asker, _)) = self.end_wait_for_join(&member_id) {
+            if let Some((request_id, _)) = self.end_wait_for_join(&member_id) {
                 let response = self.joined(&member_id);
-                step.answer(asker, Response::Join(response));
+                step.respond(request_id, Response::Join(response));
             }
             let member = self.members.get_mut(&member_id).expect("it is one of the keys");
             member.is_new = false;
             let timeout_ms = member.session_timeout_ms;
-            self.hear_of(&member_id, step.now.mono.after_ms(timeout_ms.into()));
+            self.extend_session(&member_id, step.now.mono.after_ms(timeout_ms.into()));
             self.pending_syncs.insert(member_id);
         }
         self.timers.set(Due::Sync, step.now.mono.after_ms(self.rebalance_timeout_ms().into()));
@@ -134,8 +134,9 @@ impl Group {
     pub(super) fn choose_protocol(&self) -> Option<String> {
         let mut votes: Vec<(&str, usize)> = Vec::new();
         for member in self.members.values() {
-            let is_common =
-                |name: &str| self.speakers.get(name).is_some_and(|speakers| *speakers == self.members.len());
+            let is_common = |name: &str| {
+                self.supporters.get(name).is_some_and(|supporters| *supporters == self.members.len())
+            };
             let Some(vote) = member.protocols.iter().find(|protocol| is_common(&protocol.name)) else {
                 continue;
             };
@@ -148,12 +149,12 @@ impl Group {
         while votes.len() > buckets * 3 / 4 {
             buckets *= 2;
         }
-        let place = |name: &str| {
+        let position = |name: &str| {
             let hash =
                 name.encode_utf16().fold(0_u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
             (hash ^ (hash >> 16)) as usize & (buckets - 1)
         };
-        votes.sort_by_key(|(name, count)| (std::cmp::Reverse(*count), place(name)));
+        votes.sort_by_key(|(name, count)| (std::cmp::Reverse(*count), position(name)));
         votes.first().map(|(name, _)| (*name).to_owned())
     }
 
@@ -164,21 +165,26 @@ impl Group {
         }
         let mut topics = BTreeSet::new();
         for member in self.members.values() {
-            let read = |said: &[u8]| -> Result<Vec<String>, DecodeError> {
-                let mut reader = Reader::new(said);
+            let read = |supported: &[u8]| -> Result<Vec<String>, DecodeError> {
+                let mut reader = Reader::new(supported);
                 reader.i16()?;
                 let subscription = ConsumerProtocolSubscription::decode(&mut reader, 0)?;
                 Ok(subscription.topics.into_iter().map(Into::into).collect())
             };
-            topics.extend(read(member.said_in(self.protocol.as_deref()?)).ok()?);
+            topics.extend(read(member.metadata_for(self.protocol.as_deref()?)).ok()?);
         }
         Some(topics)
     }
 
     /// SyncGroup. The leader's brings the assignment of all.
-    pub(super) fn sync(&mut self, asker: Asker, request: SyncGroupRequest<'static>, step: &mut Step<'_>) {
-        let is_other = |asked: &Option<_>, ours: &Option<String>| match (asked, ours) {
-            (Some(asked), Some(ours)) => *asked != *ours,
+    pub(super) fn sync(
+        &mut self,
+        request_id: RequestId,
+        request: SyncGroupRequest<'static>,
+        step: &mut Step<'_>,
+    ) {
+        let is_other = |requested: &Option<_>, ours: &Option<String>| match (requested, ours) {
+            (Some(requested), Some(ours)) => *requested != *ours,
             _ => false,
         };
         let check = || {
@@ -196,23 +202,23 @@ impl Group {
         };
         if let Err(error) = check() {
             let response = SyncGroupResponse { error_code: error.code(), ..SyncGroupResponse::default() };
-            return step.answer(asker, Response::Sync(response));
+            return step.respond(request_id, Response::Sync(response));
         }
         self.pending_syncs.remove(&*request.member_id);
         if self.pending_syncs.is_empty() {
             self.timers.cancel(&Due::Sync);
         }
         let member = self.members.get_mut(&*request.member_id).expect("it was looked for above");
-        if let Some(earlier) = member.waiting_sync.replace(asker) {
+        if let Some(earlier) = member.waiting_sync.replace(request_id) {
             let error_code = ErrorCode::RebalanceInProgress.code();
-            step.answer(
+            step.respond(
                 earlier,
                 Response::Sync(SyncGroupResponse { error_code, ..SyncGroupResponse::default() }),
             );
         }
         if self.state != State::CompletingRebalance {
             // No other member waits in a stable group.
-            self.answer_sync(&request.member_id, ErrorCode::None, step);
+            self.respond_to_sync(&request.member_id, ErrorCode::None, step);
         } else if self.leader.as_deref() == Some(&*request.member_id) {
             for member in self.members.values_mut() {
                 member.assignment.clear();
@@ -225,7 +231,7 @@ impl Group {
             step.records.push((self.record(step.name), None));
             self.enter(State::Stable, step);
             self.log_completion(step);
-            self.answer_syncs(ErrorCode::None, step);
+            self.respond_to_syncs(ErrorCode::None, step);
         }
     }
 
@@ -239,16 +245,16 @@ impl Group {
     }
 
     /// Gives all who wait for it their assignment, or an error.
-    fn answer_syncs(&mut self, error: ErrorCode, step: &mut Step<'_>) {
+    fn respond_to_syncs(&mut self, error: ErrorCode, step: &mut Step<'_>) {
         let waiting = self.members.iter().filter(|(_, member)| member.waiting_sync.is_some());
         for member_id in waiting.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
-            self.answer_sync(&member_id, error, step);
+            self.respond_to_sync(&member_id, error, step);
         }
     }
 
-    fn answer_sync(&mut self, member_id: &str, error: ErrorCode, step: &mut Step<'_>) {
+    fn respond_to_sync(&mut self, member_id: &str, error: ErrorCode, step: &mut Step<'_>) {
         let Some(member) = self.members.get_mut(member_id) else { return };
-        let Some(asker) = member.waiting_sync.take() else { return };
+        let Some(request_id) = member.waiting_sync.take() else { return };
         let mut response = SyncGroupResponse {
             error_code: error.code(),
             assignment: member.assignment.clone().into(),
@@ -259,8 +265,8 @@ impl Group {
             response.protocol_name = self.protocol.clone().map(Into::into);
         }
         let expires = step.now.mono.after_ms(member.session_timeout_ms.into());
-        step.answer(asker, Response::Sync(response));
-        self.hear_of(member_id, expires);
+        step.respond(request_id, Response::Sync(response));
+        self.extend_session(member_id, expires);
     }
 
     /// Who has not asked for his assignment is gone.
@@ -280,7 +286,7 @@ impl Group {
         request: &LeaveGroupRequest<'static>,
         step: &mut Step<'_>,
     ) -> Vec<MemberResponse<'static>> {
-        let (mut answers, mut first) = (Vec::new(), None);
+        let (mut outputs, mut first) = (Vec::new(), None);
         for member in &request.members {
             let instance_id = member.group_instance_id.as_deref();
             let found = if member.member_id.is_empty() {
@@ -299,14 +305,14 @@ impl Group {
                 first.get_or_insert(cause);
                 self.remove(member_id, step);
             }
-            answers.push(left(member, found.map(|_| ())));
+            outputs.push(leave_result(member, found.map(|_| ())));
         }
         if let Some(cause) = first
             && self.state != State::Empty
         {
             self.maybe_rebalance(&cause, step);
         }
-        answers
+        outputs
     }
 
     /// The longest that any member wants to be waited for.

@@ -23,7 +23,7 @@ impl Group {
             client_host: member.client_host.clone().into(),
             rebalance_timeout: member.rebalance_timeout_ms,
             session_timeout: member.session_timeout_ms,
-            subscription: member.said_in(protocol).to_vec().into(),
+            subscription: member.metadata_for(protocol).to_vec().into(),
             assignment: member.assignment.clone().into(),
         });
         GroupMetadataValue {
@@ -60,7 +60,7 @@ impl Group {
             ..Self::default()
         };
         for member in value.members {
-            let said = JoinGroupRequestProtocol {
+            let supported = JoinGroupRequestProtocol {
                 name: protocol.clone().unwrap_or_default().into(),
                 metadata: member.subscription,
             };
@@ -76,7 +76,7 @@ impl Group {
                 client_host: member.client_host.into(),
                 rebalance_timeout_ms,
                 session_timeout_ms: member.session_timeout,
-                protocols: vec![said],
+                protocols: vec![supported],
                 assignment: member.assignment.into_owned(),
                 ..Member::default()
             };

@@ -15,12 +15,12 @@ use protocol::group::consumer_group_member_metadata::ClassicMemberMetadata;
 use protocol::{ErrorCode, Uuid};
 
 use super::group::Group;
-use super::heartbeat::check_room;
-use super::member::{self, About, State};
-use super::{Refusal, embedded, membership, migration};
-use crate::ask::{Asker, Client, Output, Response};
+use super::heartbeat::check_capacity;
+use super::member::{self, MemberInfo, State};
+use super::{Rejection, embedded, membership, migration};
 use crate::events::{self, Cause, MemberFields};
 use crate::groups::{Groups, World};
+use crate::messages::{Client, Output, RequestId, Response};
 use crate::modern::Due;
 use crate::settings::Migration;
 use crate::work::Work;
@@ -30,15 +30,15 @@ use crate::{checks, classic};
 pub fn join(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     client: &Client,
     request: JoinGroupRequest<'static>,
     out: &mut Vec<Output>,
 ) {
-    let answer = try_join(groups, world, client, &request, out)
-        .unwrap_or_else(|refusal| classic::refusal(client.version, "", refusal.error));
+    let response = try_join(groups, world, client, &request, out)
+        .unwrap_or_else(|rejection| classic::error_response(client.version, "", rejection.error));
     groups.write(Vec::new(), out);
-    out.push(Output::Answer(asker, Response::Join(answer)));
+    out.push(Output::Response(request_id, Response::Join(response)));
 }
 
 fn try_join(
@@ -47,29 +47,29 @@ fn try_join(
     client: &Client,
     request: &JoinGroupRequest<'static>,
     out: &mut Vec<Output>,
-) -> Result<JoinGroupResponse<'static>, Refusal> {
+) -> Result<JoinGroupResponse<'static>, Rejection> {
     let name = &*request.group_id;
     let instance = request.group_instance_id.as_deref();
     // The first version has one timeout for both.
     let rebalance_timeout_ms =
         if client.version == 0 { request.session_timeout_ms } else { request.rebalance_timeout_ms };
     if world.settings.consumer_migration == Migration::Disabled {
-        return Err(Refusal { error: ErrorCode::InconsistentGroupProtocol, message: None });
+        return Err(Rejection { error: ErrorCode::InconsistentGroupProtocol, message: None });
     }
     let is_unknown = request.member_id.is_empty();
     let id =
         if is_unknown { Uuid::random(&mut groups.rng).to_string() } else { request.member_id.to_string() };
     let group = membership::group(groups, name);
     let old = instance.and_then(|instance| group.static_member(instance)).map(str::to_owned);
-    check_room(group.members().len(), old.is_some() || group.member(&id).is_some(), world.settings)?;
+    check_capacity(group.members().len(), old.is_some() || group.member(&id).is_some(), world.settings)?;
     check_protocols(group, request)?;
     if is_unknown && instance.is_none() && client.version >= 4 {
-        return Ok(classic::refusal(client.version, &id, ErrorCode::MemberIdRequired));
+        return Ok(classic::error_response(client.version, &id, ErrorCode::MemberIdRequired));
     }
     if let Some(instance) = instance.filter(|_| !is_unknown) {
         group.check_instance(instance, &id)?;
     }
-    let malformed = Refusal { error: ErrorCode::InconsistentGroupProtocol, message: None };
+    let malformed = Rejection { error: ErrorCode::InconsistentGroupProtocol, message: None };
     let first = request.protocols.first().ok_or_else(|| malformed.clone())?;
     let subscription = embedded::subscription(&first.metadata).ok_or(malformed)?;
     let owned: Vec<TopicPartitions> = subscription
@@ -82,7 +82,7 @@ fn try_join(
         .collect();
     // Taking the place of the last member of KIP-848 ends this kind of group.
     let is_last = |old: &String| {
-        let is_classic = group.member(old).is_some_and(|about| about.classic_member_metadata.is_some());
+        let is_classic = group.member(old).is_some_and(|info| info.classic_member_metadata.is_some());
         !is_classic && migration::may_downgrade(group, &BTreeSet::from([old.clone()]), 1, world.settings)
     };
     let downgrades = old.as_ref().is_some_and(is_last);
@@ -102,9 +102,9 @@ fn try_join(
         groups.log(events::member_replaced(name, &old, &cause("static member rejoined")));
         membership::replace(groups, name, &old, &id);
     }
-    let before = membership::group(groups, name).member(&id).map(|about| (**about).clone());
+    let before = membership::group(groups, name).member(&id).map(|info| (**info).clone());
     let reason = if before.is_none() { events::JOINED } else { events::SUBSCRIPTION_CHANGED };
-    let about = About {
+    let info = MemberInfo {
         instance_id: request.group_instance_id.clone(),
         rack_id: subscription.rack_id.filter(|rack| !rack.is_empty()),
         rebalance_timeout_ms,
@@ -115,19 +115,19 @@ fn try_join(
             request.session_timeout_ms,
             &request.protocols,
         )),
-        ..member::nobody()
+        ..member::empty_info()
     };
-    let about = match before {
-        Some(before) => About {
-            instance_id: about.instance_id.or(before.instance_id),
-            rack_id: about.rack_id.or(before.rack_id),
+    let info = match before {
+        Some(before) => MemberInfo {
+            instance_id: info.instance_id.or(before.instance_id),
+            rack_id: info.rack_id.or(before.rack_id),
             server_assignor: before.server_assignor,
-            ..about
+            ..info
         },
-        None => about,
+        None => info,
     };
     let last_match = membership::last_match(groups, name);
-    let change = membership::describe(groups, name, &id, about);
+    let change = membership::describe(groups, name, &id, info);
     membership::maybe_match(groups, world, client, name, last_match, change, out);
     let is_new = change.names || change.expression;
     membership::maybe_bump(groups, world, name, is_new.then(|| cause(reason)));
@@ -164,12 +164,12 @@ fn try_join(
 }
 
 /// Whether the member knows a protocol that all other classic members know.
-fn check_protocols(group: &Group, request: &JoinGroupRequest<'static>) -> Result<(), Refusal> {
+fn check_protocols(group: &Group, request: &JoinGroupRequest<'static>) -> Result<(), Rejection> {
     let is_shared = request.protocols.iter().any(|protocol| group.is_common_protocol(&protocol.name));
     if request.protocol_type == "consumer" && is_shared {
         Ok(())
     } else {
-        Err(Refusal { error: ErrorCode::InconsistentGroupProtocol, message: None })
+        Err(Rejection { error: ErrorCode::InconsistentGroupProtocol, message: None })
     }
 }
 
@@ -180,63 +180,65 @@ fn find<'a>(
     id: &str,
     instance: Option<&str>,
     generation: i32,
-) -> Result<(&'a About, &'a ClassicMemberMetadata<'static>), Refusal> {
+) -> Result<(&'a MemberInfo, &'a ClassicMemberMetadata<'static>), Rejection> {
     if let Some(instance) = instance {
         group.check_instance(instance, id)?;
     }
-    let about = group.member(id).ok_or_else(|| Refusal::unknown_member(name, id))?;
-    let Some(classic) = &about.classic_member_metadata else { return Err(Refusal::unknown_member(name, id)) };
+    let info = group.member(id).ok_or_else(|| Rejection::unknown_member(name, id))?;
+    let Some(classic) = &info.classic_member_metadata else {
+        return Err(Rejection::unknown_member(name, id));
+    };
     if group.current(id).epoch != generation {
-        return Err(Refusal { error: ErrorCode::IllegalGeneration, message: None });
+        return Err(Rejection { error: ErrorCode::IllegalGeneration, message: None });
     }
-    Ok((about, classic))
+    Ok((info, classic))
 }
 
 /// Tells a member to join again, and gives it the time that it has asked for.
-fn ask_to_join(group: &mut Group, world: &World<'_>, id: &str, rebalance_timeout_ms: i32) -> Refusal {
+fn request_rejoin(group: &mut Group, world: &World<'_>, id: &str, rebalance_timeout_ms: i32) -> Rejection {
     let due = Due::Join(id.to_owned());
     if group.timers.get(&due).is_none() {
         group.timers.set(due, world.now.mono.after_ms(i64::from(rebalance_timeout_ms)));
     }
-    Refusal { error: ErrorCode::RebalanceInProgress, message: None }
+    Rejection { error: ErrorCode::RebalanceInProgress, message: None }
 }
 
 /// SyncGroup.
 pub fn sync(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     _client: &Client,
     request: SyncGroupRequest<'static>,
     out: &mut Vec<Output>,
 ) {
-    let answer = try_sync(groups, world, &request).unwrap_or_else(|refusal| SyncGroupResponse {
-        error_code: refusal.error.code(),
+    let response = try_sync(groups, world, &request).unwrap_or_else(|rejection| SyncGroupResponse {
+        error_code: rejection.error.code(),
         ..SyncGroupResponse::default()
     });
-    out.push(Output::Answer(asker, Response::Sync(answer)));
+    out.push(Output::Response(request_id, Response::Sync(response)));
 }
 
 fn try_sync(
     groups: &mut Groups,
     world: &World<'_>,
     request: &SyncGroupRequest<'static>,
-) -> Result<SyncGroupResponse<'static>, Refusal> {
+) -> Result<SyncGroupResponse<'static>, Rejection> {
     let id = &*request.member_id;
     let group = membership::group_mut(groups, &request.group_id);
     let instance = request.group_instance_id.as_deref();
-    let (about, classic) = find(group, &request.group_id, id, instance, request.generation_id)?;
+    let (info, classic) = find(group, &request.group_id, id, instance, request.generation_id)?;
     let first = classic.supported_protocols.first();
     let is_type = request.protocol_type.as_deref().is_none_or(|name| name == "consumer");
     let is_name =
         request.protocol_name.as_ref().is_none_or(|name| first.is_some_and(|first| first.name == *name));
     if !is_type || !is_name {
-        return Err(Refusal { error: ErrorCode::InconsistentGroupProtocol, message: None });
+        return Err(Rejection { error: ErrorCode::InconsistentGroupProtocol, message: None });
     }
     let current = group.current(id);
     if group.assignment_epoch() > current.epoch && current.state != State::UnrevokedPartitions {
-        let timeout_ms = about.rebalance_timeout_ms;
-        return Err(ask_to_join(group, world, id, timeout_ms));
+        let timeout_ms = info.rebalance_timeout_ms;
+        return Err(request_rejoin(group, world, id, timeout_ms));
     }
     let version = first.and_then(|first| embedded::version(&first.metadata)).unwrap_or(0);
     let assigned =
@@ -257,7 +259,7 @@ fn try_sync(
 pub fn heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     _client: &Client,
     request: HeartbeatRequest<'static>,
     out: &mut Vec<Output>,
@@ -272,22 +274,23 @@ pub fn heartbeat(
         }
         groups.write(Vec::new(), out);
     }
-    let error = try_heartbeat(groups, world, &request).err().map_or(ErrorCode::None, |refusal| refusal.error);
-    let answer = HeartbeatResponse { error_code: error.code(), ..HeartbeatResponse::default() };
-    out.push(Output::Answer(asker, Response::Heartbeat(answer)));
+    let error =
+        try_heartbeat(groups, world, &request).err().map_or(ErrorCode::None, |rejection| rejection.error);
+    let response = HeartbeatResponse { error_code: error.code(), ..HeartbeatResponse::default() };
+    out.push(Output::Response(request_id, Response::Heartbeat(response)));
 }
 
 fn try_heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
     request: &HeartbeatRequest<'static>,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let id = &*request.member_id;
     let group = membership::group_mut(groups, &request.group_id);
     let instance = request.group_instance_id.as_deref();
-    let (about, classic) = find(group, &request.group_id, id, instance, request.generation_id)?;
+    let (info, classic) = find(group, &request.group_id, id, instance, request.generation_id)?;
     let session_end = world.now.mono.after_ms(i64::from(classic.session_timeout_ms));
-    let rebalance_timeout_ms = about.rebalance_timeout_ms;
+    let rebalance_timeout_ms = info.rebalance_timeout_ms;
     let current = group.current(id);
     let has_step = match current.state {
         State::UnrevokedPartitions => true,
@@ -296,7 +299,7 @@ fn try_heartbeat(
     };
     let joins = current.epoch < group.assignment_epoch() || has_step;
     group.timers.set(Due::Session(id.to_owned()), session_end);
-    if joins { Err(ask_to_join(group, world, id, rebalance_timeout_ms)) } else { Ok(()) }
+    if joins { Err(request_rejoin(group, world, id, rebalance_timeout_ms)) } else { Ok(()) }
 }
 
 /// Whether others still own some of the member's target.
@@ -315,7 +318,7 @@ fn waits_for_others(group: &Group, id: &str) -> bool {
 pub fn leave(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     client: &Client,
     request: LeaveGroupRequest<'static>,
     out: &mut Vec<Output>,
@@ -323,13 +326,13 @@ pub fn leave(
     let name = &*request.group_id;
     let group = membership::group(groups, name);
     let mut gone = BTreeSet::new();
-    let (mut answers, mut causes) = (Vec::new(), Vec::new());
+    let (mut responses, mut causes) = (Vec::new(), Vec::new());
     for member in request.members {
         let found = match member.group_instance_id.as_deref() {
             Some(instance) if !member.member_id.is_empty() => group
                 .check_instance(instance, &member.member_id)
                 .map(|()| member.member_id.to_string())
-                .map_err(|refusal| refusal.error),
+                .map_err(|rejection| rejection.error),
             Some(instance) => {
                 group.static_member(instance).map(str::to_owned).ok_or(ErrorCode::UnknownMemberId)
             }
@@ -343,7 +346,7 @@ pub fn leave(
                 Cause::by(reason, group.member_fields(&id)).with_client_reason(member.reason.as_deref());
             causes.extend(gone.insert(id).then_some(cause));
         }
-        answers.push(MemberResponse {
+        responses.push(MemberResponse {
             member_id: member.member_id,
             group_instance_id: member.group_instance_id,
             error_code: error.code(),
@@ -356,6 +359,6 @@ pub fn leave(
         super::fence(groups, world, name, &gone, cause, out);
     }
     groups.write(Vec::new(), out);
-    let answer = LeaveGroupResponse { members: answers, ..LeaveGroupResponse::default() };
-    out.push(Output::Answer(asker, Response::Leave(checks::leave_answer(client, answer))));
+    let response = LeaveGroupResponse { members: responses, ..LeaveGroupResponse::default() };
+    out.push(Output::Response(request_id, Response::Leave(checks::leave_response(client, response))));
 }

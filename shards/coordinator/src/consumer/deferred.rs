@@ -10,12 +10,12 @@ use std::sync::Arc;
 use protocol::client::consumer_group_heartbeat::TopicPartitions;
 
 use super::member::Current;
-use crate::ask::{Asker, WriteId};
+use crate::messages::{RequestId, WriteId};
 
 /// What is needed to respond to a heartbeat.
 #[derive(Debug)]
 pub struct Waiting {
-    pub asker: Asker,
+    pub request_id: RequestId,
     pub member_id: String,
     pub has_new_topics: bool,
     /// The partitions that it reported as owned.
@@ -48,9 +48,9 @@ impl Deferred {
     }
 
     /// None if the heartbeat was rejected meanwhile.
-    pub fn remove(&mut self, group: &str, asker: Asker) -> Option<Waiting> {
+    pub fn remove(&mut self, group: &str, request_id: RequestId) -> Option<Waiting> {
         let all = self.by_group.get_mut(group)?;
-        let waiting = all.remove(all.iter().position(|waiting| waiting.asker == asker)?);
+        let waiting = all.remove(all.iter().position(|waiting| waiting.request_id == request_id)?);
         if all.is_empty() {
             self.by_group.remove(group);
         }
@@ -65,11 +65,11 @@ impl Deferred {
     }
 
     /// Takes out the heartbeats that depend on this write or on a later one.
-    pub fn take_back(&mut self, from: WriteId) -> Vec<Asker> {
+    pub fn roll_back(&mut self, from: WriteId) -> Vec<RequestId> {
         let mut rejected = Vec::new();
         self.by_group.retain(|_, all| {
             rejected.extend(
-                all.extract_if(.., |waiting| waiting.depends_on >= from).map(|waiting| waiting.asker),
+                all.extract_if(.., |waiting| waiting.depends_on >= from).map(|waiting| waiting.request_id),
             );
             !all.is_empty()
         });

@@ -395,8 +395,8 @@ impl Translation<'_> {
     fn posix_class(&mut self) -> Result<(), &'static str> {
         let name: String =
             self.rest.clone().skip(1).take_while(|c| c.is_ascii_lowercase() || *c == '^').take(8).collect();
-        let mut behind = self.rest.clone().skip(1 + name.len());
-        if (behind.next(), behind.next()) != (Some(':'), Some(']')) {
+        let mut depends_on = self.rest.clone().skip(1 + name.len());
+        if (depends_on.next(), depends_on.next()) != (Some(':'), Some(']')) {
             self.literal('[');
             return Ok(());
         }
@@ -419,7 +419,7 @@ mod tests {
 
     /// Whoever looks up each character of a range takes minutes here.
     #[test]
-    fn what_no_name_has_is_not_looked_at() {
+    fn regex_ignores_non_ascii_ranges() {
         for part in [r"[ -\x{10FFFF}]", r"\p{Any}", r"[^\P{Any}]", r"\w", "."] {
             let text = format!("(?i){}", part.repeat(60_000 / part.len()));
             assert_eq!(Expression::new(&text).err(), Some(TOO_LARGE), "{part}");
@@ -428,7 +428,7 @@ mod tests {
 
     /// Each line: an expression, then what it matches of a few names, or what is wrong with it.
     #[test]
-    fn expressions_mean_what_re2_means() {
+    fn regex_syntax_matches_re2() {
         let names = ["a", "ab", "abc", "a.b", "a-b", "foo1", "foo-22", "FOO", "bar_x"];
         let cases = [
             ("a|ab", "a ab"),

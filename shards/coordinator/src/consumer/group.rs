@@ -16,7 +16,7 @@ use protocol::group::consumer_group_target_assignment_member::{
 use protocol::{ErrorCode, Map, Uuid};
 
 use super::assignor::Partitions;
-use super::member::{self, About, Current, State};
+use super::member::{self, Current, MemberInfo, State};
 use crate::events::MemberFields;
 use crate::modern::{Counts, EPOCH_FIRST, Roster};
 use crate::offsets::Access;
@@ -27,7 +27,7 @@ use crate::record::Record;
 pub struct Group {
     /// The group's epoch, and the hash of the topics that it is for.
     epoch: Option<(i32, i64)>,
-    roster: Roster<About, Current, Partitions>,
+    roster: Roster<MemberInfo, Current, Partitions>,
     resolved: BTreeMap<String, ConsumerGroupRegularExpressionValue<'static>>,
     /// Written by Kafka before 4.0; taken away with the next epoch.
     partition_metadata: Option<ConsumerGroupPartitionMetadataValue<'static>>,
@@ -49,13 +49,13 @@ pub struct Group {
     /// Whether its expressions are being matched beside the core.
     pub is_matching: bool,
     /// When records of it were taken back last, in milliseconds since 1970: perhaps because what an expression matches finds no room in one.
-    pub taken_back_at: Option<i64>,
+    pub rolled_back_at: Option<i64>,
     /// It was to become a classic group, and that could not be written: a record may have no room for all members.
-    pub is_no_classic: bool,
+    pub has_failed_downgrade: bool,
 }
 
 impl Deref for Group {
-    type Target = Roster<About, Current, Partitions>;
+    type Target = Roster<MemberInfo, Current, Partitions>;
 
     fn deref(&self) -> &Self::Target {
         &self.roster
@@ -139,12 +139,12 @@ impl Group {
     }
 
     pub(crate) fn member_fields(&self, id: &str) -> MemberFields {
-        let about = self.member(id);
+        let info = self.member(id);
         MemberFields {
             id: id.to_owned(),
-            instance_id: about.and_then(|about| about.instance_id.as_deref()).map(str::to_owned),
-            client_id: about.map(|about| about.client_id.to_string()).unwrap_or_default(),
-            client_host: about.map(|about| about.client_host.to_string()).unwrap_or_default(),
+            instance_id: info.and_then(|info| info.instance_id.as_deref()).map(str::to_owned),
+            client_id: info.map(|info| info.client_id.to_string()).unwrap_or_default(),
+            client_host: info.map(|info| info.client_host.to_string()).unwrap_or_default(),
         }
     }
 
@@ -165,8 +165,8 @@ impl Group {
     pub fn is_reconciled(&self) -> bool {
         let epoch = self.assignment_epoch();
         // The count spares the walk while the group reconciles. It may include records that a compacted log has left of former members.
-        self.stable_counts.get(&epoch).copied().unwrap_or(0) >= self.abouts.len()
-            && self.abouts.keys().all(|id| self.current(id).is_reconciled_to(epoch))
+        self.stable_counts.get(&epoch).copied().unwrap_or(0) >= self.infos.len()
+            && self.infos.keys().all(|id| self.current(id).is_reconciled_to(epoch))
     }
 
     /// Whether a target is still to be computed or reached.
@@ -194,18 +194,18 @@ impl Group {
         match *access {
             Access::Commit { .. } if access.needs_no_member(self.is_empty()) => Ok(()),
             Access::Commit { member, epoch, is_transactional, version, .. } => {
-                let about = self.member(member).ok_or(ErrorCode::UnknownMemberId)?;
-                if !is_transactional && about.classic_member_metadata.is_none() && version < 9 {
+                let info = self.member(member).ok_or(ErrorCode::UnknownMemberId)?;
+                if !is_transactional && info.classic_member_metadata.is_none() && version < 9 {
                     return Err(ErrorCode::UnsupportedVersion);
                 }
-                if epoch > self.current(member).epoch { Err(stale(about)) } else { Ok(()) }
+                if epoch > self.current(member).epoch { Err(stale(info)) } else { Ok(()) }
             }
             Access::Fetch { member, epoch } => {
                 let Some(member) = member else {
                     return if epoch < 0 { Ok(()) } else { Err(ErrorCode::UnknownMemberId) };
                 };
-                let about = self.member(member).ok_or(ErrorCode::UnknownMemberId)?;
-                if epoch == self.current(member).epoch { Ok(()) } else { Err(stale(about)) }
+                let info = self.member(member).ok_or(ErrorCode::UnknownMemberId)?;
+                if epoch == self.current(member).epoch { Ok(()) } else { Err(stale(info)) }
             }
             Access::Delete => Ok(()),
             Access::DeleteGroup if self.is_empty() => Ok(()),
@@ -217,13 +217,13 @@ impl Group {
     /// had the partition since then. If not, nothing of the request is committed.
     pub fn check_commit(&self, access: &Access<'_>, topic: Uuid, partition: i32) -> Result<(), ErrorCode> {
         let Access::Commit { member, epoch, .. } = *access else { return Ok(()) };
-        let Some(about) = self.member(member) else { return Ok(()) };
+        let Some(info) = self.member(member) else { return Ok(()) };
         let current = self.current(member);
         if epoch == current.epoch || current.assigned_in(topic, partition).is_some_and(|since| epoch >= since)
         {
             Ok(())
         } else {
-            Err(stale(about))
+            Err(stale(info))
         }
     }
 
@@ -241,7 +241,7 @@ impl Group {
         let mut records: Vec<_> = members().map(|id| member::current_record(name, id, None)).collect();
         records.extend(members().map(|id| member::target_record(name, id, None)));
         records.push(member::assignment_record(name, None));
-        records.extend(members().map(|id| member::about_record(name, id, None)));
+        records.extend(members().map(|id| member::info_record(name, id, None)));
         records.extend(self.resolved.keys().map(|text| member::expression_record(name, text, None)));
         records.push(member::partition_metadata_tombstone(name));
         records.push(member::epoch_record(name, None));
@@ -267,7 +267,7 @@ impl Group {
             ),
             Record::ConsumerGroupMemberMetadata(key, value) => {
                 let before = self.describe(&key.member_id, value);
-                Record::ConsumerGroupMemberMetadata(key, before.map(|about| (*about).clone()))
+                Record::ConsumerGroupMemberMetadata(key, before.map(|info| (*info).clone()))
             }
             Record::ConsumerGroupCurrentMemberAssignment(key, value) => {
                 let before = self.currents.remove(&*key.member_id);
@@ -330,31 +330,31 @@ impl Group {
     }
 
     /// Takes in what a member says of itself.
-    fn describe(&mut self, id: &str, about: Option<About>) -> Option<Arc<About>> {
-        let before = self.abouts.remove(id);
+    fn describe(&mut self, id: &str, info: Option<MemberInfo>) -> Option<Arc<MemberInfo>> {
+        let before = self.infos.remove(id);
         if let Some(before) = &before {
             self.count(before, Counts::remove);
             self.classic_members_count -= usize::from(before.classic_member_metadata.is_some());
             self.index_instance(id, before.instance_id.as_deref(), None);
         }
-        if let Some(about) = about {
-            self.count(&about, Counts::add);
-            self.classic_members_count += usize::from(about.classic_member_metadata.is_some());
-            self.index_instance(id, None, about.instance_id.as_deref());
-            self.abouts.insert(id.to_owned(), Arc::new(about));
+        if let Some(info) = info {
+            self.count(&info, Counts::add);
+            self.classic_members_count += usize::from(info.classic_member_metadata.is_some());
+            self.index_instance(id, None, info.instance_id.as_deref());
+            self.infos.insert(id.to_owned(), Arc::new(info));
         }
         before
     }
 
-    fn count(&mut self, about: &About, count: fn(&mut Counts, &str)) {
-        about.subscribed_topic_names.iter().for_each(|topic| count(&mut self.topics, topic));
-        if let Some(expression) = member::expression(about) {
+    fn count(&mut self, info: &MemberInfo, count: fn(&mut Counts, &str)) {
+        info.subscribed_topic_names.iter().for_each(|topic| count(&mut self.topics, topic));
+        if let Some(expression) = member::expression(info) {
             count(&mut self.expressions, expression);
         }
-        if let Some(assignor) = about.server_assignor.as_deref() {
+        if let Some(assignor) = info.server_assignor.as_deref() {
             count(&mut self.assignors, assignor);
         }
-        let protocols = about.classic_member_metadata.iter().flat_map(|classic| &classic.supported_protocols);
+        let protocols = info.classic_member_metadata.iter().flat_map(|classic| &classic.supported_protocols);
         for name in protocols.map(|protocol| &*protocol.name).collect::<BTreeSet<_>>() {
             count(&mut self.classic_protocols, name);
         }
@@ -367,8 +367,8 @@ fn target(value: ConsumerGroupTargetAssignmentMemberValue) -> Partitions {
 }
 
 /// How a member is told that its epoch is not the group's.
-fn stale(about: &About) -> ErrorCode {
-    if about.classic_member_metadata.is_some() {
+fn stale(info: &MemberInfo) -> ErrorCode {
+    if info.classic_member_metadata.is_some() {
         ErrorCode::IllegalGeneration
     } else {
         ErrorCode::StaleMemberEpoch

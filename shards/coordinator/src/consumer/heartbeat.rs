@@ -3,7 +3,7 @@
 //! - v0: the coordinator may make the member's id.
 //! - v1: the member brings its own id (KIP-1082), and may subscribe to a regular expression.
 //!
-//! Every check comes before the first record, in Kafka's order; those that need no group come first, from `checks::refusal`.
+//! Every check comes before the first record, in Kafka's order; those that need no group come first, from `checks::validation_error`.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -16,38 +16,38 @@ use protocol::{ErrorCode, Uuid};
 use super::deferred::Waiting;
 use super::expression::Expression;
 use super::group::Group;
-use super::member::{self, AWAY, About, Assigned, Current, State};
-use super::{Refusal, membership, migration};
-use crate::ask::{Asker, Client, Output, Response};
+use super::member::{self, AWAY, Assigned, Current, MemberInfo, State};
+use super::{Rejection, membership, migration};
 use crate::events::{self, CONSUMER, Cause, MemberFields};
 use crate::groups::{self, Groups, World};
+use crate::messages::{Client, Output, RequestId, Response};
 use crate::modern::{self, Due, JOIN, LEAVE};
 use crate::settings::Settings;
 use crate::work::Work;
 
 type Request = ConsumerGroupHeartbeatRequest<'static>;
-type Answer = ConsumerGroupHeartbeatResponse<'static>;
+type WireResponse = ConsumerGroupHeartbeatResponse<'static>;
 
-/// See the module's comment. The request has passed [`refusal`].
+/// See the module's comment. The request has passed [`validation_error`].
 pub fn heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     client: &Client,
     request: Request,
     out: &mut Vec<Output>,
 ) {
-    let answer = match request.member_epoch {
+    let result = match request.member_epoch {
         LEAVE | AWAY => leave(groups, world, &request, out).map(Some),
-        _ => stay(groups, world, asker, client, &request, out),
+        _ => join_or_update(groups, world, request_id, client, &request, out),
     };
-    if let Some(reason) = answer.as_ref().err().and_then(Refusal::fencing) {
+    if let Some(reason) = result.as_ref().err().and_then(Rejection::fencing) {
         let member = sender(client, &request, &request.member_id);
         groups.log(events::member_fenced(&request.group_id, &member, reason));
     }
     groups.write(Vec::new(), out);
-    if let Some(answer) = answer.unwrap_or_else(|refusal| Some(refused(refusal))) {
-        out.push(Output::Answer(asker, Response::ConsumerHeartbeat(answer)));
+    if let Some(result) = result.unwrap_or_else(|rejection| Some(error_response(rejection))) {
+        out.push(Output::Response(request_id, Response::ConsumerHeartbeat(result)));
     }
 }
 
@@ -60,11 +60,11 @@ fn sender(client: &Client, request: &Request, id: &str) -> MemberFields {
     }
 }
 
-fn refused(refusal: Refusal) -> Answer {
-    Answer {
-        error_code: refusal.error.code(),
-        error_message: refusal.message.map(Cow::Owned),
-        ..Answer::default()
+fn error_response(rejection: Rejection) -> WireResponse {
+    WireResponse {
+        error_code: rejection.error.code(),
+        error_message: rejection.message.map(Cow::Owned),
+        ..WireResponse::default()
     }
 }
 
@@ -76,12 +76,12 @@ pub(crate) fn proceed(
     waiting: Waiting,
     out: &mut Vec<Output>,
 ) {
-    let (asker, id) = (waiting.asker, &waiting.member_id);
+    let (request_id, id) = (waiting.request_id, &waiting.member_id);
     let group = membership::maybe_group(groups, name)
-        .filter(|group| group.member(id).is_some_and(|about| about.classic_member_metadata.is_none()));
-    let answer = match group.map(|group| group.current(id)) {
-        None => refused(Refusal::unknown_member(name, id)),
-        Some(current) if current.epoch == AWAY => refused(Refusal::new(
+        .filter(|group| group.member(id).is_some_and(|info| info.classic_member_metadata.is_none()));
+    let result = match group.map(|group| group.current(id)) {
+        None => error_response(Rejection::unknown_member(name, id)),
+        Some(current) if current.epoch == AWAY => error_response(Rejection::new(
             ErrorCode::FencedMemberEpoch,
             format!("Member {id} has left group {name} since it sent this heartbeat."),
         )),
@@ -89,18 +89,18 @@ pub(crate) fn proceed(
         Some(_) => conclude(groups, world, name, waiting),
     };
     groups.write(Vec::new(), out);
-    out.push(Output::Answer(asker, Response::ConsumerHeartbeat(answer)));
+    out.push(Output::Response(request_id, Response::ConsumerHeartbeat(result)));
 }
 
 /// The answer where the request is wrong whatever its group is.
 #[must_use]
-pub fn refusal(settings: &Settings, version: i16, request: &Request) -> Option<Answer> {
-    check(settings, version, request).err().map(refused)
+pub fn validation_error(settings: &Settings, version: i16, request: &Request) -> Option<WireResponse> {
+    check(settings, version, request).err().map(error_response)
 }
 
-fn check(settings: &Settings, version: i16, request: &Request) -> Result<(), Refusal> {
+fn check(settings: &Settings, version: i16, request: &Request) -> Result<(), Rejection> {
     if !settings.is_consumer_protocol_on {
-        return Err(Refusal { error: ErrorCode::UnsupportedVersion, message: None });
+        return Err(Rejection { error: ErrorCode::UnsupportedVersion, message: None });
     }
     let epoch = request.member_epoch;
     let is_first = epoch == JOIN;
@@ -122,7 +122,7 @@ fn check(settings: &Settings, version: i16, request: &Request) -> Result<(), Ref
     } else {
         let assignors = &settings.consumer_assignors;
         return match request.server_assignor.as_deref() {
-            Some(name) if !assignors.iter().any(|assignor| assignor == name) => Err(Refusal::new(
+            Some(name) if !assignors.iter().any(|assignor| assignor == name) => Err(Rejection::new(
                 ErrorCode::UnsupportedAssignor,
                 format!(
                     "ServerAssignor {name} is not supported. Supported assignors: {}.",
@@ -132,7 +132,7 @@ fn check(settings: &Settings, version: i16, request: &Request) -> Result<(), Ref
             _ => Ok(()),
         };
     };
-    Err(Refusal::new(ErrorCode::InvalidRequest, wrong.to_owned()))
+    Err(Rejection::new(ErrorCode::InvalidRequest, wrong.to_owned()))
 }
 
 fn leave(
@@ -140,14 +140,14 @@ fn leave(
     world: &World<'_>,
     request: &Request,
     out: &mut Vec<Output>,
-) -> Result<Answer, Refusal> {
+) -> Result<WireResponse, Rejection> {
     let name = &*request.group_id;
     let group = existing(groups, name)?;
     let id = &*request.member_id;
     if let Some(instance) = request.instance_id.as_deref() {
         group.check_instance(instance, id)?;
     } else if group.member(id).is_none() {
-        return Err(Refusal::unknown_member(name, id));
+        return Err(Rejection::unknown_member(name, id));
     }
     let is_away = request.member_epoch == AWAY;
     let reason = if is_away { events::AWAY } else { events::LEFT };
@@ -168,21 +168,21 @@ fn leave(
         super::fence(groups, world, name, &BTreeSet::from([id.to_owned()]), &cause, out);
     }
     groups.deferred.supersede(name, id);
-    Ok(Answer {
+    Ok(WireResponse {
         member_id: Some(Cow::Owned(id.to_owned())),
         member_epoch: request.member_epoch,
-        ..Answer::default()
+        ..WireResponse::default()
     })
 }
 
-fn stay(
+fn join_or_update(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     client: &Client,
     request: &Request,
     out: &mut Vec<Output>,
-) -> Result<Option<Answer>, Refusal> {
+) -> Result<Option<WireResponse>, Rejection> {
     let name = &*request.group_id;
     let is_joining = request.member_epoch == JOIN;
     let id = if request.member_id.is_empty() {
@@ -193,12 +193,12 @@ fn stay(
     let mut was_rebalancing = false;
     let replaced = match groups.group(name) {
         Some(groups::Group::Consumer(group)) => {
-            check_room(
+            check_capacity(
                 group.members().len(),
                 group.has_either(&request.member_id, request.instance_id.as_deref()),
                 world.settings,
             )?;
-            let replaced = find_place(group, &id, request)?;
+            let replaced = check_membership(group, &id, request)?;
             check_expression(group, replaced.as_ref().unwrap_or(&id), request)?;
             replaced
         }
@@ -215,9 +215,9 @@ fn stay(
             upgrade.carry_out(groups, world, name, out);
             // Its static members all speak the classic protocol, and anybody may take the place of one.
             membership::maybe_group(groups, name)
-                .and_then(|group| find_place(group, &id, request).ok().flatten())
+                .and_then(|group| check_membership(group, &id, request).ok().flatten())
         }
-        _ => return Err(Refusal::group_lost(CONSUMER, name, groups.held.contains_key(name))),
+        _ => return Err(Rejection::group_lost(CONSUMER, name, groups.held.contains_key(name))),
     };
     groups.deferred.supersede(name, &id);
     if let Some(old) = replaced {
@@ -229,10 +229,10 @@ fn stay(
     let current = before.unwrap_or(&Group::default()).shared_current(&id);
     let assignors = &world.settings.consumer_assignors;
     let assignor_before = before.unwrap_or(&Group::default()).assignor(assignors).to_owned();
-    let about = about(before.and_then(|group| group.member(&id)).map(|about| &**about), client, request);
+    let info = info(before.and_then(|group| group.member(&id)).map(|info| &**info), client, request);
 
     let last_match = membership::last_match(groups, name);
-    let change = membership::describe(groups, name, &id, about);
+    let change = membership::describe(groups, name, &id, info);
     let assignor = membership::group(groups, name).assignor(assignors);
     let has_new_assignor = assignor != assignor_before;
     membership::maybe_match(groups, world, client, name, last_match, change, out);
@@ -257,7 +257,7 @@ fn stay(
     let has_topics = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
     let is_full = request.rebalance_timeout_ms != -1 && has_topics && request.topic_partitions.is_some();
     let waiting = Waiting {
-        asker,
+        request_id,
         member_id: id,
         has_new_topics: change.names || change.expression,
         owned: request.topic_partitions.clone(),
@@ -267,77 +267,83 @@ fn stay(
     };
     if let Some(task) = membership::maybe_assign(groups, world, name) {
         groups.deferred.insert(name, waiting);
-        out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: Some(asker) })));
+        out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: Some(request_id) })));
         return Ok(None);
     }
     Ok(Some(conclude(groups, world, name, waiting)))
 }
 
 /// Takes the member's next step, and tells it where it stands then.
-fn conclude(groups: &mut Groups, world: &World<'_>, name: &str, waiting: Waiting) -> Answer {
+fn conclude(groups: &mut Groups, world: &World<'_>, name: &str, waiting: Waiting) -> WireResponse {
     let Waiting { member_id: id, has_new_topics, owned, before, .. } = waiting;
     let current = membership::reconcile(groups, world, name, &id, has_new_topics, owned.as_deref());
-    let is_told = before.is_none_or(|before| before.assigned != current.assigned);
-    response(world, name, id, &current, is_told)
+    let has_assignment = before.is_none_or(|before| before.assigned != current.assigned);
+    response(world, name, id, &current, has_assignment)
 }
 
-fn response(world: &World<'_>, name: &str, id: String, current: &Current, has_assignment: bool) -> Answer {
-    Answer {
+fn response(
+    world: &World<'_>,
+    name: &str,
+    id: String,
+    current: &Current,
+    has_assignment: bool,
+) -> WireResponse {
+    WireResponse {
         member_id: Some(Cow::Owned(id)),
         member_epoch: current.epoch,
         heartbeat_interval_ms: (world.group_settings)(name).consumer.heartbeat_interval_ms,
         assignment: has_assignment
             .then(|| Assignment { topic_partitions: member::as_owned(&current.assigned) }),
-        ..Answer::default()
+        ..WireResponse::default()
     }
 }
 
 /// What the member says of itself, with what it has said before and does not repeat.
-fn about(before: Option<&About>, client: &Client, request: &Request) -> About {
-    let mut about = before.cloned().unwrap_or_else(member::nobody);
+fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> MemberInfo {
+    let mut info = before.cloned().unwrap_or_else(member::empty_info);
     let update = |field: &mut Option<Cow<'static, str>>, new: &Option<Cow<'static, str>>| {
         if new.is_some() {
             field.clone_from(new);
         }
     };
-    update(&mut about.instance_id, &request.instance_id);
-    update(&mut about.rack_id, &request.rack_id);
-    update(&mut about.server_assignor, &request.server_assignor);
-    update(&mut about.subscribed_topic_regex, &request.subscribed_topic_regex);
+    update(&mut info.instance_id, &request.instance_id);
+    update(&mut info.rack_id, &request.rack_id);
+    update(&mut info.server_assignor, &request.server_assignor);
+    update(&mut info.subscribed_topic_regex, &request.subscribed_topic_regex);
     if request.rebalance_timeout_ms != -1 {
-        about.rebalance_timeout_ms = request.rebalance_timeout_ms;
+        info.rebalance_timeout_ms = request.rebalance_timeout_ms;
     }
     if let Some(names) = &request.subscribed_topic_names {
-        about.subscribed_topic_names = member::in_order(names.clone());
+        info.subscribed_topic_names = member::in_order(names.clone());
     }
-    about.client_id = Cow::Owned(client.id.clone());
-    about.client_host = Cow::Owned(client.host.clone());
-    about.classic_member_metadata = None;
-    about
+    info.client_id = Cow::Owned(client.id.clone());
+    info.client_host = Cow::Owned(client.host.clone());
+    info.classic_member_metadata = None;
+    info
 }
 
 /// The KIP-848 group of that name.
-fn existing<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Refusal> {
+fn existing<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Rejection> {
     membership::maybe_group(groups, name)
-        .ok_or_else(|| Refusal::no_group(CONSUMER, name, groups.held.contains_key(name)))
+        .ok_or_else(|| Rejection::no_group(CONSUMER, name, groups.held.contains_key(name)))
 }
 
 /// Whether the member is one, or may become one. Returns the static member whose place it takes: one that has left for a while, or one of
 /// the classic protocol.
-fn find_place(group: &Group, id: &str, request: &Request) -> Result<Option<String>, Refusal> {
+fn check_membership(group: &Group, id: &str, request: &Request) -> Result<Option<String>, Rejection> {
     let epoch = request.member_epoch;
     match request.instance_id.as_deref() {
         Some(instance) if epoch == JOIN => {
             let Some(old) = group.static_member(instance) else { return Ok(None) };
-            let is_classic = group.member(old).is_some_and(|about| about.classic_member_metadata.is_some());
+            let is_classic = group.member(old).is_some_and(|info| info.classic_member_metadata.is_some());
             if is_classic || group.current(old).epoch == AWAY {
                 return Ok(Some(old.to_owned()));
             }
-            return Err(Refusal::unreleased_instance(instance, id, old));
+            return Err(Rejection::unreleased_instance(instance, id, old));
         }
         None if epoch == JOIN => return Ok(None),
         Some(instance) => group.check_instance(instance, id)?,
-        None if group.member(id).is_none() => return Err(Refusal::unknown_member(&request.group_id, id)),
+        None if group.member(id).is_none() => return Err(Rejection::unknown_member(&request.group_id, id)),
         None => {}
     }
     check_epoch(group.current(id), epoch, request.topic_partitions.as_deref())?;
@@ -345,13 +351,13 @@ fn find_place(group: &Group, id: &str, request: &Request) -> Result<Option<Strin
 }
 
 /// Whether one more member has room.
-pub fn check_room(members_count: usize, is_known: bool, settings: &Settings) -> Result<(), Refusal> {
-    modern::check_room(CONSUMER, members_count, is_known, settings.consumer_members_count_max)
+pub fn check_capacity(members_count: usize, is_known: bool, settings: &Settings) -> Result<(), Rejection> {
+    modern::check_capacity(CONSUMER, members_count, is_known, settings.consumer_members_count_max)
 }
 
 /// Whether the member is where the group thinks it is. One that has missed the last answer is still in the epoch before, and owns nothing
 /// that it should not.
-fn check_epoch(current: &Current, epoch: i32, owned: Option<&[TopicPartitions]>) -> Result<(), Refusal> {
+fn check_epoch(current: &Current, epoch: i32, owned: Option<&[TopicPartitions]>) -> Result<(), Rejection> {
     let owns_only_assigned = || {
         owned.is_some_and(|owned| {
             owned.iter().all(|topic| {
@@ -363,10 +369,10 @@ fn check_epoch(current: &Current, epoch: i32, owned: Option<&[TopicPartitions]>)
     };
     let known = current.epoch;
     if epoch > known || epoch < known && (epoch != current.previous_epoch || !owns_only_assigned()) {
-        return Err(Refusal::fenced_epoch(CONSUMER, epoch, known, ""));
+        return Err(Rejection::fenced_epoch(CONSUMER, epoch, known, ""));
     }
     if current.state == State::Unknown && owned.is_none_or(|owned| !owned.is_empty()) {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             ErrorCode::FencedMemberEpoch,
             "The consumer group member is in a unknown state. The member must abandon all its partitions and rejoin."
                 .to_owned(),
@@ -376,17 +382,17 @@ fn check_epoch(current: &Current, epoch: i32, owned: Option<&[TopicPartitions]>)
 }
 
 /// Whether an expression that is new to the group is one at all.
-fn check_expression(group: &Group, id: &str, request: &Request) -> Result<(), Refusal> {
+fn check_expression(group: &Group, id: &str, request: &Request) -> Result<(), Rejection> {
     let Some(text) = request.subscribed_topic_regex.as_deref().filter(|text| !text.is_empty()) else {
         return Ok(());
     };
-    let before = group.member(id).and_then(|about| member::expression(about));
+    let before = group.member(id).and_then(|info| member::expression(info));
     if before == Some(text) || group.subscribers(text) > 0 {
         return Ok(());
     }
     match Expression::new(text) {
         Ok(_) => Ok(()),
-        Err(wrong) => Err(Refusal::new(
+        Err(wrong) => Err(Rejection::new(
             ErrorCode::InvalidRegularExpression,
             format!("SubscribedTopicRegex `{text}` is not a valid regular expression: {wrong}."),
         )),

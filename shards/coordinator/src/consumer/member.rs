@@ -29,7 +29,7 @@ use crate::modern::owned;
 use crate::record::Record;
 
 /// What a member says of itself, with the topics in order and each once.
-pub type About = ConsumerGroupMemberMetadataValue<'static>;
+pub type MemberInfo = ConsumerGroupMemberMetadataValue<'static>;
 
 /// Partitions by topic, each with the epoch in which the member was given it.
 pub type Assigned = BTreeMap<Uuid, BTreeMap<i32, i32>>;
@@ -146,20 +146,20 @@ impl Current {
 
 /// What one is who has not said anything yet.
 #[must_use]
-pub fn nobody() -> About {
-    About {
+pub fn empty_info() -> MemberInfo {
+    MemberInfo {
         instance_id: None,
         rack_id: None,
         server_assignor: None,
         classic_member_metadata: None,
-        ..About::default()
+        ..MemberInfo::default()
     }
 }
 
 /// The regular expression that a member subscribes to.
 #[must_use]
-pub fn expression(about: &About) -> Option<&str> {
-    about.subscribed_topic_regex.as_deref().filter(|expression| !expression.is_empty())
+pub fn expression(info: &MemberInfo) -> Option<&str> {
+    info.subscribed_topic_regex.as_deref().filter(|expression| !expression.is_empty())
 }
 
 /// The partitions of a target, as a heartbeat's answer names them.
@@ -173,10 +173,10 @@ pub fn as_owned(assigned: &Assigned) -> Vec<Owned> {
 }
 
 /// What a member says of itself, or that it is gone.
-pub fn about_record(group: &str, member: &str, about: Option<About>) -> Record {
+pub fn info_record(group: &str, member: &str, info: Option<MemberInfo>) -> Record {
     Record::ConsumerGroupMemberMetadata(
         ConsumerGroupMemberMetadataKey { group_id: owned(group), member_id: owned(member) },
-        about,
+        info,
     )
 }
 
@@ -242,7 +242,7 @@ pub fn member_tombstones(group: &str, member: &str) -> [Record; 3] {
     [
         current_record(group, member, None),
         target_record(group, member, None),
-        about_record(group, member, None),
+        info_record(group, member, None),
     ]
 }
 

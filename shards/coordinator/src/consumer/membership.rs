@@ -11,12 +11,12 @@ use protocol::client::consumer_group_heartbeat::TopicPartitions;
 
 use super::assignor::{Assignor, Partitions, Spec, Subscriber};
 use super::group::Group;
-use super::member::{self, About, Current, State};
-use super::reconcile::Aim;
+use super::member::{self, Current, MemberInfo, State};
+use super::reconcile::Reconciler;
 use super::subscription;
-use crate::ask::Output;
 use crate::events::{self, CONSUMER, Cause};
 use crate::groups::{self, Groups, World};
+use crate::messages::Output;
 use crate::modern::Due;
 use crate::work::{Matched, Task, Work};
 
@@ -55,28 +55,28 @@ pub fn group_mut<'a>(groups: &'a mut Groups, name: &str) -> &'a mut Group {
 /// Gives all that a static member has to the one that comes back in its place.
 pub fn replace(groups: &mut Groups, name: &str, old: &str, new: &str) {
     let group = group(groups, name);
-    let about = group.member(old).map(|about| (**about).clone());
+    let info = group.member(old).map(|info| (**info).clone());
     let target = group.target(old).cloned().unwrap_or_default();
     let current = Current { epoch: 0, previous_epoch: 0, ..group.current(old).clone() };
     for record in member::member_tombstones(name, old) {
         groups.put(record);
     }
-    groups.put(member::about_record(name, new, about));
+    groups.put(member::info_record(name, new, info));
     groups.put(member::target_record(name, new, Some(&target)));
     groups.put(member::current_record(name, new, Some(&current)));
 }
 
 /// Takes in what a member says of itself now.
-pub fn describe(groups: &mut Groups, name: &str, id: &str, about: About) -> Change {
+pub fn describe(groups: &mut Groups, name: &str, id: &str, info: MemberInfo) -> Change {
     let before = maybe_group(groups, name).and_then(|group| group.member(id).cloned());
     let is_new = before.is_none();
-    let before = before.unwrap_or_else(|| Arc::new(member::nobody()));
-    if !is_new && *before == about {
+    let before = before.unwrap_or_else(|| Arc::new(member::empty_info()));
+    if !is_new && *before == info {
         return Change { names: false, expression: false, is_resolved: false };
     }
-    let names = before.subscribed_topic_names != about.subscribed_topic_names;
-    let expression = member::expression(&about).map(str::to_owned);
-    groups.put(member::about_record(name, id, Some(about)));
+    let names = before.subscribed_topic_names != info.subscribed_topic_names;
+    let expression = member::expression(&info).map(str::to_owned);
+    groups.put(member::info_record(name, id, Some(info)));
     if member::expression(&before) == expression.as_deref() {
         return Change { names, expression: false, is_resolved: false };
     }
@@ -149,15 +149,15 @@ pub fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str) -> Optio
     let spec = spec(group, world);
     let assignor = Assignor::named(group.assignor(&world.settings.consumer_assignors)).unwrap_or_default();
     let partitions_count: i32 = spec.topics.values().sum();
-    let wishes_count: usize = spec.members.iter().map(|member| 1 + member.topics.len()).sum();
-    if wishes_count + partitions_count as usize > world.settings.slices.assignment_size_max {
+    let subscriptions_count: usize = spec.members.iter().map(|member| 1 + member.topics.len()).sum();
+    if subscriptions_count + partitions_count as usize > world.settings.slices.assignment_size_max {
         let assigning = groups.next_assigning();
         group_mut(groups, name).assigning = Some(assigning);
         return Some(Task::Assign { assignor, spec, epoch, job: assigning.job });
     }
     let targets = assignor.assign(&spec);
     let targets = spec.members.into_iter().zip(targets).map(|(member, target)| (member.id, target));
-    aim(groups, world, name, epoch, targets);
+    put_targets(groups, world, name, epoch, targets);
     None
 }
 
@@ -174,13 +174,13 @@ pub fn assigned(
         return;
     }
     let find = |(member, target): (Subscriber, _)| {
-        Some((group.heir(member.id, member.instance_id.as_deref())?, target))
+        Some((group.successor(member.id, member.instance_id.as_deref())?, target))
     };
     let targets: Vec<_> = targets.into_iter().filter_map(find).collect();
-    aim(groups, world, name, epoch, targets);
+    put_targets(groups, world, name, epoch, targets);
 }
 
-fn aim(
+fn put_targets(
     groups: &mut Groups,
     world: &World<'_>,
     name: &str,
@@ -204,22 +204,22 @@ fn spec(group: &Group, world: &World<'_>) -> Spec {
         ids.insert(name, topic.id);
         spec.topics.insert(topic.id, topic.partitions);
     }
-    let mut last: Option<(&About, Arc<BTreeSet<_>>)> = None;
-    for (id, about) in group.members() {
-        let about: &About = about;
+    let mut last: Option<(&MemberInfo, Arc<BTreeSet<_>>)> = None;
+    for (id, info) in group.members() {
+        let info: &MemberInfo = info;
         // Most members want what the one before wants: that is looked up once.
         let topics = match &last {
-            Some((same, topics)) if wants_the_same(same, about) => topics.clone(),
+            Some((same, topics)) if has_same_subscription(same, info) => topics.clone(),
             _ => {
                 spec.is_homogeneous &= last.is_none();
-                Arc::new(subscription::wanted(group, about, |name| ids.get(name).copied()))
+                Arc::new(subscription::wanted(group, info, |name| ids.get(name).copied()))
             }
         };
-        spec.is_homogeneous &= member::expression(about).is_none() || about.subscribed_topic_names.is_empty();
-        last = Some((about, topics.clone()));
+        spec.is_homogeneous &= member::expression(info).is_none() || info.subscribed_topic_names.is_empty();
+        last = Some((info, topics.clone()));
         spec.members.push(Subscriber {
             id: id.clone(),
-            instance_id: about.instance_id.as_deref().map(str::to_owned),
+            instance_id: info.instance_id.as_deref().map(str::to_owned),
             topics,
             target: group.target(id).cloned().unwrap_or_default(),
         });
@@ -227,7 +227,7 @@ fn spec(group: &Group, world: &World<'_>) -> Spec {
     spec
 }
 
-fn wants_the_same(a: &About, b: &About) -> bool {
+fn has_same_subscription(a: &MemberInfo, b: &MemberInfo) -> bool {
     a.subscribed_topic_names == b.subscribed_topic_names && member::expression(a) == member::expression(b)
 }
 
@@ -243,24 +243,24 @@ pub fn reconcile(
     let group = group(groups, name);
     let current = group.current(id);
     let epoch = group.assignment_epoch();
-    let Some(about) = group.member(id).filter(|_| has_new_topics || !current.is_reconciled_to(epoch)) else {
+    let Some(info) = group.member(id).filter(|_| has_new_topics || !current.is_reconciled_to(epoch)) else {
         return group.shared_current(id);
     };
     let target = group.target(id).cloned().unwrap_or_default();
-    let aim = Aim {
+    let reconciler = Reconciler {
         epoch,
         target: &target,
-        topics: &subscription::wanted(group, about, |name| Some(world.topics.named(name)?.id)),
+        topics: &subscription::wanted(group, info, |name| Some(world.topics.named(name)?.id)),
         has_new_topics,
         owned,
         is_taken: &|topic, partition| group.is_taken(topic, partition),
     };
-    let next = aim.next(current);
+    let next = reconciler.next(current);
     if next == *current {
         return group.shared_current(id);
     }
-    let is_classic = about.classic_member_metadata.is_some();
-    let rebalance_timeout_ms = i64::from(about.rebalance_timeout_ms);
+    let is_classic = info.classic_member_metadata.is_some();
+    let rebalance_timeout_ms = i64::from(info.rebalance_timeout_ms);
     groups.put(member::current_record(name, id, Some(&next)));
     let group = group_mut(groups, name);
     let timers = &mut group.timers;
@@ -278,8 +278,8 @@ pub fn reconcile(
 pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, ids: &BTreeSet<String>, cause: &Cause) {
     let mut expressions = BTreeSet::new();
     for id in ids {
-        let about = group(groups, name).member(id).cloned();
-        expressions.extend(about.as_deref().and_then(member::expression).map(str::to_owned));
+        let info = group(groups, name).member(id).cloned();
+        expressions.extend(info.as_deref().and_then(member::expression).map(str::to_owned));
         for record in member::member_tombstones(name, id) {
             groups.put(record);
         }
@@ -329,7 +329,7 @@ pub fn last_match(groups: &Groups, name: &str) -> LastMatch {
 pub fn maybe_match(
     groups: &mut Groups,
     world: &World<'_>,
-    client: &crate::ask::Client,
+    client: &crate::messages::Client,
     name: &str,
     last: LastMatch,
     change: Change,
@@ -338,7 +338,7 @@ pub fn maybe_match(
     let group = group(groups, name);
     let now = world.now.wall.0;
     // One from the future was made before the clock was set back.
-    let is_early = [Some(last.timestamp), group.taken_back_at]
+    let is_early = [Some(last.timestamp), group.rolled_back_at]
         .into_iter()
         .flatten()
         .any(|at| (at..=at.saturating_add(MATCH_INTERVAL_MS)).contains(&now));
@@ -390,9 +390,9 @@ pub fn matched(groups: &mut Groups, world: &World<'_>, name: &str, found: Vec<(S
 /// get those partitions.
 fn has_unwanted_target(group: &Group, world: &World<'_>, expression: &str) -> bool {
     let mut subscribers =
-        group.members().iter().filter(|(_, about)| member::expression(about) == Some(expression));
-    subscribers.any(|(id, about)| {
-        let wanted = subscription::wanted(group, about, |name| Some(world.topics.named(name)?.id));
+        group.members().iter().filter(|(_, info)| member::expression(info) == Some(expression));
+    subscribers.any(|(id, info)| {
+        let wanted = subscription::wanted(group, info, |name| Some(world.topics.named(name)?.id));
         group.target(id).is_some_and(|target| target.keys().any(|topic| !wanted.contains(topic)))
     })
 }

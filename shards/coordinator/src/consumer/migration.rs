@@ -14,13 +14,13 @@ use protocol::{ErrorCode, Uuid};
 
 use super::assignor::Partitions;
 use super::group::Group;
-use super::member::{self, About, Current};
+use super::member::{self, Current, MemberInfo};
 use super::subscription::Hashes;
-use super::{Refusal, embedded, heartbeat, membership};
-use crate::ask::Output;
+use super::{Rejection, embedded, heartbeat, membership};
 use crate::classic;
 use crate::events::{self, CLASSIC, CONSUMER, Cause};
 use crate::groups::{self, Groups, World};
+use crate::messages::Output;
 use crate::modern::Due;
 use crate::record::Record;
 use crate::settings::{Migration, Settings};
@@ -42,7 +42,7 @@ pub fn plan_upgrade(
     name: &str,
     instance: Option<&str>,
     id: &str,
-) -> Result<Upgrade, Refusal> {
+) -> Result<Upgrade, Rejection> {
     let tombstone = Record::GroupMetadata(GroupMetadataKey { group: Cow::Owned(name.to_owned()) }, None);
     let group = match groups.group(name) {
         Some(groups::Group::Classic(group)) if !group.members.is_empty() => group,
@@ -52,42 +52,42 @@ pub fn plan_upgrade(
         }
         _ => return Ok(Upgrade { records: Vec::new(), members: Vec::new(), is_rebalancing: false }),
     };
-    let refuse = |why: &str| {
+    let reject = |why: &str| {
         let message = format!("Cannot upgrade classic group {name} to consumer group because {why}.");
-        Err(Refusal::new(ErrorCode::GroupIdNotFound, message))
+        Err(Rejection::new(ErrorCode::GroupIdNotFound, message))
     };
     let max = usize::try_from(world.settings.consumer_members_count_max).unwrap_or(0);
     if !matches!(world.settings.consumer_migration, Migration::Upgrade | Migration::Both) {
-        return refuse("online upgrade is disabled");
+        return reject("online upgrade is disabled");
     }
     if group.protocol_type.as_deref() != Some("consumer") {
-        return refuse("the group does not use the consumer embedded protocol");
+        return reject("the group does not use the consumer embedded protocol");
     }
     if group.members.len() > max {
-        return refuse("the group size exceeds the consumer group maximum size");
+        return reject("the group size exceeds the consumer group maximum size");
     }
     let is_known =
         group.members.contains_key(id) || instance.is_some_and(|id| group.static_members.contains_key(id));
-    heartbeat::check_room(group.members.len(), is_known, world.settings)?;
+    heartbeat::check_capacity(group.members.len(), is_known, world.settings)?;
 
-    let mut abouts = Vec::new();
+    let mut infos = Vec::new();
     let mut targets = Vec::new();
     let mut claims = Vec::new();
     for (id, member) in &group.members {
         let target = match target(&member.assignment, world.topics) {
             Ok(target) => target,
-            Err(Unusable::Malformed) => return refuse("the embedded consumer protocol is malformed"),
+            Err(Unusable::Malformed) => return reject("the embedded consumer protocol is malformed"),
             Err(Unusable::HasUserData) => {
-                return refuse(
+                return reject(
                     "an unsupported custom assignor is in use. Please refer to the documentation or switch to a default \
                      assignor before re-attempting the upgrade",
                 );
             }
         };
-        let Some((about, owned)) = about(member, group.protocol.as_deref()) else {
-            return refuse("the embedded consumer protocol is malformed");
+        let Some((info, owned)) = info(member, group.protocol.as_deref()) else {
+            return reject("the embedded consumer protocol is malformed");
         };
-        abouts.push((id, about));
+        infos.push((id, info));
         targets.push((id, target));
         claims.push(owned);
     }
@@ -112,7 +112,7 @@ pub fn plan_upgrade(
 
     let generation = group.generation;
     let mut records = vec![tombstone];
-    records.extend(abouts.iter().map(|(id, about)| member::about_record(name, id, Some(about.clone()))));
+    records.extend(infos.iter().map(|(id, info)| member::info_record(name, id, Some(info.clone()))));
     let mut upgraded = Group::default();
     for record in &records[1..] {
         upgraded.apply(record.clone());
@@ -144,7 +144,7 @@ impl Upgrade {
     /// Makes it so.
     pub fn carry_out(self, groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
         if let Some(groups::Group::Classic(group)) = groups.group_mut(name) {
-            group.refuse_waiting(ErrorCode::RebalanceInProgress, out);
+            group.reject_waiting(ErrorCode::RebalanceInProgress, out);
         }
         if !self.members.is_empty() {
             groups.log(events::group_converted(name, CLASSIC, CONSUMER));
@@ -182,12 +182,12 @@ fn target(assignment: &[u8], topics: &dyn Topics) -> Result<Partitions, Unusable
 }
 
 /// What a member has said of itself when it joined, and what it owned then.
-fn about(member: &classic::Member, protocol: Option<&str>) -> Option<(About, Vec<Owned<'static>>)> {
+fn info(member: &classic::Member, protocol: Option<&str>) -> Option<(MemberInfo, Vec<Owned<'static>>)> {
     // Before its first generation a group has not agreed on one.
-    let is_spoken = |known: &&JoinGroupRequestProtocol<'_>| protocol.is_none_or(|name| known.name == name);
-    let subscribed = member.protocols.iter().find(is_spoken)?;
+    let is_selected = |known: &&JoinGroupRequestProtocol<'_>| protocol.is_none_or(|name| known.name == name);
+    let subscribed = member.protocols.iter().find(is_selected)?;
     let subscription = embedded::subscription(&subscribed.metadata)?;
-    let about = About {
+    let info = MemberInfo {
         instance_id: member.instance_id.clone().map(Cow::Owned),
         rack_id: subscription.rack_id.filter(|rack| !rack.is_empty()),
         client_id: Cow::Owned(member.client_id.clone()),
@@ -195,9 +195,9 @@ fn about(member: &classic::Member, protocol: Option<&str>) -> Option<(About, Vec
         subscribed_topic_names: member::in_order(subscription.topics),
         rebalance_timeout_ms: member.rebalance_timeout_ms,
         classic_member_metadata: Some(classic_metadata(member.session_timeout_ms, &member.protocols)),
-        ..member::nobody()
+        ..member::empty_info()
     };
-    Some((about, subscription.owned_partitions))
+    Some((info, subscription.owned_partitions))
 }
 
 /// What is kept of a classic member.
@@ -224,13 +224,13 @@ pub fn may_downgrade(
     settings: &Settings,
 ) -> bool {
     let is_classic =
-        |id: &&String| group.member(id).is_some_and(|about| about.classic_member_metadata.is_some());
+        |id: &&String| group.member(id).is_some_and(|info| info.classic_member_metadata.is_some());
     // A log may have left something of others than members.
     let staying = group.members().len() - gone.iter().filter(|id| group.member(id).is_some()).count();
     let count = staying + joining_count;
     group.classic_members_count() - gone.iter().filter(is_classic).count() == staying
         && count > 0
-        && !group.is_no_classic
+        && !group.has_failed_downgrade
         && count <= usize::try_from(settings.members_count_max).unwrap_or(0)
         && matches!(settings.consumer_migration, Migration::Downgrade | Migration::Both)
 }
@@ -266,24 +266,24 @@ fn classic_record(
 ) -> Record {
     let staying = || group.members().iter().filter(|(id, _)| !gone.contains(*id));
     let protocols =
-        |about: &'_ About| about.classic_member_metadata.clone().unwrap_or_default().supported_protocols;
+        |info: &'_ MemberInfo| info.classic_member_metadata.clone().unwrap_or_default().supported_protocols;
     // Everybody votes for the first of his that all know.
     let mut known = BTreeMap::<Cow<'static, str>, usize>::new();
-    for protocol in staying().flat_map(|(_, about)| protocols(about)) {
+    for protocol in staying().flat_map(|(_, info)| protocols(info)) {
         *known.entry(protocol.name).or_default() += 1;
     }
     let count = staying().count();
     let mut votes = BTreeMap::<Cow<'static, str>, usize>::new();
-    for (_, about) in staying() {
+    for (_, info) in staying() {
         if let Some(vote) =
-            protocols(about).into_iter().find(|protocol| known.get(&protocol.name) == Some(&count))
+            protocols(info).into_iter().find(|protocol| known.get(&protocol.name) == Some(&count))
         {
             *votes.entry(vote.name).or_default() += 1;
         }
     }
     let protocol = votes.into_iter().max_by_key(|(_, votes)| *votes).map(|(protocol, _)| protocol);
-    let member = |(id, about): (&String, &std::sync::Arc<About>)| {
-        let subscribed = protocols(about).into_iter().find(|known| Some(&known.name) == protocol.as_ref());
+    let member = |(id, info): (&String, &std::sync::Arc<MemberInfo>)| {
+        let subscribed = protocols(info).into_iter().find(|known| Some(&known.name) == protocol.as_ref());
         let subscription = subscribed.map(|protocol| protocol.metadata).unwrap_or_default();
         let version = embedded::version(&subscription).unwrap_or(0);
         // What it is to own besides, the next generation gives it.
@@ -293,11 +293,11 @@ fn classic_record(
         }
         MemberMetadata {
             member_id: Cow::Owned(id.clone()),
-            group_instance_id: about.instance_id.clone(),
-            client_id: about.client_id.clone(),
-            client_host: about.client_host.clone(),
-            rebalance_timeout: about.rebalance_timeout_ms,
-            session_timeout: about
+            group_instance_id: info.instance_id.clone(),
+            client_id: info.client_id.clone(),
+            client_host: info.client_host.clone(),
+            rebalance_timeout: info.rebalance_timeout_ms,
+            session_timeout: info
                 .classic_member_metadata
                 .as_ref()
                 .map_or(0, |classic| classic.session_timeout_ms),

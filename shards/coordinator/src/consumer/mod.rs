@@ -36,20 +36,20 @@ use protocol::{ErrorCode, Uuid};
 pub(crate) use deferred::Deferred;
 pub use group::Group;
 pub use heartbeat::heartbeat;
-use member::{About, State};
+use member::{MemberInfo, State};
 pub(crate) use membership::{assigned, matched};
 pub use subscription::Hashes;
 
-use crate::ask::{Asker, Output, Response, WriteId};
 use crate::events::{self, CONSUMER, Cause};
 use crate::groups::{self, Groups, World};
-use crate::modern::{Due, Refusal};
+use crate::messages::{Output, RequestId, Response, WriteId};
+use crate::modern::{Due, Rejection};
 use crate::order::sort_as_table;
 use crate::record::Record;
 use crate::uncommitted::Committed;
 
 /// Lets a record hold, makes the group with the first; gives back the record that held before. The group ends with the record of its epoch,
-/// as the last of its tombstones; one that has never had such a record, when [`loaded`] or [`taken_back`] find it empty.
+/// as the last of its tombstones; one that has never had such a record, when [`loaded`] or [`on_rollback`] find it empty.
 pub fn apply(held: &mut Option<groups::Group>, record: Record) -> Record {
     let is_last = matches!(record, Record::ConsumerGroupMetadata(_, None));
     if let Some(groups::Group::Consumer(group)) = held {
@@ -75,17 +75,17 @@ pub fn loaded(groups: &mut Groups, world: &World<'_>, name: &str) {
         return;
     }
     let timeout_ms = (world.group_settings)(name).consumer.session_timeout_ms;
-    group.resume(world.now.mono, timeout_ms, |about, current| {
-        (current.state == State::UnrevokedPartitions).then_some(about.rebalance_timeout_ms)
+    group.resume(world.now.mono, timeout_ms, |info, current| {
+        (current.state == State::UnrevokedPartitions).then_some(info.rebalance_timeout_ms)
     });
     group.rebalance_began = group.is_rebalancing().then(|| group.rebalance_began.unwrap_or(world.now.mono));
 }
 
 /// The group's records were rolled back, from that write on. Repairs the in-memory state that depended on them.
-pub fn taken_back(groups: &mut Groups, world: &World<'_>, name: &str, from: WriteId) {
+pub fn on_rollback(groups: &mut Groups, world: &World<'_>, name: &str, from: WriteId) {
     loaded(groups, world, name);
     let Some(groups::Group::Consumer(group)) = groups.group_mut(name) else { return };
-    group.taken_back_at = Some(world.now.wall.0);
+    group.rolled_back_at = Some(world.now.wall.0);
     group.roll_back(from);
 }
 
@@ -105,8 +105,7 @@ pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Ou
             Due::FirstAssignment => continue,
             Due::Join(id) | Due::Sync(id) => {
                 // It may speak KIP-848 by now.
-                let is_classic =
-                    group.member(&id).is_some_and(|about| about.classic_member_metadata.is_some());
+                let is_classic = group.member(&id).is_some_and(|info| info.classic_member_metadata.is_some());
                 (id, is_classic)
             }
             Due::Revocation(id) => {
@@ -143,15 +142,21 @@ fn fence(
 }
 
 /// ConsumerGroupDescribe of one group, as of the high watermark.
-pub fn describe(groups: &Groups, world: &World<'_>, asker: Asker, name: &str, out: &mut Vec<Output>) {
+pub fn describe(
+    groups: &Groups,
+    world: &World<'_>,
+    request_id: RequestId,
+    name: &str,
+    out: &mut Vec<Output>,
+) {
     let found = if !world.settings.is_consumer_protocol_on {
-        Err(Refusal { error: ErrorCode::UnsupportedVersion, message: None })
+        Err(Rejection { error: ErrorCode::UnsupportedVersion, message: None })
     } else if name.is_empty() {
-        Err(Refusal { error: ErrorCode::InvalidGroupId, message: None })
+        Err(Rejection { error: ErrorCode::InvalidGroupId, message: None })
     } else {
         match groups.committed_group(name) {
             Some(Committed::Consumer(group)) => Ok(group),
-            other => Err(Refusal::no_group(CONSUMER, name, other.is_some())),
+            other => Err(Rejection::no_group(CONSUMER, name, other.is_some())),
         }
     };
     let described = match found {
@@ -164,24 +169,24 @@ pub fn describe(groups: &Groups, world: &World<'_>, asker: Asker, name: &str, ou
             members: describe_members(&group, world),
             ..DescribedGroup::default()
         },
-        Err(refusal) => DescribedGroup {
+        Err(rejection) => DescribedGroup {
             group_id: Cow::Owned(name.to_owned()),
-            error_code: refusal.error.code(),
-            error_message: refusal.message.map(Cow::Owned),
+            error_code: rejection.error.code(),
+            error_message: rejection.message.map(Cow::Owned),
             ..DescribedGroup::default()
         },
     };
-    out.push(Output::Answer(asker, Response::ConsumerDescribe(described)));
+    out.push(Output::Response(request_id, Response::ConsumerDescribe(described)));
 }
 
 fn describe_members(group: &Group, world: &World<'_>) -> Vec<Member<'static>> {
-    let members = group.members().iter().map(|(id, about)| describe_member(group, id, about, world));
+    let members = group.members().iter().map(|(id, info)| describe_member(group, id, info, world));
     let mut members: Vec<Member<'static>> = members.collect();
     sort_as_table(&mut members, group.members().len(), |member| &member.member_id);
     members
 }
 
-fn describe_member(group: &Group, id: &str, about: &About, world: &World<'_>) -> Member<'static> {
+fn describe_member(group: &Group, id: &str, info: &MemberInfo, world: &World<'_>) -> Member<'static> {
     let assignment = |partitions: BTreeMap<Uuid, Vec<i32>>| {
         let topic = |(topic_id, partitions)| {
             let topic_name = Cow::Owned(world.topics.with_id(topic_id)?.name);
@@ -198,15 +203,15 @@ fn describe_member(group: &Group, id: &str, about: &About, world: &World<'_>) ->
         target.iter().map(|(topic, partitions)| (*topic, partitions.iter().copied().collect())).collect();
     Member {
         member_id: Cow::Owned(id.to_owned()),
-        instance_id: about.instance_id.clone(),
-        rack_id: about.rack_id.clone(),
+        instance_id: info.instance_id.clone(),
+        rack_id: info.rack_id.clone(),
         member_epoch: group.current(id).epoch,
-        client_id: about.client_id.clone(),
-        client_host: about.client_host.clone(),
-        subscribed_topic_names: about.subscribed_topic_names.clone(),
-        subscribed_topic_regex: about.subscribed_topic_regex.clone(),
+        client_id: info.client_id.clone(),
+        client_host: info.client_host.clone(),
+        subscribed_topic_names: info.subscribed_topic_names.clone(),
+        subscribed_topic_regex: info.subscribed_topic_regex.clone(),
         assignment: assignment(owned),
         target_assignment: assignment(target),
-        member_type: i8::from(about.classic_member_metadata.is_none()),
+        member_type: i8::from(info.classic_member_metadata.is_none()),
     }
 }

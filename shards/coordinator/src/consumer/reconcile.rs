@@ -17,7 +17,7 @@ use super::assignor::Partitions;
 use super::member::{Assigned, Current, State};
 
 /// What a member is to get to, and what is known on the way.
-pub struct Aim<'a> {
+pub struct Reconciler<'a> {
     /// The epoch of the target.
     pub epoch: i32,
     pub target: &'a Partitions,
@@ -31,7 +31,7 @@ pub struct Aim<'a> {
     pub is_taken: &'a dyn Fn(Uuid, i32) -> bool,
 }
 
-impl Aim<'_> {
+impl Reconciler<'_> {
     /// The member's next step, or where it stands if it has to wait.
     #[must_use]
     pub fn next(&self, current: &Current) -> Current {

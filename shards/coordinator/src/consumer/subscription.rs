@@ -6,14 +6,14 @@ use protocol::{Map, Uuid};
 use twox_hash::XxHash3_64;
 
 use super::group::Group;
-use super::member::{self, About};
+use super::member::{self, MemberInfo};
 use crate::topics::{Topic, Topics};
 
 /// The topics that a member wants, as far as `find` knows them and its expression has been looked at.
 #[must_use]
-pub fn wanted(group: &Group, about: &About, find: impl Fn(&str) -> Option<Uuid>) -> BTreeSet<Uuid> {
-    let matched = member::expression(about).and_then(|expression| group.resolved().get(expression));
-    let names = about.subscribed_topic_names.iter().chain(matched.iter().flat_map(|value| &value.topics));
+pub fn wanted(group: &Group, info: &MemberInfo, find: impl Fn(&str) -> Option<Uuid>) -> BTreeSet<Uuid> {
+    let matched = member::expression(info).and_then(|expression| group.resolved().get(expression));
+    let names = info.subscribed_topic_names.iter().chain(matched.iter().flat_map(|value| &value.topics));
     names.filter_map(|name| find(name)).collect()
 }
 

@@ -32,7 +32,7 @@ use crate::offsets::Access;
 use crate::record::Record;
 
 /// A member's metadata, with its topics sorted and each once.
-pub type About = ShareGroupMemberMetadataValue<'static>;
+pub type MemberInfo = ShareGroupMemberMetadataValue<'static>;
 
 /// Partitions by topic, with the topic's name.
 pub type NamedPartitions = BTreeMap<Uuid, (String, BTreeSet<i32>)>;
@@ -59,7 +59,7 @@ pub struct StatePartitions {
 
 #[derive(Clone, Default, Debug)]
 pub struct Group {
-    roster: Roster<About, Current, Partitions>,
+    roster: Roster<MemberInfo, Current, Partitions>,
     /// The group epoch, and the hash of the topics that it is for.
     epoch: Option<(i32, i64)>,
     partitions: Option<StatePartitions>,
@@ -75,7 +75,7 @@ pub struct Group {
 }
 
 impl Deref for Group {
-    type Target = Roster<About, Current, Partitions>;
+    type Target = Roster<MemberInfo, Current, Partitions>;
 
     fn deref(&self) -> &Self::Target {
         &self.roster
@@ -123,12 +123,12 @@ impl Group {
     }
 
     pub(super) fn member_fields(&self, id: &str) -> MemberFields {
-        let about = self.member(id);
+        let info = self.member(id);
         MemberFields {
             id: id.to_owned(),
             instance_id: None,
-            client_id: about.map(|about| about.client_id.to_string()).unwrap_or_default(),
-            client_host: about.map(|about| about.client_host.to_string()).unwrap_or_default(),
+            client_id: info.map(|info| info.client_id.to_string()).unwrap_or_default(),
+            client_host: info.map(|info| info.client_host.to_string()).unwrap_or_default(),
         }
     }
 
@@ -179,14 +179,14 @@ impl Recorded for Group {
             }
             Record::ShareGroupMemberMetadata(key, value) => {
                 self.initialized_at = None;
-                for topic in value.iter().flat_map(|about| &about.subscribed_topic_names) {
+                for topic in value.iter().flat_map(|info| &info.subscribed_topic_names) {
                     self.topics.add(topic);
                 }
-                let before = replace(&mut self.roster.abouts, &key.member_id, value);
-                for topic in before.iter().flat_map(|about| &about.subscribed_topic_names) {
+                let before = replace(&mut self.roster.infos, &key.member_id, value);
+                for topic in before.iter().flat_map(|info| &info.subscribed_topic_names) {
                     self.topics.remove(topic);
                 }
-                Record::ShareGroupMemberMetadata(key, before.map(|about| (*about).clone()))
+                Record::ShareGroupMemberMetadata(key, before.map(|info| (*info).clone()))
             }
             Record::ShareGroupTargetAssignmentMember(key, value) => {
                 let target = value.map(|value| {
@@ -259,9 +259,9 @@ pub fn partitions_record(group: &str, partitions: Option<&StatePartitions>) -> R
     )
 }
 
-pub fn about_record(group: &str, member: &str, about: Option<About>) -> Record {
+pub fn info_record(group: &str, member: &str, info: Option<MemberInfo>) -> Record {
     let key = ShareGroupMemberMetadataKey { group_id: owned(group), member_id: owned(member) };
-    Record::ShareGroupMemberMetadata(key, about)
+    Record::ShareGroupMemberMetadata(key, info)
 }
 
 pub fn current_record(group: &str, member: &str, current: Option<&Current>) -> Record {
@@ -311,6 +311,6 @@ pub fn member_tombstones(group: &str, member: &str) -> [Record; 3] {
     [
         current_record(group, member, None),
         target_record(group, member, None),
-        about_record(group, member, None),
+        info_record(group, member, None),
     ]
 }

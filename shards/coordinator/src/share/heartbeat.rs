@@ -13,23 +13,23 @@ use protocol::client::share_group_heartbeat::{
 };
 
 use super::assignor::{self, Spec};
-use super::group::{self, About, Current, Group};
+use super::group::{self, Current, Group, MemberInfo};
 use super::state;
-use crate::ask::{Client, Output, Response};
 use crate::consumer::assignor::{Partitions, Subscriber};
 use crate::events::{self, Cause, SHARE};
 use crate::groups::{Groups, World};
-use crate::modern::{self, Due, JOIN, LEAVE, Refusal, owned};
+use crate::messages::{Client, Output, Response};
+use crate::modern::{self, Due, JOIN, LEAVE, Rejection, owned};
 use crate::work::{Task, Work};
 
 type Request = ShareGroupHeartbeatRequest<'static>;
-type Answer = ShareGroupHeartbeatResponse<'static>;
+type WireResponse = ShareGroupHeartbeatResponse<'static>;
 
 /// Topics in one member's subscription. A record of the default size holds about as many.
 const TOPICS_COUNT_MAX: usize = 50_000;
 
 /// The error response for a request that is invalid whatever its group.
-pub fn refusal(request: &Request) -> Option<Answer> {
+pub fn validation_error(request: &Request) -> Option<WireResponse> {
     let (rack, topics) = (request.rack_id.as_deref(), request.subscribed_topic_names.as_ref());
     let wrong = if let Some(wrong) = modern::blank_id(Some(&request.member_id), &request.group_id, None, rack)
     {
@@ -43,10 +43,10 @@ pub fn refusal(request: &Request) -> Option<Answer> {
     } else {
         return None;
     };
-    Some(refused(Refusal::invalid(wrong)))
+    Some(error_response(Rejection::invalid(wrong)))
 }
 
-/// The request has passed [`refusal`].
+/// The request has passed [`validation_error`].
 pub fn heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
@@ -54,16 +54,16 @@ pub fn heartbeat(
     request: &Request,
     out: &mut Vec<Output>,
 ) -> Response {
-    let answer = match request.member_epoch {
+    let reply = match request.member_epoch {
         LEAVE => leave(groups, world, request),
-        _ => stay(groups, world, client, request, out),
+        _ => join_or_update(groups, world, client, request, out),
     };
-    if let Some(reason) = answer.as_ref().err().and_then(Refusal::fencing) {
+    if let Some(reason) = reply.as_ref().err().and_then(Rejection::fencing) {
         let member = groups.known::<Group>(&request.group_id).member_fields(&request.member_id);
         groups.log(events::member_fenced(&request.group_id, &member, reason));
     }
     groups.write(Vec::new(), out);
-    Response::ShareHeartbeat(answer.unwrap_or_else(refused))
+    Response::ShareHeartbeat(reply.unwrap_or_else(error_response))
 }
 
 /// Puts the records that remove a member.
@@ -81,7 +81,7 @@ pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, caus
     group.rebalance_began.get_or_insert(world.now.mono);
     if group.is_empty() {
         // The next member gets a target at once.
-        aim(groups, world, name, (epoch, 0), Vec::new());
+        put_targets(groups, world, name, (epoch, 0), Vec::new());
     }
 }
 
@@ -106,33 +106,33 @@ pub fn assigned(
     let Some(group) = groups.find_mut::<Group>(name) else { return };
     if group.finish_job(job, epoch) {
         targets.retain(|(id, _)| group.member(id).is_some());
-        aim(groups, world, name, (epoch, world.now.wall.0), targets);
+        put_targets(groups, world, name, (epoch, world.now.wall.0), targets);
     }
 }
 
-fn refused(refusal: Refusal) -> Answer {
-    let error_message = refusal.message.map(Cow::Owned);
-    Answer { error_code: refusal.error.code(), error_message, ..Answer::default() }
+fn error_response(rejection: Rejection) -> WireResponse {
+    let error_message = rejection.message.map(Cow::Owned);
+    WireResponse { error_code: rejection.error.code(), error_message, ..WireResponse::default() }
 }
 
-fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<Answer, Refusal> {
+fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<WireResponse, Rejection> {
     let (name, id) = (&*request.group_id, &*request.member_id);
-    let missing = || Refusal::no_group(SHARE, name, groups.held.contains_key(name));
+    let missing = || Rejection::no_group(SHARE, name, groups.held.contains_key(name));
     let group = groups.find::<Group>(name).ok_or_else(missing)?;
-    group.member(id).ok_or_else(|| Refusal::unknown_member(name, id))?;
+    group.member(id).ok_or_else(|| Rejection::unknown_member(name, id))?;
     let cause = Cause::by(events::LEFT, group.member_fields(id));
     groups.log(events::member_left(name, &cause));
     remove(groups, world, name, id, &cause);
-    Ok(Answer { member_id: Some(owned(id)), member_epoch: LEAVE, ..Answer::default() })
+    Ok(WireResponse { member_id: Some(owned(id)), member_epoch: LEAVE, ..WireResponse::default() })
 }
 
-fn stay(
+fn join_or_update(
     groups: &mut Groups,
     world: &World<'_>,
     client: &Client,
     request: &Request,
     out: &mut Vec<Output>,
-) -> Result<Answer, Refusal> {
+) -> Result<WireResponse, Rejection> {
     let (name, id) = (&*request.group_id, &*request.member_id);
     let is_joining = request.member_epoch == JOIN;
     let before = match groups.find::<Group>(name) {
@@ -141,13 +141,13 @@ fn stay(
             group.member(id).cloned()
         }
         None if is_joining && !groups.held.contains_key(name) => None,
-        None => return Err(Refusal::group_lost(SHARE, name, groups.held.contains_key(name))),
+        None => return Err(Rejection::group_lost(SHARE, name, groups.held.contains_key(name))),
     };
-    let about = about(before.as_deref(), client, request);
+    let info = info(before.as_deref(), client, request);
     let has_new_topics =
-        before.as_ref().is_none_or(|before| before.subscribed_topic_names != about.subscribed_topic_names);
-    if before.as_deref() != Some(&about) {
-        groups.put(group::about_record(name, id, Some(about)));
+        before.as_ref().is_none_or(|before| before.subscribed_topic_names != info.subscribed_topic_names);
+    if before.as_deref() != Some(&info) {
+        groups.put(group::info_record(name, id, Some(info)));
     }
     let cause = if has_new_topics {
         let reason = if is_joining { events::JOINED } else { events::SUBSCRIPTION_CHANGED };
@@ -175,41 +175,41 @@ fn stay(
             .map(|(id, all)| TopicPartitions { topic_id: *id, partitions: all.iter().copied().collect() })
             .collect(),
     });
-    Ok(Answer {
+    Ok(WireResponse {
         member_id: Some(owned(id)),
         member_epoch: current.epoch,
         heartbeat_interval_ms: settings.heartbeat_interval_ms,
         assignment,
-        ..Answer::default()
+        ..WireResponse::default()
     })
 }
 
-fn check_member(group: &Group, world: &World<'_>, request: &Request) -> Result<(), Refusal> {
+fn check_member(group: &Group, world: &World<'_>, request: &Request) -> Result<(), Rejection> {
     let (id, epoch) = (&*request.member_id, request.member_epoch);
     let is_known = group.member(id).is_some();
-    modern::check_room(SHARE, group.members().len(), is_known, world.settings.share_members_count_max)?;
+    modern::check_capacity(SHARE, group.members().len(), is_known, world.settings.share_members_count_max)?;
     let Current { epoch: known, previous_epoch, .. } = *group.current(id);
     if epoch == JOIN {
         Ok(())
     } else if !is_known {
-        Err(Refusal::unknown_member(&request.group_id, id))
+        Err(Rejection::unknown_member(&request.group_id, id))
     } else if epoch > known {
-        Err(Refusal::fenced_epoch(SHARE, epoch, known, ""))
+        Err(Rejection::fenced_epoch(SHARE, epoch, known, ""))
     } else if epoch < known && epoch != previous_epoch {
         let detail = format!(", and it does not match the previous member epoch ({previous_epoch})");
-        Err(Refusal::fenced_epoch(SHARE, epoch, known, &detail))
+        Err(Rejection::fenced_epoch(SHARE, epoch, known, &detail))
     } else {
         Ok(())
     }
 }
 
 /// The member's metadata: what the request has, and the earlier value of what it leaves out.
-fn about(before: Option<&About>, client: &Client, request: &Request) -> About {
+fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> MemberInfo {
     let subscribed_topic_names = match &request.subscribed_topic_names {
         Some(names) => BTreeSet::from_iter(names).into_iter().cloned().collect(),
         None => before.map(|before| before.subscribed_topic_names.clone()).unwrap_or_default(),
     };
-    About {
+    MemberInfo {
         rack_id: request.rack_id.clone().or_else(|| before?.rack_id.clone()),
         client_id: owned(&client.id),
         client_host: owned(&client.host),
@@ -259,8 +259,8 @@ fn assignable(group: &Group, world: &World<'_>) -> Partitions {
     initialized.collect()
 }
 
-fn subscribed_ids(about: &About, world: &World<'_>) -> BTreeSet<Uuid> {
-    about.subscribed_topic_names.iter().filter_map(|name| Some(world.topics.named(name)?.id)).collect()
+fn subscribed_ids(info: &MemberInfo, world: &World<'_>) -> BTreeSet<Uuid> {
+    info.subscribed_topic_names.iter().filter_map(|name| Some(world.topics.named(name)?.id)).collect()
 }
 
 /// Computes a target if the group epoch has none, at most once in `share.assignment.interval.ms`; in a job if it is large.
@@ -274,12 +274,12 @@ fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str, interval_ms:
         return;
     }
     let mut spec = Spec { members: Vec::new(), partitions: assignable(group, world) };
-    let mut last: Option<(&About, Arc<BTreeSet<Uuid>>)> = None;
-    for (id, about) in group.members() {
+    let mut last: Option<(&MemberInfo, Arc<BTreeSet<Uuid>>)> = None;
+    for (id, info) in group.members() {
         // Most members have the subscription of the one before.
-        let same = last.filter(|(last, _)| last.subscribed_topic_names == about.subscribed_topic_names);
-        let topics = same.map_or_else(|| Arc::new(subscribed_ids(about, world)), |(_, topics)| topics);
-        last = Some((about, Arc::clone(&topics)));
+        let same = last.filter(|(last, _)| last.subscribed_topic_names == info.subscribed_topic_names);
+        let topics = same.map_or_else(|| Arc::new(subscribed_ids(info, world)), |(_, topics)| topics);
+        last = Some((info, Arc::clone(&topics)));
         let target = group.target(id).cloned().unwrap_or_default();
         spec.members.push(Subscriber { id: id.clone(), instance_id: None, topics, target });
     }
@@ -294,11 +294,11 @@ fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str, interval_ms:
     }
     let targets = assignor::assign(&spec);
     let targets = spec.members.into_iter().map(|member| member.id).zip(targets).collect();
-    aim(groups, world, name, (epoch, world.now.wall.0), targets);
+    put_targets(groups, world, name, (epoch, world.now.wall.0), targets);
 }
 
 /// Puts a target assignment with its epoch and timestamp. That ends a rebalance: members have nothing to revoke.
-fn aim(
+fn put_targets(
     groups: &mut Groups,
     world: &World<'_>,
     name: &str,
@@ -324,11 +324,11 @@ fn aim(
 fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, has_new_epoch: bool) -> bool {
     let group = groups.known::<Group>(name);
     let (current, epoch) = (group.current(id), group.assignment_epoch());
-    let Some(about) = group.member(id).filter(|_| has_new_epoch || current.epoch != epoch) else {
+    let Some(info) = group.member(id).filter(|_| has_new_epoch || current.epoch != epoch) else {
         return false;
     };
     // The target may be older than the subscription, or than the deletion of a topic.
-    let topics = subscribed_ids(about, world);
+    let topics = subscribed_ids(info, world);
     let mut assigned = group.target(id).map(|target| (**target).clone()).unwrap_or_default();
     assigned.retain(|topic, _| topics.contains(topic));
     let has_changed = assigned != current.assigned;

@@ -25,10 +25,10 @@ use protocol::client::share_group_describe::{Assignment, DescribedGroup, Member,
 
 pub use group::Group;
 
-use crate::ask::{Output, Response};
 use crate::events::{self, Cause, SHARE};
 use crate::groups::{Groups, World};
-use crate::modern::{Due, Refusal, owned};
+use crate::messages::{Output, Response};
+use crate::modern::{Due, Rejection, owned};
 use crate::order::sort_as_table;
 use crate::uncommitted::Committed;
 
@@ -67,7 +67,7 @@ pub(crate) fn describe(groups: &Groups, world: &World<'_>, name: &str) -> Respon
             ..DescribedGroup::default()
         },
         other => {
-            let Refusal { error, message } = Refusal::no_group(SHARE, name, other.is_some());
+            let Rejection { error, message } = Rejection::no_group(SHARE, name, other.is_some());
             let error_message = message.map(Cow::Owned);
             DescribedGroup { group_id, error_code: error.code(), error_message, ..DescribedGroup::default() }
         }
@@ -76,7 +76,7 @@ pub(crate) fn describe(groups: &Groups, world: &World<'_>, name: &str) -> Respon
 
 fn describe_members(group: &Group, world: &World<'_>) -> Vec<Member<'static>> {
     let mut members = Vec::new();
-    for (id, about) in group.members() {
+    for (id, info) in group.members() {
         let current = group.current(id);
         let topics = current.assigned.iter().filter_map(|(topic_id, partitions)| {
             Some(TopicPartitions {
@@ -87,11 +87,11 @@ fn describe_members(group: &Group, world: &World<'_>) -> Vec<Member<'static>> {
         });
         members.push(Member {
             member_id: owned(id),
-            rack_id: about.rack_id.clone(),
+            rack_id: info.rack_id.clone(),
             member_epoch: current.epoch,
-            client_id: about.client_id.clone(),
-            client_host: about.client_host.clone(),
-            subscribed_topic_names: about.subscribed_topic_names.clone(),
+            client_id: info.client_id.clone(),
+            client_host: info.client_host.clone(),
+            subscribed_topic_names: info.subscribed_topic_names.clone(),
             assignment: Assignment { topic_partitions: topics.collect() },
         });
     }

@@ -25,10 +25,10 @@ use protocol::{ErrorCode, Uuid};
 
 use super::group::{self, Group, NamedPartitions, StatePartitions};
 use super::heartbeat;
-use crate::ask::{Asker, Client, Output, Request, Response, WriteId};
 use crate::events::{self, Cause, SHARE};
 use crate::groups::{Groups, World};
-use crate::modern::{EPOCH_FIRST, JOIN, Refusal, owned};
+use crate::messages::{Client, Output, Request, RequestId, Response, WriteId};
+use crate::modern::{EPOCH_FIRST, JOIN, Rejection, owned};
 use crate::share_state::{self, SharePartitionKey};
 use crate::topics::Topic;
 
@@ -62,14 +62,14 @@ struct Operation {
     failures: BTreeMap<Partition, Failure>,
     /// The newest write when requests were last sent. They are dropped if it is rolled back.
     depends_on: WriteId,
-    queued: Vec<(Asker, Client, Request)>,
+    queued: Vec<(RequestId, Client, Request)>,
 }
 
 enum Purpose {
     Subscribe,
-    Alter(Asker, AlterShareGroupOffsetsResponse<'static>),
-    DeleteOffsets(Asker, DeleteShareGroupOffsetsResponse<'static>),
-    DeleteGroup(Asker),
+    Alter(RequestId, AlterShareGroupOffsetsResponse<'static>),
+    DeleteOffsets(RequestId, DeleteShareGroupOffsetsResponse<'static>),
+    DeleteGroup(RequestId),
 }
 
 impl Operations {
@@ -77,7 +77,7 @@ impl Operations {
     pub fn admit(
         &mut self,
         name: &str,
-        asker: Asker,
+        request_id: RequestId,
         client: &Client,
         request: Request,
     ) -> Result<Option<Request>, Box<Request>> {
@@ -98,22 +98,22 @@ impl Operations {
         if operation.queued.len() >= QUEUED_COUNT_MAX {
             return Err(Box::new(request));
         }
-        operation.queued.push((asker, client.clone(), request));
+        operation.queued.push((request_id, client.clone(), request));
         Ok(None)
     }
 
     /// Drops the operations that depend on this write or on a later one. Returns the requests that waited for them.
-    pub fn roll_back(&mut self, from: WriteId) -> Vec<Asker> {
+    pub fn roll_back(&mut self, from: WriteId) -> Vec<RequestId> {
         let mut rejected = Vec::new();
         for (_, operation) in self.by_number.extract_if(.., |_, operation| operation.depends_on >= from) {
             self.by_group.remove(&operation.group);
             rejected.extend(match operation.purpose {
                 Purpose::Subscribe => None,
-                Purpose::Alter(asker, _) | Purpose::DeleteOffsets(asker, _) | Purpose::DeleteGroup(asker) => {
-                    Some(asker)
-                }
+                Purpose::Alter(request_id, _)
+                | Purpose::DeleteOffsets(request_id, _)
+                | Purpose::DeleteGroup(request_id) => Some(request_id),
             });
-            rejected.extend(operation.queued.into_iter().map(|(asker, ..)| asker));
+            rejected.extend(operation.queued.into_iter().map(|(request_id, ..)| request_id));
         }
         rejected
     }
@@ -158,7 +158,7 @@ pub fn maybe_initialize(groups: &mut Groups, world: &World<'_>, name: &str, out:
 pub fn alter_offsets(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     request: &AlterShareGroupOffsetsRequest<'static>,
     out: &mut Vec<Output>,
 ) {
@@ -167,9 +167,9 @@ pub fn alter_offsets(
     let (epoch, mut partitions) = match empty_group(groups, name) {
         Ok(group) => (group.epoch(), group.partitions().clone()),
         Err(_) if !groups.held.contains_key(name) => (EPOCH_FIRST, StatePartitions::default()),
-        Err(Refusal { error, message }) => {
+        Err(Rejection { error, message }) => {
             (response.error_code, response.error_message) = (error.code(), message.map(Cow::Owned));
-            return out.push(Output::Answer(asker, Response::AlterShareOffsets(response)));
+            return out.push(Output::Response(request_id, Response::AlterShareOffsets(response)));
         }
     };
     let mut starts = BTreeMap::new();
@@ -201,20 +201,20 @@ pub fn alter_offsets(
         });
     }
     if starts.is_empty() {
-        return out.push(Output::Answer(asker, Response::AlterShareOffsets(response)));
+        return out.push(Output::Response(request_id, Response::AlterShareOffsets(response)));
     }
     let epoch = epoch.saturating_add(1);
     groups.put(group::epoch_record(name, Some((epoch, 0))));
     groups.put(group::assignment_record(name, Some((epoch, 0))));
     put_partitions(groups, name, &partitions);
-    start(groups, world, name, Purpose::Alter(asker, response), initializations(starts, epoch), out);
+    start(groups, world, name, Purpose::Alter(request_id, response), initializations(starts, epoch), out);
 }
 
 /// DeleteShareGroupOffsets.
 pub fn delete_offsets(
     groups: &mut Groups,
     world: &World<'_>,
-    asker: Asker,
+    request_id: RequestId,
     request: &DeleteShareGroupOffsetsRequest<'static>,
     out: &mut Vec<Output>,
 ) {
@@ -222,9 +222,9 @@ pub fn delete_offsets(
     let mut response = DeleteShareGroupOffsetsResponse::default();
     let mut partitions = match empty_group(groups, name) {
         Ok(group) => group.partitions().clone(),
-        Err(Refusal { error, message }) => {
+        Err(Rejection { error, message }) => {
             (response.error_code, response.error_message) = (error.code(), message.map(Cow::Owned));
-            return out.push(Output::Answer(asker, Response::DeleteShareOffsets(response)));
+            return out.push(Output::Response(request_id, Response::DeleteShareOffsets(response)));
         }
     };
     let mut topics = BTreeSet::new();
@@ -247,11 +247,17 @@ pub fn delete_offsets(
         });
     }
     put_partitions(groups, name, &partitions);
-    start(groups, world, name, Purpose::DeleteOffsets(asker, response), deletions(world, topics), out);
+    start(groups, world, name, Purpose::DeleteOffsets(request_id, response), deletions(world, topics), out);
 }
 
 /// DeleteGroups of an empty share group: its state is deleted first.
-pub fn delete_group(groups: &mut Groups, world: &World<'_>, asker: Asker, name: &str, out: &mut Vec<Output>) {
+pub fn delete_group(
+    groups: &mut Groups,
+    world: &World<'_>,
+    request_id: RequestId,
+    name: &str,
+    out: &mut Vec<Output>,
+) {
     let mut partitions = groups.known::<Group>(name).partitions().clone();
     let topics: Vec<Uuid> =
         partitions.initializing.keys().chain(partitions.initialized.keys()).copied().collect();
@@ -260,7 +266,7 @@ pub fn delete_group(groups: &mut Groups, world: &World<'_>, asker: Asker, name: 
     }
     put_partitions(groups, name, &partitions);
     let requests = deletions(world, partitions.deleting.into_keys());
-    start(groups, world, name, Purpose::DeleteGroup(asker), requests, out);
+    start(groups, world, name, Purpose::DeleteGroup(request_id), requests, out);
 }
 
 /// Forgets deleted topics. The share coordinator deletes their state by itself.
@@ -307,11 +313,11 @@ impl Groups {
     }
 }
 
-fn empty_group<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Refusal> {
+fn empty_group<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Rejection> {
     match groups.find::<Group>(name) {
         Some(group) if group.is_empty() => Ok(group),
-        Some(_) => Err(Refusal::new(ErrorCode::NonEmptyGroup, "The group is not empty.".to_owned())),
-        None => Err(Refusal::no_group(SHARE, name, groups.held.contains_key(name))),
+        Some(_) => Err(Rejection::new(ErrorCode::NonEmptyGroup, "The group is not empty.".to_owned())),
+        None => Err(Rejection::no_group(SHARE, name, groups.held.contains_key(name))),
     }
 }
 
@@ -429,8 +435,8 @@ fn proceed(groups: &mut Groups, world: &World<'_>, first: u64, out: &mut Vec<Out
     groups.share_operations.by_group.remove(&operation.group);
     let queued = std::mem::take(&mut operation.queued);
     finish(groups, world, operation, out);
-    for (asker, client, request) in queued {
-        groups.request(world, asker, &client, request, out);
+    for (request_id, client, request) in queued {
+        groups.request(world, request_id, &client, request, out);
     }
 }
 
@@ -441,7 +447,7 @@ fn finish(groups: &mut Groups, world: &World<'_>, operation: Operation, out: &mu
     }
     let failure_of = |topic: Uuid| failures.range((topic, 0)..=(topic, i32::MAX)).next().map(|(_, it)| it);
     let mut partitions = groups.find::<Group>(&name).map(|it| it.partitions().clone()).unwrap_or_default();
-    let answer = match purpose {
+    let response = match purpose {
         Purpose::Subscribe => {
             // A topic succeeds as a whole: a partition that came later would count as added, and start at 0.
             for (partition, _) in requests.iter().filter(|((topic, _), _)| failure_of(*topic).is_none()) {
@@ -452,7 +458,7 @@ fn finish(groups: &mut Groups, world: &World<'_>, operation: Operation, out: &mu
             }
             None
         }
-        Purpose::Alter(asker, mut response) => {
+        Purpose::Alter(request_id, mut response) => {
             for topic in &mut response.responses {
                 for row in topic.partitions.iter_mut().filter(|row| row.error_code == ErrorCode::None.code())
                 {
@@ -466,9 +472,9 @@ fn finish(groups: &mut Groups, world: &World<'_>, operation: Operation, out: &mu
                 }
             }
             groups.log(events::share_offsets_altered(&name, requests.len() - failures.len()));
-            Some((asker, Response::AlterShareOffsets(response)))
+            Some((request_id, Response::AlterShareOffsets(response)))
         }
-        Purpose::DeleteOffsets(asker, mut response) => {
+        Purpose::DeleteOffsets(request_id, mut response) => {
             let mut deleted = BTreeSet::new();
             for topic in response.responses.iter_mut().filter(|it| it.error_code == ErrorCode::None.code()) {
                 match failure_of(topic.topic_id) {
@@ -481,20 +487,20 @@ fn finish(groups: &mut Groups, world: &World<'_>, operation: Operation, out: &mu
             if !deleted.is_empty() {
                 groups.log(events::share_offsets_deleted(&name, &deleted));
             }
-            Some((asker, Response::DeleteShareOffsets(response)))
+            Some((request_id, Response::DeleteShareOffsets(response)))
         }
-        Purpose::DeleteGroup(asker) => {
+        Purpose::DeleteGroup(request_id) => {
             let Some((_, (error, error_message))) = failures.into_iter().next() else {
-                return groups.delete(asker, &name, out);
+                return groups.delete(request_id, &name, out);
             };
             let result =
                 DeletableGroupResult { group_id: owned(&name), error_code: error.code(), error_message };
-            Some((asker, Response::Delete(result)))
+            Some((request_id, Response::Delete(result)))
         }
     };
     if groups.find::<Group>(&name).is_some() {
         put_partitions(groups, &name, &partitions);
     }
     groups.write(Vec::new(), out);
-    out.extend(answer.map(|(asker, response)| Output::Answer(asker, response)));
+    out.extend(response.map(|(request_id, response)| Output::Response(request_id, response)));
 }

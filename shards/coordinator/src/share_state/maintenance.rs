@@ -65,7 +65,7 @@ impl Maintenance {
 
 impl ShareStates {
     /// The metadata has lost topics.
-    pub fn topics_deleted(&mut self) {
+    pub fn on_topics_deleted(&mut self) {
         self.maintenance.has_deleted_topics = true;
     }
 

@@ -17,15 +17,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use protocol::{ErrorCode, Mono, Now, Offset, Uuid};
 
-use crate::ask::{Asker, Kind, Write, WriteId};
 use crate::log::LogEvent;
+use crate::messages::{Kind, RequestId, Write, WriteId};
 use maintenance::Maintenance;
 use merge::{merge, normalize};
 pub use record::{Record, Snapshot};
 pub use request::{Operation, PartitionState, Request, Response, SharePartitionKey, StateBatch};
 
 /// What comes out of a share coordinator.
-pub type Output = crate::ask::Output<Record, Response>;
+pub type Output = crate::messages::Output<Record, Response>;
 
 /// The batches of one write, and of one state. A snapshot of so many fits in the default `max.message.bytes`; a leader's window
 /// has fewer offsets.
@@ -126,9 +126,15 @@ impl ShareStates {
         self.maintenance.start(world);
     }
 
-    pub fn request(&mut self, world: &World<'_>, asker: Asker, request: Request, out: &mut Vec<Output>) {
+    pub fn request(
+        &mut self,
+        world: &World<'_>,
+        request_id: RequestId,
+        request: Request,
+        out: &mut Vec<Output>,
+    ) {
         let response = self.handle(world, request, out).map_or_else(|error| error, Response::ok);
-        out.push(Output::Answer(asker, response));
+        out.push(Output::Response(request_id, response));
     }
 
     /// All writes up to this one are committed.

@@ -5,7 +5,7 @@ use protocol::share::share_update::{self, ShareUpdateKey, ShareUpdateValue};
 use protocol::wire::{DecodeError, EncodeError, Reader};
 
 use super::{PartitionState, SharePartitionKey, StateBatch};
-use crate::ask::LogRecord;
+use crate::messages::LogRecord;
 use crate::state_batches;
 
 /// The only version of keys and values.

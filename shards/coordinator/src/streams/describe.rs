@@ -13,13 +13,13 @@ use protocol::group::streams_group_topology::TopicInfo;
 
 use super::assignor;
 use super::group::Group;
-use super::records::About;
+use super::records::MemberInfo;
 use super::tasks::{self, Role, TaskId};
 use super::topology::{self, Topology};
-use crate::ask::Response;
 use crate::events::STREAMS;
 use crate::groups::{Groups, World};
-use crate::modern::{Refusal, owned};
+use crate::messages::Response;
+use crate::modern::{Rejection, owned};
 use crate::order::sort_as_table;
 use crate::uncommitted::Committed;
 
@@ -32,7 +32,7 @@ pub fn describe(groups: &Groups, world: &World<'_>, name: &str, wants_descriptio
     let described = match groups.committed_group(name) {
         Some(Committed::Streams(group)) => {
             let mut members: Vec<_> =
-                group.members().iter().map(|(id, about)| member(&group, id, about)).collect();
+                group.members().iter().map(|(id, info)| member(&group, id, info)).collect();
             sort_as_table(&mut members, group.members().len(), |member| &member.member_id);
             DescribedGroup {
                 group_id,
@@ -47,7 +47,7 @@ pub fn describe(groups: &Groups, world: &World<'_>, name: &str, wants_descriptio
             }
         }
         other => {
-            let Refusal { error, message } = Refusal::no_group(STREAMS, name, other.is_some());
+            let Rejection { error, message } = Rejection::no_group(STREAMS, name, other.is_some());
             let error_message = message.map(Cow::Owned);
             DescribedGroup { group_id, error_code: error.code(), error_message, ..DescribedGroup::default() }
         }
@@ -82,7 +82,7 @@ fn describe_topology(group: &Group, topology: &Topology, world: &World<'_>) -> d
     described::Topology { epoch: topology.epoch, subtopologies: Some(subtopologies.collect()) }
 }
 
-fn member(group: &Group, id: &str, about: &About) -> Member<'static> {
+fn member(group: &Group, id: &str, info: &MemberInfo) -> Member<'static> {
     let offsets = |offsets: &BTreeMap<TaskId, i64>| {
         let offsets = offsets.iter().map(|(task, offset)| TaskOffset {
             subtopology_id: owned(&task.subtopology),
@@ -95,15 +95,15 @@ fn member(group: &Group, id: &str, about: &About) -> Member<'static> {
     Member {
         member_id: owned(id),
         member_epoch: current.epoch,
-        instance_id: about.instance_id.clone(),
-        rack_id: about.rack_id.clone(),
-        client_id: about.client_id.clone(),
-        client_host: about.client_host.clone(),
-        topology_epoch: about.topology_epoch,
-        process_id: about.process_id.clone(),
-        user_endpoint: (about.user_endpoint.as_ref())
+        instance_id: info.instance_id.clone(),
+        rack_id: info.rack_id.clone(),
+        client_id: info.client_id.clone(),
+        client_host: info.client_host.clone(),
+        topology_epoch: info.topology_epoch,
+        process_id: info.process_id.clone(),
+        user_endpoint: (info.user_endpoint.as_ref())
             .map(|endpoint| described::Endpoint { host: endpoint.host.clone(), port: endpoint.port }),
-        client_tags: (about.client_tags.iter())
+        client_tags: (info.client_tags.iter())
             .map(|tag| KeyValue { key: tag.key.clone(), value: tag.value.clone() })
             .collect(),
         task_offsets: offsets(&reported.offsets),

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use protocol::ErrorCode;
 
 use super::endpoints;
-use super::records::{self, About, Current, Metadata, State};
+use super::records::{self, Current, MemberInfo, Metadata, State};
 use super::tasks::{Role, TaskId, Tasks};
 use super::topology::{self, Configured, Topology};
 use crate::events::MemberFields;
@@ -30,7 +30,7 @@ pub struct TaskOffsets {
 
 #[derive(Clone, Default, Debug)]
 pub struct Group {
-    roster: Roster<About, Current, Tasks>,
+    roster: Roster<MemberInfo, Current, Tasks>,
     metadata: Option<Metadata>,
     topology: Option<Arc<Topology>>,
     /// The members that may be running each task, and in which role.
@@ -53,7 +53,7 @@ pub struct Group {
 }
 
 impl Deref for Group {
-    type Target = Roster<About, Current, Tasks>;
+    type Target = Roster<MemberInfo, Current, Tasks>;
 
     fn deref(&self) -> &Self::Target {
         &self.roster
@@ -116,7 +116,7 @@ impl Group {
     /// Whether another member keeps this one from running the task in that role: a task is active once, and a process has one copy of its
     /// state.
     pub(super) fn is_blocked(&self, id: &str, (role, task): &(Role, TaskId)) -> bool {
-        let process = |id: &str| self.member(id).map(|about| &about.process_id);
+        let process = |id: &str| self.member(id).map(|info| &info.process_id);
         let mut others = self.holders.get(task).into_iter().flatten().filter(|(_, holder)| **holder != *id);
         others.any(|(held, holder)| {
             (*role, *held) == (Role::Active, Role::Active) || process(holder) == process(id)
@@ -124,12 +124,12 @@ impl Group {
     }
 
     pub(super) fn member_fields(&self, id: &str) -> MemberFields {
-        let about = self.member(id);
+        let info = self.member(id);
         MemberFields {
             id: id.to_owned(),
-            instance_id: about.and_then(|about| about.instance_id.as_deref()).map(str::to_owned),
-            client_id: about.map(|about| about.client_id.to_string()).unwrap_or_default(),
-            client_host: about.map(|about| about.client_host.to_string()).unwrap_or_default(),
+            instance_id: info.and_then(|info| info.instance_id.as_deref()).map(str::to_owned),
+            client_id: info.map(|info| info.client_id.to_string()).unwrap_or_default(),
+            client_host: info.map(|info| info.client_host.to_string()).unwrap_or_default(),
         }
     }
 
@@ -205,13 +205,13 @@ impl Group {
         }
     }
 
-    fn set_about(&mut self, id: &str, about: Option<About>) -> Option<Arc<About>> {
-        let before = replace(&mut self.roster.abouts, id, about);
+    fn set_about(&mut self, id: &str, info: Option<MemberInfo>) -> Option<Arc<MemberInfo>> {
+        let before = replace(&mut self.roster.infos, id, info);
         let after = self.member(id).cloned();
         let [old, new] = [&before, &after].map(Option::as_deref);
-        let [old_instance, new_instance] = [old, new].map(|about| about?.instance_id.as_deref());
+        let [old_instance, new_instance] = [old, new].map(|info| info?.instance_id.as_deref());
         self.roster.index_instance(id, old_instance, new_instance);
-        let [old_endpoint, new_endpoint] = [old, new].map(|about| about?.user_endpoint.as_ref());
+        let [old_endpoint, new_endpoint] = [old, new].map(|info| info?.user_endpoint.as_ref());
         if old_endpoint != new_endpoint {
             match new_endpoint {
                 Some(_) => self.endpoints.insert(id.to_owned(), None),

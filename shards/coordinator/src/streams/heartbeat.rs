@@ -16,18 +16,18 @@ use protocol::group::streams_group_member_metadata::{Endpoint, KeyValue};
 use protocol::group::streams_group_metadata::LastAssignmentConfig;
 
 use super::group::Group;
-use super::records::{self, About, Current, Metadata, State};
+use super::records::{self, Current, MemberInfo, Metadata, State};
 use super::tasks::{self, Assigned, ROLES, TaskId, Tasks};
 use super::topology::{self, Configured, Topology};
 use super::{HeartbeatResult, StatusCode, endpoints, membership, validation};
-use crate::ask::{Client, Output, Response};
 use crate::events::{self, CLASSIC, Cause, MemberFields, STREAMS};
 use crate::groups::{self, Groups, World};
-use crate::modern::{self, AWAY, Due, JOIN, LEAVE, Refusal, owned};
+use crate::messages::{Client, Output, Response};
+use crate::modern::{self, AWAY, Due, JOIN, LEAVE, Rejection, owned};
 use crate::settings::StreamsSettings;
 
 type Request = StreamsGroupHeartbeatRequest<'static>;
-type Answer = StreamsGroupHeartbeatResponse<'static>;
+type WireResponse = StreamsGroupHeartbeatResponse<'static>;
 
 /// How many more tasks than the member holds, and task offsets than the group has tasks, are read from a heartbeat. So its cost follows
 /// the size of the group, not that of the request.
@@ -44,11 +44,13 @@ struct Accepted {
 }
 
 /// The error response for a request that is invalid whatever its group.
-pub fn refusal(request: &Request) -> Option<Response> {
-    validation::check(request).err().map(|refusal| Response::StreamsHeartbeat(Box::new(refused(refusal))))
+pub fn validation_error(request: &Request) -> Option<Response> {
+    validation::check(request)
+        .err()
+        .map(|rejection| Response::StreamsHeartbeat(Box::new(error_response(rejection))))
 }
 
-/// The request has passed [`refusal`].
+/// The request has passed [`validation_error`].
 pub fn heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
@@ -58,20 +60,20 @@ pub fn heartbeat(
 ) -> Response {
     let result = match request.member_epoch {
         LEAVE | AWAY => leave(groups, world, request),
-        _ => {
-            check(groups, world, request).map(|accepted| stay(groups, world, client, request, accepted, out))
-        }
+        _ => check(groups, world, request)
+            .map(|accepted| join_or_update(groups, world, client, request, accepted, out)),
     };
-    if let Some(reason) = result.as_ref().err().and_then(Refusal::fencing) {
+    if let Some(reason) = result.as_ref().err().and_then(Rejection::fencing) {
         groups.log(events::member_fenced(&request.group_id, &sender(client, request), reason));
     }
     groups.write(Vec::new(), out);
-    Response::StreamsHeartbeat(Box::new(result.unwrap_or_else(refused)))
+    Response::StreamsHeartbeat(Box::new(result.unwrap_or_else(error_response)))
 }
 
-fn refused(refusal: Refusal) -> HeartbeatResult {
-    let error_message = refusal.message.map(Cow::Owned);
-    let response = Answer { error_code: refusal.error.code(), error_message, ..Answer::default() };
+fn error_response(rejection: Rejection) -> HeartbeatResult {
+    let error_message = rejection.message.map(Cow::Owned);
+    let response =
+        WireResponse { error_code: rejection.error.code(), error_message, ..WireResponse::default() };
     HeartbeatResult { response, ..HeartbeatResult::default() }
 }
 
@@ -84,9 +86,9 @@ fn sender(client: &Client, request: &Request) -> MemberFields {
     }
 }
 
-fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<HeartbeatResult, Refusal> {
+fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<HeartbeatResult, Rejection> {
     let (name, id) = (&*request.group_id, &*request.member_id);
-    let missing = || Refusal::no_group(STREAMS, name, groups.held.contains_key(name));
+    let missing = || Rejection::no_group(STREAMS, name, groups.held.contains_key(name));
     let group = groups.find::<Group>(name).ok_or_else(missing)?;
     check_identity(group, request)?;
     let is_away = request.member_epoch == AWAY;
@@ -102,11 +104,12 @@ fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<He
         membership::remove(groups, world, name, id, &cause);
     }
     let (member_id, member_epoch) = (owned(id), request.member_epoch);
-    let response = Answer { member_id, member_epoch, status: Some(Vec::new()), ..Answer::default() };
+    let response =
+        WireResponse { member_id, member_epoch, status: Some(Vec::new()), ..WireResponse::default() };
     Ok(HeartbeatResult { response, ..HeartbeatResult::default() })
 }
 
-fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accepted, Refusal> {
+fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accepted, Rejection> {
     let name = &*request.group_id;
     let (new, held) = (Group::default(), groups.held.get(name));
     // A classic group without members, or a name that only has offsets, is converted.
@@ -115,7 +118,7 @@ fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accept
     let group = match groups.find::<Group>(name) {
         Some(group) => group,
         None if request.member_epoch == JOIN && is_free => &new,
-        None => return Err(Refusal::group_lost(STREAMS, name, held.is_some())),
+        None => return Err(Rejection::group_lost(STREAMS, name, held.is_some())),
     };
     let lists = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
     let owned = read_owned(lists, group.current(&request.member_id));
@@ -133,22 +136,22 @@ fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accept
 
 /// A report of far more tasks than the member holds counts as no report, and so confirms no revocation.
 fn read_owned(lists: [&Option<Vec<TaskIds<'static>>>; 3], current: &Current) -> Option<Tasks> {
-    let mut room = current.assigned.len() + current.revoking.len() + SURPLUS_TASKS_COUNT_MAX;
+    let mut capacity = current.assigned.len() + current.revoking.len() + SURPLUS_TASKS_COUNT_MAX;
     let mut owned = Vec::new();
     for (role, list) in ROLES.into_iter().zip(lists) {
         for entry in list.as_ref()?.iter().filter(|entry| !entry.partitions.is_empty()) {
-            room = room.checked_sub(entry.partitions.len())?;
+            capacity = capacity.checked_sub(entry.partitions.len())?;
             owned.extend(tasks::of_entry(role, &entry.subtopology_id, &entry.partitions));
         }
     }
     Some(Tasks::from_iter(owned))
 }
 
-fn check_identity(group: &Group, request: &Request) -> Result<(), Refusal> {
+fn check_identity(group: &Group, request: &Request) -> Result<(), Rejection> {
     let id = &*request.member_id;
     match request.instance_id.as_deref() {
         Some(instance) => group.check_instance(instance, id),
-        None => group.member(id).map(drop).ok_or_else(|| Refusal::unknown_member(&request.group_id, id)),
+        None => group.member(id).map(drop).ok_or_else(|| Rejection::unknown_member(&request.group_id, id)),
     }
 }
 
@@ -158,14 +161,14 @@ fn check_member(
     world: &World<'_>,
     request: &Request,
     owned: Option<&Tasks>,
-) -> Result<Option<String>, Refusal> {
+) -> Result<Option<String>, Rejection> {
     let (id, instance, epoch) = (&*request.member_id, request.instance_id.as_deref(), request.member_epoch);
     if epoch == JOIN {
         let max = world.settings.streams_members_count_max;
-        modern::check_room(STREAMS, group.members().len(), group.has_either(id, instance), max)?;
+        modern::check_capacity(STREAMS, group.members().len(), group.has_either(id, instance), max)?;
         return match instance.and_then(|instance| Some((instance, group.static_member(instance)?))) {
             Some((_, old)) if group.current(old).epoch == AWAY => Ok(Some(old.to_owned())),
-            Some((instance, old)) if old != id => Err(Refusal::unreleased_instance(instance, id, old)),
+            Some((instance, old)) if old != id => Err(Rejection::unreleased_instance(instance, id, old)),
             // A fenced member rejoins under its id, and so does one whose first response was lost.
             _ => Ok(None),
         };
@@ -179,44 +182,44 @@ fn check_member(
             && owned.is_some_and(|owned| owned.iter().all(|task| current.assigned.contains_key(task)))
     };
     if epoch != current.epoch && !has_missed_response() {
-        return Err(Refusal::fenced_epoch(STREAMS, epoch, current.epoch, ""));
+        return Err(Rejection::fenced_epoch(STREAMS, epoch, current.epoch, ""));
     }
     if current.state == State::Unknown && owned.is_none_or(|owned| !owned.is_empty()) {
         let message = "The streams group member is in a unknown state. The member must abandon all its tasks and rejoin.";
-        return Err(Refusal::new(ErrorCode::FencedMemberEpoch, message.to_owned()));
+        return Err(Rejection::new(ErrorCode::FencedMemberEpoch, message.to_owned()));
     }
     Ok(None)
 }
 
 /// The group's topology: the first member's, for as long as the group exists.
-fn choose_topology(group: &Group, request: &Request) -> Result<Arc<Topology>, Refusal> {
+fn choose_topology(group: &Group, request: &Request) -> Result<Arc<Topology>, Rejection> {
     match (group.topology(), request.topology.as_ref().map(topology::from_request)) {
         (None, Some(sent)) => Ok(Arc::new(sent)),
         // The log has lost the topology. The member brings it when it rejoins.
-        (None, None) => Err(Refusal::unknown_member(&request.group_id, &request.member_id)),
+        (None, None) => Err(Rejection::unknown_member(&request.group_id, &request.member_id)),
         (Some(own), Some(sent))
             if sent.epoch > own.epoch
                 || sent.epoch == own.epoch && topology::sorted(&sent) != topology::sorted(own) =>
         {
-            Err(Refusal::invalid("Topology updates are not supported yet."))
+            Err(Rejection::invalid("Topology updates are not supported yet."))
         }
         (Some(own), _) => Ok(Arc::clone(own)),
     }
 }
 
-fn check_tasks(configured: &Configured, entry: &TaskIds<'_>) -> Result<(), Refusal> {
+fn check_tasks(configured: &Configured, entry: &TaskIds<'_>) -> Result<(), Rejection> {
     let id = &*entry.subtopology_id;
-    let unknown = || Refusal::invalid(format!("Subtopology {id} does not exist in the topology."));
+    let unknown = || Rejection::invalid(format!("Subtopology {id} does not exist in the topology."));
     let count = configured.subtopologies.get(id).ok_or_else(unknown)?.tasks_count;
     match entry.partitions.iter().find(|partition| !(0..count).contains(*partition)) {
-        Some(partition) => Err(Refusal::invalid(format!(
+        Some(partition) => Err(Rejection::invalid(format!(
             "Task {partition} for subtopology {id} is invalid. Number of tasks for this subtopology: {count}"
         ))),
         None => Ok(()),
     }
 }
 
-fn stay(
+fn join_or_update(
     groups: &mut Groups,
     world: &World<'_>,
     client: &Client,
@@ -250,7 +253,7 @@ fn stay(
         needs_tasks(groups.known_mut(name), request, before.as_deref(), accepted.owned.as_ref());
     let group = groups.known::<Group>(name);
     let current = group.current(id);
-    let mut response = Answer {
+    let mut response = WireResponse {
         member_id: owned(id),
         member_epoch: current.epoch,
         heartbeat_interval_ms: settings.timing.heartbeat_interval_ms,
@@ -258,7 +261,7 @@ fn stay(
         acceptable_recovery_lag: settings.acceptable_recovery_lag,
         status: Some(status(group, id, client.version, &accepted, &settings, delay)),
         endpoint_information_epoch: group.endpoints_epoch,
-        ..Answer::default()
+        ..WireResponse::default()
     };
     if needs_tasks {
         let lists = tasks::lists(current.assigned.keys(), |subtopology_id, partitions| TaskIds {
@@ -320,46 +323,49 @@ fn update_member(
     // Its own tasks are left without a member.
     let has_switched = was_member && accepted.replaced.as_deref().is_some_and(|old| old != id);
     let before = groups.find::<Group>(name).and_then(|group| group.member(id)).cloned();
-    let about = about(before.as_deref(), client, request);
+    let info = info(before.as_deref(), client, request);
     let reason = match before.as_deref() {
         None => Some(events::JOINED),
-        Some(before) if *before == about && !has_switched => return None,
+        Some(before) if *before == info && !has_switched => return None,
         // A static member keeps its tasks over a restart unless the assignor would see a difference.
         Some(before) => {
-            let is_same = before.topology_epoch == about.topology_epoch
-                && (&before.rack_id, &before.process_id) == (&about.rack_id, &about.process_id)
-                && before.client_tags == about.client_tags;
+            let is_same = before.topology_epoch == info.topology_epoch
+                && (&before.rack_id, &before.process_id) == (&info.rack_id, &info.process_id)
+                && before.client_tags == info.client_tags;
             (request.instance_id.is_none() || !is_same || has_switched)
                 .then_some("member changed its metadata")
         }
     };
-    groups.put(records::about(name, id, Some(about)));
+    groups.put(records::info(name, id, Some(info)));
     reason
 }
 
 /// The member's metadata: what the request has, and the earlier value of what it leaves out.
-fn about(before: Option<&About>, client: &Client, request: &Request) -> About {
-    let mut about =
-        before.cloned().unwrap_or_else(|| About { instance_id: None, rack_id: None, ..About::default() });
-    about.instance_id = request.instance_id.clone().or(about.instance_id);
-    about.rack_id = request.rack_id.clone().or(about.rack_id);
-    about.process_id = request.process_id.clone().unwrap_or(about.process_id);
-    (about.client_id, about.client_host) = (owned(&client.id), owned(&client.host));
+fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> MemberInfo {
+    let mut info = before.cloned().unwrap_or_else(|| MemberInfo {
+        instance_id: None,
+        rack_id: None,
+        ..MemberInfo::default()
+    });
+    info.instance_id = request.instance_id.clone().or(info.instance_id);
+    info.rack_id = request.rack_id.clone().or(info.rack_id);
+    info.process_id = request.process_id.clone().unwrap_or(info.process_id);
+    (info.client_id, info.client_host) = (owned(&client.id), owned(&client.host));
     if request.rebalance_timeout_ms != -1 {
-        about.rebalance_timeout_ms = request.rebalance_timeout_ms;
+        info.rebalance_timeout_ms = request.rebalance_timeout_ms;
     }
     if let Some(topology) = &request.topology {
-        about.topology_epoch = topology.epoch;
+        info.topology_epoch = topology.epoch;
     }
     if request.member_epoch == JOIN || request.user_endpoint.is_some() {
         let endpoint = request.user_endpoint.as_ref();
-        about.user_endpoint = endpoint.map(|it| Endpoint { host: it.host.clone(), port: it.port });
+        info.user_endpoint = endpoint.map(|it| Endpoint { host: it.host.clone(), port: it.port });
     }
     if let Some(tags) = &request.client_tags {
         let tags: BTreeMap<_, _> = tags.iter().map(|tag| (tag.key.clone(), tag.value.clone())).collect();
-        about.client_tags = tags.into_iter().map(|(key, value)| KeyValue { key, value }).collect();
+        info.client_tags = tags.into_iter().map(|(key, value)| KeyValue { key, value }).collect();
     }
-    about
+    info
 }
 
 /// Starts a new group epoch if a member, the topics or the assignment configs have changed.
@@ -456,11 +462,11 @@ fn status(
     delay: Option<Status<'static>>,
 ) -> Vec<Status<'static>> {
     let mut all = Vec::new();
-    let Some(about) = group.member(id) else { return all };
-    if about.topology_epoch < accepted.topology.epoch {
+    let Some(info) = group.member(id) else { return all };
+    if info.topology_epoch < accepted.topology.epoch {
         all.push(StatusCode::StaleTopology.with(format!(
             "The member's topology epoch {} is behind the group's topology epoch {}.",
-            about.topology_epoch, accepted.topology.epoch
+            info.topology_epoch, accepted.topology.epoch
         )));
     }
     all.extend(delay);
@@ -470,7 +476,7 @@ fn status(
             "Streams group member {member:.255} encountered a fatal error and requested a shutdown for the entire application."
         ))
     }));
-    let is_missing = |key: &&str| !about.client_tags.iter().any(|tag| tag.key == **key);
+    let is_missing = |key: &&str| !info.client_tags.iter().any(|tag| tag.key == **key);
     let missing: Vec<&str> = settings.rack_aware_tags.iter().map(String::as_str).filter(is_missing).collect();
     if version >= 1 && !missing.is_empty() {
         all.push(StatusCode::MissingClientTags.with(format!(

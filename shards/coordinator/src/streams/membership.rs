@@ -11,9 +11,9 @@ use super::group::Group;
 use super::records::{self, Current, Metadata, State};
 use super::tasks::Tasks;
 use super::{StatusCode, reconcile};
-use crate::ask::Output;
 use crate::events::{self, Cause, STREAMS};
 use crate::groups::{Groups, World};
+use crate::messages::Output;
 use crate::modern::{AWAY, Due};
 use crate::settings::StreamsSettings;
 use crate::work::{Task, Work};
@@ -24,8 +24,8 @@ pub fn resume(groups: &mut Groups, world: &World<'_>, name: &str) {
     // Members may hold any epoch of the previous coordinator for other endpoints; a random one is unlikely to equal it.
     let endpoints_epoch = 1 + groups.rng.below(1 << 30) as i32;
     let group = groups.known_mut::<Group>(name);
-    group.resume(world.now.mono, timeout_ms, |about, current| {
-        (current.state == State::UnrevokedTasks).then_some(about.rebalance_timeout_ms)
+    group.resume(world.now.mono, timeout_ms, |info, current| {
+        (current.state == State::UnrevokedTasks).then_some(info.rebalance_timeout_ms)
     });
     if group.endpoints_epoch != 0 {
         group.endpoints_epoch = endpoints_epoch;
@@ -94,14 +94,14 @@ pub(super) fn remove(groups: &mut Groups, world: &World<'_>, name: &str, id: &st
 pub(super) fn replace(groups: &mut Groups, name: &str, old: &str, new: &str) {
     let group = groups.known_mut::<Group>(name);
     group.cancel_timers(old);
-    let about = group.member(old).map(|about| (**about).clone());
+    let info = group.member(old).map(|info| (**info).clone());
     let target = group.target(old).cloned().unwrap_or_default();
     let current = Current { epoch: 0, previous_epoch: 0, ..group.current(old).clone() };
     let shutdown_by = group.shutdown_by.clone();
     for record in records::member_tombstones(name, old) {
         groups.put(record);
     }
-    groups.put(records::about(name, new, about));
+    groups.put(records::info(name, new, info));
     groups.put(records::target(name, new, Some(&target)));
     groups.put(records::current(name, new, Some(&current)));
     // The group was empty only between two of these records.
@@ -149,7 +149,7 @@ pub(super) fn maybe_assign(
         out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: None })));
     } else {
         let targets = assignor::assign(&spec);
-        aim(groups, world, name, epoch, spec.members.into_iter().zip(targets).collect());
+        put_targets(groups, world, name, epoch, spec.members.into_iter().zip(targets).collect());
     }
     None
 }
@@ -163,7 +163,7 @@ pub fn assigned(
     targets: Vec<(Member, Tasks)>,
 ) {
     if groups.find_mut::<Group>(name).is_some_and(|group| group.finish_job(job, epoch)) {
-        aim(groups, world, name, epoch, targets);
+        put_targets(groups, world, name, epoch, targets);
     }
 }
 
@@ -176,7 +176,7 @@ pub(super) fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: 
     else {
         return;
     };
-    let timeout_ms = group.member(id).map_or(0, |about| about.rebalance_timeout_ms);
+    let timeout_ms = group.member(id).map_or(0, |info| info.rebalance_timeout_ms);
     groups.put(records::current(name, id, Some(&next)));
     let (timers, due) = (&mut groups.known_mut::<Group>(name).timers, Due::Revocation(id.to_owned()));
     match next.state {
@@ -187,14 +187,14 @@ pub(super) fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: 
 }
 
 fn members(group: &Group, settings: &StreamsSettings) -> Vec<Member> {
-    let members = group.members().iter().map(|(id, about)| {
+    let members = group.members().iter().map(|(id, info)| {
         let tag =
-            |key: &String| Some(about.client_tags.iter().find(|tag| tag.key == **key)?.value.to_string());
+            |key: &String| Some(info.client_tags.iter().find(|tag| tag.key == **key)?.value.to_string());
         let stored = group.task_offsets.get(id).into_iter().flat_map(|reported| &reported.offsets);
         Member {
             id: id.clone(),
-            instance_id: about.instance_id.as_deref().map(str::to_owned),
-            process_id: about.process_id.to_string(),
+            instance_id: info.instance_id.as_deref().map(str::to_owned),
+            process_id: info.process_id.to_string(),
             tags: settings.rack_aware_tags.iter().map(tag).collect(),
             target: group.target(id).map(Arc::clone).unwrap_or_default(),
             stored: stored.map(|(task, offset)| (task.clone(), *offset)).collect(),
@@ -203,10 +203,16 @@ fn members(group: &Group, settings: &StreamsSettings) -> Vec<Member> {
     members.collect()
 }
 
-fn aim(groups: &mut Groups, world: &World<'_>, name: &str, epoch: i32, targets: Vec<(Member, Tasks)>) {
+fn put_targets(
+    groups: &mut Groups,
+    world: &World<'_>,
+    name: &str,
+    epoch: i32,
+    targets: Vec<(Member, Tasks)>,
+) {
     for (member, target) in targets {
         let group = groups.known::<Group>(name);
-        if let Some(id) = group.heir(member.id, member.instance_id.as_deref())
+        if let Some(id) = group.successor(member.id, member.instance_id.as_deref())
             && group.target(&id).map(|before| &**before) != Some(&target)
         {
             groups.put(records::target(name, &id, Some(&target)));

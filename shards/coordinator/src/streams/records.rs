@@ -21,7 +21,7 @@ use crate::modern::owned;
 use crate::record::Record;
 
 /// A member's metadata, with its tags sorted.
-pub type About = StreamsGroupMemberMetadataValue<'static>;
+pub type MemberInfo = StreamsGroupMemberMetadataValue<'static>;
 /// The group epoch, and what it was computed from.
 pub type Metadata = StreamsGroupMetadataValue<'static>;
 
@@ -128,9 +128,9 @@ pub fn read_target(value: &StreamsGroupTargetAssignmentMemberValue<'_>) -> Tasks
     target
 }
 
-pub fn about(group: &str, member: &str, about: Option<About>) -> Record {
+pub fn info(group: &str, member: &str, info: Option<MemberInfo>) -> Record {
     let key = StreamsGroupMemberMetadataKey { group_id: owned(group), member_id: owned(member) };
-    Record::StreamsGroupMemberMetadata(key, about)
+    Record::StreamsGroupMemberMetadata(key, info)
 }
 
 pub fn current(group: &str, member: &str, current: Option<&Current>) -> Record {
@@ -167,5 +167,5 @@ pub fn assignment(group: &str, assignment: Option<(i32, i64)>) -> Record {
 }
 
 pub fn member_tombstones(group: &str, member: &str) -> [Record; 3] {
-    [current(group, member, None), target(group, member, None), about(group, member, None)]
+    [current(group, member, None), target(group, member, None), info(group, member, None)]
 }

@@ -14,7 +14,7 @@ use protocol::group::streams_group_topology::{
 };
 
 use super::{StatusCode, repartition};
-use crate::modern::Refusal;
+use crate::modern::Rejection;
 use crate::topics::Topics;
 
 pub type Topology = StreamsGroupTopologyValue<'static>;
@@ -106,10 +106,10 @@ pub(super) fn sorted(topology: &Topology) -> Vec<&Subtopology<'static>> {
     subtopologies
 }
 
-pub(super) fn configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured, Refusal> {
+pub(super) fn configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured, Rejection> {
     match try_configure(topology, topics) {
         Ok(configured) => Ok(configured),
-        Err(Fault::Invalid(message)) => Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message)),
+        Err(Fault::Invalid(message)) => Err(Rejection::new(ErrorCode::StreamsInvalidTopology, message)),
         Err(Fault::NotReady(code, detail)) => {
             Ok(Configured { problem: Some(code.with(detail)), ..Configured::default() })
         }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use protocol::ErrorCode;
 use protocol::client::streams_group_heartbeat::{StreamsGroupHeartbeatRequest, Topology};
 
-use crate::modern::{self, AWAY, JOIN, Refusal};
+use crate::modern::{self, AWAY, JOIN, Rejection};
 
 type Request = StreamsGroupHeartbeatRequest<'static>;
 
@@ -17,14 +17,14 @@ const TOPOLOGY_ENTRIES_COUNT_MAX: usize = 100_000;
 const SUBTOPOLOGY_ID_LEN_MAX: usize = 255;
 const CLIENT_TAGS_COUNT_MAX: usize = 1_000;
 
-pub fn check(request: &Request) -> Result<(), Refusal> {
-    let require = |holds: bool, message: &str| if holds { Ok(()) } else { Err(Refusal::invalid(message)) };
+pub fn check(request: &Request) -> Result<(), Rejection> {
+    let require = |holds: bool, message: &str| if holds { Ok(()) } else { Err(Rejection::invalid(message)) };
     let mut subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let has_no_pattern = subtopologies.all(|it| it.source_topic_regex.is_empty());
     require(has_no_pattern, "Regular expressions for source topics are not supported yet.")?;
     let (instance, rack) = (request.instance_id.as_deref(), request.rack_id.as_deref());
     if let Some(wrong) = modern::blank_id(Some(&request.member_id), &request.group_id, instance, rack) {
-        return Err(Refusal::invalid(wrong));
+        return Err(Rejection::invalid(wrong));
     }
     let epoch = request.member_epoch;
     let lists = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
@@ -32,15 +32,15 @@ pub fn check(request: &Request) -> Result<(), Refusal> {
         require(request.rebalance_timeout_ms != -1, "RebalanceTimeoutMs must be provided in first request.")?;
         for (list, role) in lists.into_iter().zip(["Active", "Standby", "Warmup"]) {
             if list.as_ref().is_none_or(|list| !list.is_empty()) {
-                return Err(Refusal::invalid(format!("{role}Tasks must be empty when (re-)joining.")));
+                return Err(Rejection::invalid(format!("{role}Tasks must be empty when (re-)joining.")));
             }
         }
-        let missing = || Refusal::invalid("Topology must be non-null when (re-)joining.");
+        let missing = || Rejection::invalid("Topology must be non-null when (re-)joining.");
         check_topology(request.topology.as_ref().ok_or_else(missing)?)?;
     }
     require(epoch != AWAY || instance.is_some(), "InstanceId can't be null.")?;
     if epoch < AWAY {
-        return Err(Refusal::invalid(format!(
+        return Err(Rejection::invalid(format!(
             "MemberEpoch is {epoch}, but must be greater than or equal to -2."
         )));
     }
@@ -56,8 +56,8 @@ pub fn check(request: &Request) -> Result<(), Refusal> {
     require(tags_count <= CLIENT_TAGS_COUNT_MAX, "ClientTags has too many entries.")
 }
 
-fn check_topology(topology: &Topology<'_>) -> Result<(), Refusal> {
-    let invalid = |message| Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message));
+fn check_topology(topology: &Topology<'_>) -> Result<(), Rejection> {
+    let invalid = |message| Err(Rejection::new(ErrorCode::StreamsInvalidTopology, message));
     if topology.epoch < 0 {
         return invalid("Topology epoch must be non-negative.".to_owned());
     }

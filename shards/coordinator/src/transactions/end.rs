@@ -10,14 +10,14 @@ use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::state::{State, Transaction, is_last};
 use super::{Output, Response, Transactions, World};
-use crate::ask::{Asker, Client};
+use crate::messages::{Client, RequestId};
 
 /// How long the end of a transaction waits for its markers. On a machine that is well they take less; a client that does not wait asks
 /// again after 20 ms.
-const PATIENCE_MS: i64 = 20;
+const MARKER_WAIT_MS_MAX: i64 = 20;
 
 /// From this version on every end has an epoch of its own.
-const VERSION_OF_EPOCHS: i16 = 5;
+const EPOCH_BUMP_VERSION: i16 = 5;
 
 /// What is to be done.
 enum Plan {
@@ -30,12 +30,12 @@ impl Transactions {
     pub(super) fn end(
         &mut self,
         world: &World<'_>,
-        asker: Asker,
+        request_id: RequestId,
         client: &Client,
         request: &EndTxnRequest<'_>,
         out: &mut Vec<Output>,
     ) {
-        let has_epochs = client.version >= VERSION_OF_EPOCHS;
+        let has_epochs = client.version >= EPOCH_BUMP_VERSION;
         let id = &*request.transactional_id;
         let held = self.held.get(id).ok_or(ErrorCode::InvalidProducerIdMapping);
         let plan = if id.is_empty() {
@@ -51,19 +51,22 @@ impl Transactions {
             out.push(self.fenced_request("EndTxn", id, producer, client).into());
         }
         let response = match plan {
-            Ok((held, Plan::Ended)) => answer(has_epochs.then_some(held)),
+            Ok((held, Plan::Ended)) => success_response(has_epochs.then_some(held)),
             Ok((_, Plan::Decide(step))) => {
                 let completed = step.completed(world.now.wall);
                 let id = self.held.get_key_value(id).expect("it was found above").0.clone();
-                self.waiting.insert(id.clone(), (asker, answer(has_epochs.then_some(&completed))));
-                self.patience.set(id.clone(), world.now.mono.after_ms(PATIENCE_MS));
+                self.waiting
+                    .insert(id.clone(), (request_id, success_response(has_epochs.then_some(&completed))));
+                self.response_timers.set(id.clone(), world.now.mono.after_ms(MARKER_WAIT_MS_MAX));
                 self.decide(world, &id, step, out);
                 return;
             }
-            Err(ErrorCode::ProducerFenced) if client.version < 2 => refusal(ErrorCode::InvalidProducerEpoch),
-            Err(error) => refusal(error),
+            Err(ErrorCode::ProducerFenced) if client.version < 2 => {
+                error_response(ErrorCode::InvalidProducerEpoch)
+            }
+            Err(error) => error_response(error),
         };
-        out.push(Output::Answer(asker, Response::EndTransaction(response)));
+        out.push(Output::Response(request_id, Response::EndTransaction(response)));
     }
 }
 
@@ -100,23 +103,23 @@ impl Transaction {
             id == self.previous_producer_id && is_last(epoch) && self.producer_epoch == ProducerEpoch(0);
         let is_before = i32::from(epoch.0) + 1 == i32::from(self.producer_epoch.0);
         let is_newest = epoch == self.producer_epoch;
-        let is_again = is_before || is_before_rotation;
+        let is_retry = is_before || is_before_rotation;
         if id != self.producer_id && !is_before_rotation {
             return Err(ErrorCode::InvalidProducerIdMapping);
         }
         let is_valid = match self.state {
-            State::CompleteCommit | State::CompleteAbort => is_newest || is_again,
+            State::CompleteCommit | State::CompleteAbort => is_newest || is_retry,
             _ => is_newest,
         };
         if !is_valid {
             return Err(ErrorCode::ProducerFenced);
         }
         match (self.state, request.committed) {
-            (State::CompleteCommit, true) | (State::CompleteAbort, false) if is_again => Ok(Plan::Ended),
+            (State::CompleteCommit, true) | (State::CompleteAbort, false) if is_retry => Ok(Plan::Ended),
             (State::Ongoing, _) => self.plan_decision(world, request.committed),
             // Nothing was written: there is no transaction, and its producer does not know.
             (State::Empty, false) => self.plan_decision(world, false),
-            (State::CompleteCommit | State::CompleteAbort, false) if !is_again => {
+            (State::CompleteCommit | State::CompleteAbort, false) if !is_retry => {
                 self.plan_decision(world, false)
             }
             _ => Err(ErrorCode::InvalidTxnState),
@@ -130,7 +133,7 @@ impl Transaction {
 }
 
 /// The answer to who has ended a transaction, and as whom he goes on, if he is told.
-fn answer(producer: Option<&Transaction>) -> EndTxnResponse {
+fn success_response(producer: Option<&Transaction>) -> EndTxnResponse {
     EndTxnResponse {
         producer_id: producer.map_or(ProducerId::NONE, |producer| producer.producer_id).0,
         producer_epoch: producer.map_or(ProducerEpoch::NONE, |producer| producer.producer_epoch).0,
@@ -138,6 +141,6 @@ fn answer(producer: Option<&Transaction>) -> EndTxnResponse {
     }
 }
 
-pub(super) fn refusal(error: ErrorCode) -> EndTxnResponse {
-    EndTxnResponse { error_code: error.code(), ..answer(None) }
+pub(super) fn error_response(error: ErrorCode) -> EndTxnResponse {
+    EndTxnResponse { error_code: error.code(), ..success_response(None) }
 }

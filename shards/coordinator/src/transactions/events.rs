@@ -4,23 +4,24 @@ use std::collections::BTreeSet;
 
 use super::Transactions;
 use super::state::Transaction;
-use crate::ask::Client;
 use crate::log::LogEvent;
+use crate::messages::Client;
 
 /// InitProducerId found the transaction `open` in progress.
 pub fn fenced_by_init(id: &str, open: &Transaction, client: &Client) -> LogEvent {
-    let event = about("fenced a producer on InitProducerId; aborting its open transaction", id, open);
+    let event =
+        transaction_event("fenced a producer on InitProducerId; aborting its open transaction", id, open);
     with_client(event.with("partitions", partitions_count(open)), client)
 }
 
 pub fn timed_out(id: &str, open: &Transaction) -> LogEvent {
-    about("transaction timed out; aborting it and fencing its producer", id, open)
+    transaction_event("transaction timed out; aborting it and fencing its producer", id, open)
         .with("partitions", partitions_count(open))
         .with("transaction.timeout.ms", open.timeout_ms)
 }
 
 pub fn expired(id: &str, idle: &Transaction, expiration_ms: i64) -> LogEvent {
-    about("transactional id expired; removing it", id, idle)
+    transaction_event("transactional id expired; removing it", id, idle)
         .with("transactional.id.expiration.ms", expiration_ms)
 }
 
@@ -43,7 +44,7 @@ impl Transactions {
     }
 }
 
-fn about(message: &'static str, id: &str, transaction: &Transaction) -> LogEvent {
+fn transaction_event(message: &'static str, id: &str, transaction: &Transaction) -> LogEvent {
     LogEvent::info(message)
         .with("transactional.id", id)
         .with("producer.id", transaction.producer_id.0)

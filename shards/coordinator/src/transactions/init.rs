@@ -9,7 +9,7 @@ use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::state::{NO_TIMEOUT_MS, State, Transaction, is_last};
 use super::{Output, Settings, Transactions, World, events};
-use crate::ask::Client;
+use crate::messages::Client;
 
 impl Transactions {
     /// What is to be answered behind all that came out.
@@ -63,7 +63,7 @@ impl Transactions {
                 let is_known = |(id, epoch): (ProducerId, ProducerEpoch)| {
                     id == held.producer_id
                         || id == held.previous_producer_id && is_last(epoch)
-                        || held.goes_on_as(id)
+                        || held.rotates_to(id)
                 };
                 if !expected.is_none_or(is_known) {
                     return Err(ErrorCode::ProducerFenced);

@@ -5,25 +5,25 @@
 //! record holds as soon as it comes out, and what held before is kept until it is committed.
 //!
 //! Here is what all requests share: what is held, writes and their undoing, markers. `init.rs`, `partitions.rs` and `end.rs` have a request
-//! each, `state.rs` the steps that they take, `upkeep.rs` what time brings, `overview.rs` and `resolve.rs` what is only looked at,
+//! each, `state.rs` the steps that they take, `maintenance.rs` what time brings, `overview.rs` and `resolve.rs` what is only looked at,
 //! `events.rs` what is logged.
 //!
 //! Invariants:
 //! - nothing is decided twice, and all partitions of a transaction are owed the same;
-//! - a marker comes out behind the record that decides, and [`Transactions::marked`] is heard once for each;
+//! - a marker comes out behind the record that decides, and [`Transactions::on_marker_written`] is heard once for each;
 //! - a transaction that is decided is in `unfinished`, or owed markers, or its end is on its way;
 //! - loading the log's records again gives what the records have made of a coordinator that ran.
 
 mod end;
 mod events;
 mod init;
+mod maintenance;
 pub mod overview;
 mod partitions;
 mod record;
 mod request;
 mod resolve;
 pub mod state;
-mod upkeep;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -33,15 +33,15 @@ use protocol::client::end_txn::EndTxnResponse;
 use protocol::transaction::transaction_log::TransactionLogKey;
 use protocol::{ErrorCode, Mono, Now, ProducerId, Timestamp};
 
-use crate::ask::{Asker, Client, Decision, Kind, Owed, Write, WriteId};
+use crate::messages::{Client, Decision, Kind, PendingMarker, RequestId, Write, WriteId};
 use crate::timers::Timers;
+use maintenance::Maintenance;
 pub use record::Record;
 pub use request::{Request, Response};
 use state::{State, Transaction};
-use upkeep::Upkeep;
 
 /// What comes out of a transaction coordinator.
-pub type Output = crate::ask::Output<Record, Response>;
+pub type Output = crate::messages::Output<Record, Response>;
 
 /// What holds for all transactions of a broker.
 #[derive(Clone, PartialEq, Debug)]
@@ -62,7 +62,7 @@ pub struct Settings {
 
 /// Why no coordinator of transactions could grant a request.
 #[must_use]
-pub fn objection(settings: &Settings, request: &Request) -> Option<ErrorCode> {
+pub fn validation_error(settings: &Settings, request: &Request) -> Option<ErrorCode> {
     match request {
         Request::InitProducer(request) => init::check(settings, request).err(),
         Request::AddPartitions(_) | Request::EndTransaction(_) | Request::DescribeTransaction(_) => {
@@ -102,13 +102,13 @@ pub struct Transactions {
     /// Decided, and nobody is at work to end them: so says the log, or their end was taken back.
     unfinished: BTreeSet<Arc<str>>,
     /// By the numbers of markers that came out: whose they are.
-    owed: BTreeMap<u64, Debt>,
+    pending_markers: BTreeMap<u64, MarkerInFlight>,
     /// The newest of these numbers.
     numbered: u64,
     /// Who has ended a transaction, and what he hears when its markers are written, or take too long.
-    waiting: BTreeMap<Arc<str>, (Asker, EndTxnResponse)>,
-    patience: Timers<Arc<str>>,
-    upkeep: Upkeep,
+    waiting: BTreeMap<Arc<str>, (RequestId, EndTxnResponse)>,
+    response_timers: Timers<Arc<str>>,
+    maintenance: Maintenance,
     is_loaded: bool,
     /// The newest write that came out.
     written: WriteId,
@@ -117,10 +117,10 @@ pub struct Transactions {
 }
 
 #[derive(Debug)]
-struct Debt {
+struct MarkerInFlight {
     id: Arc<str>,
     /// The newest write when the marker came out: it leaves when that is committed.
-    behind: WriteId,
+    depends_on: WriteId,
     topic: String,
     partition: i32,
 }
@@ -170,7 +170,7 @@ impl Transactions {
     /// Everything is read. What was decided and is not complete goes on: its markers come out.
     pub fn loaded(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         self.is_loaded = true;
-        self.upkeep.begin(world);
+        self.maintenance.begin(world);
         self.finish_some(world, out);
     }
 
@@ -178,7 +178,7 @@ impl Transactions {
     pub fn request(
         &mut self,
         world: &World<'_>,
-        asker: Asker,
+        request_id: RequestId,
         client: &Client,
         request: Request,
         out: &mut Vec<Output>,
@@ -186,29 +186,31 @@ impl Transactions {
         match request {
             Request::InitProducer(request) => {
                 let response = self.init_producer(world, client, &request, out);
-                out.push(Output::Answer(asker, Response::InitProducer(response)));
+                out.push(Output::Response(request_id, Response::InitProducer(response)));
             }
             Request::AddPartitions(request) => {
                 let response = self.add_partitions(world, client, request, out);
-                out.push(Output::Answer(asker, Response::AddPartitions(response)));
+                out.push(Output::Response(request_id, Response::AddPartitions(response)));
             }
-            Request::EndTransaction(request) => self.end(world, asker, client, &request, out),
+            Request::EndTransaction(request) => self.end(world, request_id, client, &request, out),
             Request::DescribeTransaction(id) => {
-                out.push(Output::Answer(asker, Response::DescribeTransaction(self.describe(id))));
+                out.push(Output::Response(request_id, Response::DescribeTransaction(self.describe(id))));
             }
             Request::ListTransactions(request) => {
                 let response = self.list(world.now.wall, &request);
-                out.push(Output::Answer(asker, Response::ListTransactions(response)));
+                out.push(Output::Response(request_id, Response::ListTransactions(response)));
             }
             Request::Resolve(open) => {
-                out.push(Output::Answer(asker, Response::Resolve(Ok(self.resolve(&open)))));
+                out.push(Output::Response(request_id, Response::Resolve(Ok(self.resolve(&open)))));
             }
         }
     }
 
     /// A marker that came out is committed on its partition, or the topic is gone.
-    pub fn marked(&mut self, world: &World<'_>, number: u64, out: &mut Vec<Output>) {
-        let Some(Debt { id, topic, partition, .. }) = self.owed.remove(&number) else { return };
+    pub fn on_marker_written(&mut self, world: &World<'_>, number: u64, out: &mut Vec<Output>) {
+        let Some(MarkerInFlight { id, topic, partition, .. }) = self.pending_markers.remove(&number) else {
+            return;
+        };
         let transaction = self.held.get_mut(&id).expect("who owes markers is held until they are written");
         assert!(transaction.state.is_prepared(), "markers are owed by what is decided");
         if let Some(partitions) = transaction.partitions.get_mut(&topic) {
@@ -231,7 +233,7 @@ impl Transactions {
 
     /// This write and all behind it are not in the log and never will be, nor have markers left that came out with them. The host refuses
     /// those who wait for answers that came out.
-    pub fn taken_back(&mut self, world: &World<'_>, from: WriteId, out: &mut Vec<Output>) {
+    pub fn on_rollback(&mut self, world: &World<'_>, from: WriteId, out: &mut Vec<Output>) {
         let mut ids = BTreeSet::new();
         while self.undo.back().is_some_and(|(id, _)| *id >= from) {
             let (_, before) = self.undo.pop_back().expect("the loop's condition looked at it");
@@ -240,39 +242,39 @@ impl Transactions {
                 ids.insert(id);
             }
         }
-        self.owed.retain(|_, debt| {
-            let has_left = debt.behind < from;
-            if !has_left {
-                ids.insert(debt.id.clone());
+        self.pending_markers.retain(|_, marker| {
+            let is_sent = marker.depends_on < from;
+            if !is_sent {
+                ids.insert(marker.id.clone());
             }
-            has_left
+            is_sent
         });
         for id in ids {
-            if let Some((asker, _)) = self.stop_waiting(&id) {
-                let response = end::refusal(ErrorCode::CoordinatorNotAvailable);
-                out.push(Output::Answer(asker, Response::EndTransaction(response)));
+            if let Some((request_id, _)) = self.stop_waiting(&id) {
+                let response = end::error_response(ErrorCode::CoordinatorNotAvailable);
+                out.push(Output::Response(request_id, Response::EndTransaction(response)));
             }
             if self.held.get(&id).is_some_and(|transaction| transaction.state.is_prepared()) {
                 self.unfinished.insert(id);
-                self.upkeep.finish_later(world.now.mono);
+                self.maintenance.finish_later(world.now.mono);
             }
         }
     }
 
     /// Carries out a slice of what is due; [`Transactions::deadline`] says whether there is more.
     pub fn tick(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
-        while let Some(id) = self.patience.pop(world.now.mono) {
-            if let Some((asker, response)) = self.waiting.remove(&id) {
-                out.push(Output::Answer(asker, Response::EndTransaction(response)));
+        while let Some(id) = self.response_timers.pop(world.now.mono) {
+            if let Some((request_id, response)) = self.waiting.remove(&id) {
+                out.push(Output::Response(request_id, Response::EndTransaction(response)));
             }
         }
-        self.keep_up(world, out);
+        self.run_maintenance(world, out);
     }
 
     /// When something is due next. A time that has passed means: as soon as others have had their turn.
     #[must_use]
     pub fn deadline(&self) -> Mono {
-        self.patience.deadline().min(self.upkeep_deadline())
+        self.response_timers.deadline().min(self.maintenance_deadline())
     }
 }
 
@@ -303,7 +305,7 @@ impl Transactions {
         // An id is kept once, as long as it is held.
         let id = self.held.get_key_value(id).map_or_else(|| Arc::from(id), |(id, _)| id.clone());
         let before = self.hold(&id, Some(transaction));
-        self.put_out(vec![record], vec![(id, before)], out);
+        self.emit_write(vec![record], vec![(id, before)], out);
     }
 
     /// Holds nothing of these ids any more, and has that written as one batch.
@@ -314,10 +316,10 @@ impl Transactions {
         };
         let records = ids.iter().map(tombstone).collect();
         let before = ids.into_iter().map(|id| (id.clone(), self.hold(&id, None))).collect();
-        self.put_out(records, before, out);
+        self.emit_write(records, before, out);
     }
 
-    fn put_out(&mut self, records: Vec<Record>, before: Before, out: &mut Vec<Output>) {
+    fn emit_write(&mut self, records: Vec<Record>, before: Before, out: &mut Vec<Output>) {
         self.written.0 += 1;
         self.undo.push_back((self.written, before));
         out.push(Output::Write(Write { id: self.written, kind: Kind::Plain, records }));
@@ -353,9 +355,14 @@ impl Transactions {
             for partition in partitions {
                 self.numbered += 1;
                 let (number, topic, partition) = (self.numbered, topic.clone(), *partition);
-                let debt = Debt { id: id.clone(), behind: self.written, topic: topic.clone(), partition };
-                self.owed.insert(number, debt);
-                out.push(Output::Mark(Owed { number, topic, partition, decision }));
+                let marker = MarkerInFlight {
+                    id: id.clone(),
+                    depends_on: self.written,
+                    topic: topic.clone(),
+                    partition,
+                };
+                self.pending_markers.insert(number, marker);
+                out.push(Output::WriteMarker(PendingMarker { number, topic, partition, decision }));
             }
         }
         if transaction.partitions.is_empty() {
@@ -365,16 +372,16 @@ impl Transactions {
 
     /// All markers are written. Who has ended the transaction can go on: what he asks next is answered behind the record of this.
     fn complete(&mut self, world: &World<'_>, id: &Arc<str>, out: &mut Vec<Output>) {
-        if let Some((asker, response)) = self.stop_waiting(id) {
-            out.push(Output::Answer(asker, Response::EndTransaction(response)));
+        if let Some((request_id, response)) = self.stop_waiting(id) {
+            out.push(Output::Response(request_id, Response::EndTransaction(response)));
         }
         let completed = self.held[id].completed(world.now.wall);
         self.write(world, id, completed, out);
     }
 
-    fn stop_waiting(&mut self, id: &Arc<str>) -> Option<(Asker, EndTxnResponse)> {
+    fn stop_waiting(&mut self, id: &Arc<str>) -> Option<(RequestId, EndTxnResponse)> {
         let waiting = self.waiting.remove(id)?;
-        self.patience.cancel(id);
+        self.response_timers.cancel(id);
         Some(waiting)
     }
 }

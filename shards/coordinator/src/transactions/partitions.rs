@@ -14,10 +14,10 @@ use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::state::{State, Transaction};
 use super::{Output, Transactions, World};
-use crate::ask::Client;
+use crate::messages::Client;
 
 /// From this version on the partition's leader asks.
-const VERSION_OF_LEADERS: i16 = 4;
+const INTER_BROKER_VERSION: i16 = 4;
 
 impl Transactions {
     /// What is to be answered behind all that came out.
@@ -65,7 +65,7 @@ impl Transactions {
             return Err(ErrorCode::InvalidRequest);
         }
         let held = self.held.get(&*request.transactional_id);
-        if held.is_some_and(|held| held.goes_on_as(ProducerId(request.producer_id))) {
+        if held.is_some_and(|held| held.rotates_to(ProducerId(request.producer_id))) {
             return Err(ErrorCode::ConcurrentTransactions);
         }
         let held = held.filter(|held| held.producer_id == ProducerId(request.producer_id));
@@ -98,7 +98,7 @@ impl Transactions {
         if held.state == State::Ongoing && partitions.iter().all(is_known) {
             return;
         }
-        let version = if client.version >= VERSION_OF_LEADERS { 2 } else { 0 };
+        let version = if client.version >= INTER_BROKER_VERSION { 2 } else { 0 };
         let step = held.with(partitions, version, world.now.wall);
         self.write(world, id, step, out);
     }

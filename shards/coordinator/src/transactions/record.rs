@@ -4,7 +4,7 @@ use protocol::transaction::Key;
 use protocol::transaction::transaction_log::{TransactionLogKey, TransactionLogValue};
 use protocol::wire::{DecodeError, EncodeError, Reader};
 
-use crate::ask::LogRecord;
+use crate::messages::LogRecord;
 
 /// One record. Without a value it is a tombstone.
 #[derive(Clone, PartialEq, Debug)]

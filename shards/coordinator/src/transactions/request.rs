@@ -1,4 +1,4 @@
-//! The requests to a transaction coordinator, and its responses. The rules of [`crate::ask`] hold for them too.
+//! The requests to a transaction coordinator, and its responses. The rules of [`crate::messages`] hold for them too.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use protocol::client::end_txn::{EndTxnRequest, EndTxnResponse};
 use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use protocol::client::list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
 
-use crate::ask::{Fate, OpenTransaction};
+use crate::messages::{OpenTransaction, Resolution};
 
 /// A request about one transactional id, or about all of a partition.
 #[derive(Clone, PartialEq, Debug)]
@@ -58,5 +58,5 @@ pub enum Response {
     DescribeTransaction(TransactionState<'static>),
     ListTransactions(ListTransactionsResponse<'static>),
     /// For each one that was asked about: none where its producer is not known here.
-    Resolve(Result<Vec<Option<Fate>>, ErrorCode>),
+    Resolve(Result<Vec<Option<Resolution>>, ErrorCode>),
 }

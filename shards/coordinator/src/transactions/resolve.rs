@@ -8,37 +8,41 @@ use protocol::{Map, ProducerId};
 
 use super::Transactions;
 use super::state::{State, Transaction};
-use crate::ask::{Fate, OpenTransaction};
+use crate::messages::{OpenTransaction, Resolution};
 
 impl Transactions {
-    pub(super) fn resolve(&self, open: &[OpenTransaction]) -> Vec<Option<Fate>> {
-        let mut asked: Map<ProducerId, Vec<usize>> = Map::default();
-        for (place, transaction) in open.iter().enumerate() {
-            asked.entry(transaction.producer_id).or_default().push(place);
+    pub(super) fn resolve(&self, open: &[OpenTransaction]) -> Vec<Option<Resolution>> {
+        let mut requested: Map<ProducerId, Vec<usize>> = Map::default();
+        for (position, transaction) in open.iter().enumerate() {
+            requested.entry(transaction.producer_id).or_default().push(position);
         }
-        let mut fates = vec![None; open.len()];
+        let mut resolutions = vec![None; open.len()];
         for held in self.held.values() {
-            for place in asked.get(&held.producer_id).into_iter().flatten() {
-                fates[*place] = Some(held.fate_of(&open[*place]));
+            for position in requested.get(&held.producer_id).into_iter().flatten() {
+                resolutions[*position] = Some(held.resolution_of(&open[*position]));
             }
         }
-        fates
+        resolutions
     }
 }
 
 impl Transaction {
-    fn fate_of(&self, open: &OpenTransaction) -> Fate {
+    fn resolution_of(&self, open: &OpenTransaction) -> Resolution {
         let is_newest = open.producer_epoch == self.producer_epoch;
         let is_before = i32::from(open.producer_epoch.0) + 1 == i32::from(self.producer_epoch.0);
-        let is_owed = self.has(&open.topic, open.partition);
+        let has_partition = self.has(&open.topic, open.partition);
         match self.state {
-            State::Ongoing if is_newest && is_owed => Fate::Open,
-            State::PrepareCommit | State::PrepareAbort if (is_newest || is_before) && is_owed => Fate::Open,
-            State::PrepareCommit | State::CompleteCommit if is_before && self.version >= 2 => Fate::Committed,
+            State::Ongoing if is_newest && has_partition => Resolution::Open,
+            State::PrepareCommit | State::PrepareAbort if (is_newest || is_before) && has_partition => {
+                Resolution::Open
+            }
+            State::PrepareCommit | State::CompleteCommit if is_before && self.version >= 2 => {
+                Resolution::Committed
+            }
             // The transaction has lost the partition: its producer would add it again, and commit all but what lies there already.
-            State::Ongoing | State::Empty if is_newest => Fate::Fenced,
-            _ if is_newest && self.version >= 2 => Fate::Fenced,
-            _ => Fate::Aborted,
+            State::Ongoing | State::Empty if is_newest => Resolution::Fenced,
+            _ if is_newest && self.version >= 2 => Resolution::Fenced,
+            _ => Resolution::Aborted,
         }
     }
 }

@@ -132,7 +132,7 @@ impl Transaction {
 
     /// Whether its producer goes on under that id as soon as all partitions are marked. He may have heard of it before.
     #[must_use]
-    pub fn goes_on_as(&self, producer_id: ProducerId) -> bool {
+    pub fn rotates_to(&self, producer_id: ProducerId) -> bool {
         self.state.is_prepared() && producer_id != ProducerId::NONE && producer_id == self.next_producer_id
     }
 
@@ -156,7 +156,7 @@ impl Transaction {
         }
     }
 
-    fn begin_anew(&self, timeout_ms: i32, now: Timestamp) -> Self {
+    fn reinitialize(&self, timeout_ms: i32, now: Timestamp) -> Self {
         assert!(self.state.is_idle(), "a producer begins anew when its transaction is over");
         Self { timeout_ms, started: Timestamp::NONE, ..self.step_without_partitions(State::Empty, now) }
     }
@@ -172,7 +172,7 @@ impl Transaction {
         if self.is_exhausted() {
             return Err(ErrorCode::UnknownServerError);
         }
-        let mut step = self.begin_anew(timeout_ms, now);
+        let mut step = self.reinitialize(timeout_ms, now);
         match expected {
             Some(epoch) if epoch != self.producer_epoch && self.producer_epoch != ProducerEpoch::NONE => {
                 if epoch != self.last_producer_epoch {
@@ -200,7 +200,7 @@ impl Transaction {
             producer_id,
             producer_epoch: ProducerEpoch(0),
             last_producer_epoch: expected.map_or(ProducerEpoch::NONE, |_| self.producer_epoch),
-            ..self.begin_anew(timeout_ms, now)
+            ..self.reinitialize(timeout_ms, now)
         }
     }
 

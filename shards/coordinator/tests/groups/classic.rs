@@ -5,7 +5,7 @@ use expect_test::expect;
 use crate::script::{Host, check};
 
 #[test]
-fn members_share_what_their_leader_assigns() {
+fn sync_group_distributes_the_leaders_assignment() {
     check(
         "a join g topics=t
          a join g topics=t
@@ -49,7 +49,7 @@ fn members_share_what_their_leader_assigns() {
 }
 
 #[test]
-fn who_leaves_has_the_others_join_again() {
+fn leave_group_starts_a_rebalance() {
     check(
         "a join g v=3
          b join g v=3
@@ -99,7 +99,7 @@ fn who_leaves_has_the_others_join_again() {
 }
 
 #[test]
-fn a_silent_member_is_given_up() {
+fn member_is_removed_after_its_session_timeout() {
     check(
         "a join g v=3
          b join g v=3 session=20000
@@ -148,7 +148,7 @@ fn a_silent_member_is_given_up() {
 }
 
 #[test]
-fn a_rebalance_goes_on_without_who_does_not_join() {
+fn rebalance_completes_without_a_member_that_does_not_rejoin() {
     check(
         "a join g v=3 rebalance=12000
          b join g v=3 rebalance=12000 session=60000
@@ -189,7 +189,7 @@ fn a_rebalance_goes_on_without_who_does_not_join() {
 }
 
 #[test]
-fn who_does_not_synchronise_is_removed() {
+fn member_without_sync_group_is_removed() {
     check(
         "a join g v=3 rebalance=12000
          b join g v=3 rebalance=12000 session=60000
@@ -223,7 +223,7 @@ fn who_does_not_synchronise_is_removed() {
 }
 
 #[test]
-fn a_new_group_waits_longer_while_members_come() {
+fn new_members_extend_the_initial_rebalance_delay() {
     check(
         "a join g v=3 rebalance=7000
          wait 2900
@@ -249,7 +249,7 @@ fn a_new_group_waits_longer_while_members_come() {
 }
 
 #[test]
-fn members_have_to_speak_one_protocol_of_one_type() {
+fn join_group_requires_a_common_protocol_and_type() {
     check(
         "a join g speaks=
          a join g type=
@@ -297,7 +297,7 @@ fn members_have_to_speak_one_protocol_of_one_type() {
 }
 
 #[test]
-fn equal_votes_go_as_in_kafka() {
+fn protocol_vote_ties_are_broken_as_in_kafka() {
     check(
         "a join g v=3 speaks=roundrobin+range
          b join g v=3 speaks=range+roundrobin
@@ -314,7 +314,7 @@ fn equal_votes_go_as_in_kafka() {
 }
 
 #[test]
-fn what_connect_says_is_passed_on_unread() {
+fn connect_protocol_metadata_is_passed_through() {
     check(
         "a join g v=3 type=connect speaks=sessioned+compatible says=worker-1
          wait 10000
@@ -345,7 +345,7 @@ fn what_connect_says_is_passed_on_unread() {
 }
 
 #[test]
-fn requests_of_strangers_are_refused() {
+fn requests_of_unknown_members_are_rejected() {
     check(
         "a join g id=x
          a sync g id=x
@@ -415,7 +415,7 @@ fn requests_of_strangers_are_refused() {
 }
 
 #[test]
-fn a_full_group_takes_nobody_in() {
+fn join_group_is_rejected_at_group_max_size() {
     let mut host = crate::script::Host::new(1);
     host.settings.members_count_max = 1;
     for line in [
@@ -448,7 +448,7 @@ fn a_full_group_takes_nobody_in() {
 }
 
 #[test]
-fn a_rebalance_lets_members_commit_and_come_and_go() {
+fn members_can_commit_join_and_leave_during_a_rebalance() {
     check(
         "a join g v=3
          b join g v=3
@@ -544,7 +544,7 @@ fn a_rebalance_lets_members_commit_and_come_and_go() {
 }
 
 #[test]
-fn nobody_speaks_protocols_without_end() {
+fn join_group_protocol_count_is_bounded() {
     for (count, is_refused) in [(1_000, false), (1_001, true)] {
         let speaks: Vec<_> = (0..count).map(|number| number.to_string()).collect();
         let mut host = Host::new(1);
@@ -554,7 +554,7 @@ fn nobody_speaks_protocols_without_end() {
 }
 
 #[test]
-fn a_member_id_can_be_told_whatever_the_client_calls_itself() {
+fn member_id_is_encodable_with_the_longest_client_id() {
     let mut rng = protocol::Rng::new(1);
     let name = "\u{e9}".repeat(16_383);
     assert!(coordinator::classic::new_member_id(&mut rng, &name, None).len() <= i16::MAX as usize);

@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use coordinator::ask::{Client, Output, Request, Response};
 use coordinator::groups::World;
+use coordinator::messages::{Client, Output, Request, Response};
 use coordinator::settings::Settings;
 use coordinator::work::Work;
-use coordinator::{Asker, Groups};
+use coordinator::{Groups, RequestId};
 use protocol::client::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
 };
@@ -26,10 +26,10 @@ struct Member {
     owned: Partitions,
     topics: &'static str,
     /// It has something to say that it has not said yet.
-    has_news: bool,
+    has_changes: bool,
 }
 
-struct Life {
+struct Simulation {
     groups: Groups,
     settings: Settings,
     topics: AllTopics,
@@ -38,16 +38,16 @@ struct Life {
     members: BTreeMap<String, Member>,
 }
 
-impl Life {
+impl Simulation {
     fn act(&mut self, event: impl FnOnce(&mut Groups, &World<'_>, &mut Vec<Output>)) -> Option<Response> {
-        let (mut answer, mut works) = self.handle(event);
+        let (mut reply, mut works) = self.handle(event);
         while let Some(work) = works.pop() {
             let computed = work.run();
             let (late, more) = self.handle(|groups, world, out| groups.computed(world, computed, out));
-            answer = answer.or(late);
+            reply = reply.or(late);
             works.extend(more);
         }
-        answer
+        reply
     }
 
     fn handle(
@@ -64,22 +64,22 @@ impl Life {
         };
         let mut out = Vec::new();
         event(&mut self.groups, &world, &mut out);
-        let (mut answer, mut works) = (None, Vec::new());
+        let (mut reply, mut works) = (None, Vec::new());
         for output in out {
             match output {
                 Output::Write(write) => {
                     self.groups.committed(write.id);
                     self.log.extend(Entry::of(write));
                 }
-                Output::Answer(_, response) => answer = Some(response),
+                Output::Response(_, response) => reply = Some(response),
                 Output::Compute(work) => works.push(*work),
                 Output::Log(_) => {}
-                Output::Mark(_) | Output::Prune(_) | Output::ShareState(..) => {
+                Output::WriteMarker(_) | Output::Prune(_) | Output::ShareState(..) => {
                     unreachable!("not from a consumer group")
                 }
             }
         }
-        (answer, works)
+        (reply, works)
     }
 
     fn beat(
@@ -89,8 +89,8 @@ impl Life {
         let client =
             Client { version: 1, id: "client".to_owned(), host: "/127.0.0.1".to_owned(), describable: None };
         let request = Request::ConsumerHeartbeat(request);
-        match self.act(|groups, world, out| groups.request(world, Asker(1), &client, request, out)) {
-            Some(Response::ConsumerHeartbeat(answer)) => answer,
+        match self.act(|groups, world, out| groups.request(world, RequestId(1), &client, request, out)) {
+            Some(Response::ConsumerHeartbeat(reply)) => reply,
             other => panic!("a heartbeat is answered by one: {other:?}"),
         }
     }
@@ -99,7 +99,7 @@ impl Life {
     fn heartbeat(&mut self, id: &str, is_lost: bool) {
         let member = &self.members[id];
         let joins = member.epoch == 0;
-        let is_full = joins || member.has_news;
+        let is_full = joins || member.has_changes;
         let mut owned = BTreeMap::<Uuid, Vec<i32>>::new();
         for (topic, partition) in &member.owned {
             owned.entry(*topic).or_default().push(*partition);
@@ -114,24 +114,24 @@ impl Life {
             topic_partitions: is_full.then(|| owned.collect()),
             ..ConsumerGroupHeartbeatRequest::default()
         };
-        let answer = self.beat(request);
+        let reply = self.beat(request);
         let member = self.members.get_mut(id).expect("it was there");
         if is_lost {
-            member.has_news = true;
+            member.has_changes = true;
             return;
         }
-        member.has_news = false;
-        match ErrorCode::try_from(answer.error_code).expect("a code that Kafka has") {
+        member.has_changes = false;
+        match ErrorCode::try_from(reply.error_code).expect("a code that Kafka has") {
             ErrorCode::None => {
-                member.epoch = answer.member_epoch;
-                if let Some(assignment) = answer.assignment {
+                member.epoch = reply.member_epoch;
+                if let Some(assignment) = reply.assignment {
                     let topics = assignment.topic_partitions.into_iter();
                     let all = topics.flat_map(|topic| {
                         topic.partitions.into_iter().map(move |partition| (topic.topic_id, partition))
                     });
                     let all = all.collect();
                     // What it has revoked or taken over is said with the next heartbeat.
-                    member.has_news = member.owned != all;
+                    member.has_changes = member.owned != all;
                     member.owned = all;
                 }
             }
@@ -162,7 +162,7 @@ impl Life {
 
     fn shown(&mut self) -> Option<Response> {
         let request = Request::ConsumerDescribe("g".to_owned());
-        self.act(|groups, world, out| groups.request(world, Asker(1), &Client::default(), request, out))
+        self.act(|groups, world, out| groups.request(world, RequestId(1), &Client::default(), request, out))
     }
 
     fn wait(&mut self, ms: i64) {
@@ -173,11 +173,11 @@ impl Life {
 }
 
 #[test]
-fn no_partition_has_two_owners_and_none_stays_without() {
+fn every_partition_converges_to_exactly_one_owner() {
     for seed in 0..40 {
         let host = Host::new(seed);
         let mut rng = Rng::new(seed);
-        let mut life = Life {
+        let mut simulation = Simulation {
             groups: host.groups,
             settings: host.settings,
             topics: AllTopics::default(),
@@ -187,43 +187,44 @@ fn no_partition_has_two_owners_and_none_stays_without() {
         };
         let is_uniform = seed % 3 > 0;
         for turn in 0..80 {
-            let ids: Vec<_> = life.members.keys().cloned().collect();
+            let ids: Vec<_> = simulation.members.keys().cloned().collect();
             match rng.below(10) {
                 0 | 1 => {
                     let topics = if is_uniform { "t+u" } else { ["t", "u", "t+u"][rng.below(3) as usize] };
-                    life.members.insert(format!("m{turn}"), Member { topics, ..Member::default() });
+                    simulation.members.insert(format!("m{turn}"), Member { topics, ..Member::default() });
                 }
                 // One that has crashed says nothing any more.
                 2 if !ids.is_empty() => {
                     let id = &ids[rng.below(ids.len() as u64) as usize];
-                    life.members.remove(id);
+                    simulation.members.remove(id);
                 }
-                3 => life.restart(rng.one_in(2)),
-                4 => life.wait(rng.below(2_000) as i64),
+                3 => simulation.restart(rng.one_in(2)),
+                4 => simulation.wait(rng.below(2_000) as i64),
                 _ => {
                     for id in ids {
                         if !rng.one_in(3) {
-                            life.heartbeat(&id, rng.one_in(6));
+                            simulation.heartbeat(&id, rng.one_in(6));
                         }
                     }
-                    life.wait(500);
+                    simulation.wait(500);
                 }
             }
         }
         // Quiet: the crashed are given up, the others reconcile.
         for _ in 0..60 {
-            life.wait(2_000);
-            for id in life.members.keys().cloned().collect::<Vec<_>>() {
-                life.heartbeat(&id, false);
+            simulation.wait(2_000);
+            for id in simulation.members.keys().cloned().collect::<Vec<_>>() {
+                simulation.heartbeat(&id, false);
             }
         }
-        let wanted: BTreeSet<_> = life.members.values().flat_map(|member| member.topics.split('+')).collect();
-        let owned: usize = life.members.values().map(|member| member.owned.len()).sum();
-        assert_eq!(owned, wanted.len() * 4, "seed {seed}: {:?}", life.shown());
-        let sizes = || life.members.values().map(|member| member.owned.len());
+        let wanted: BTreeSet<_> =
+            simulation.members.values().flat_map(|member| member.topics.split('+')).collect();
+        let owned: usize = simulation.members.values().map(|member| member.owned.len()).sum();
+        assert_eq!(owned, wanted.len() * 4, "seed {seed}: {:?}", simulation.shown());
+        let sizes = || simulation.members.values().map(|member| member.owned.len());
         if is_uniform {
             assert!(sizes().max().unwrap_or(0) - sizes().min().unwrap_or(0) <= 1, "seed {seed}");
         }
-        life.restart(true);
+        simulation.restart(true);
     }
 }

@@ -108,7 +108,7 @@ fn members_share_partitions_without_owning_one_twice() {
 }
 
 #[test]
-fn who_leaves_gives_all_to_the_others() {
+fn partitions_of_a_leaving_member_are_reassigned() {
     check(
         "a beat g
          wait 1000
@@ -165,7 +165,7 @@ fn who_leaves_gives_all_to_the_others() {
 }
 
 #[test]
-fn a_static_member_comes_back_to_what_it_had() {
+fn rejoining_static_member_keeps_its_assignment() {
     check(
         "a beat g as=x
          b beat g as=x
@@ -222,7 +222,7 @@ fn a_static_member_comes_back_to_what_it_had() {
 }
 
 #[test]
-fn epochs_that_cannot_be_are_fenced() {
+fn invalid_member_epochs_are_fenced() {
     check(
         "a beat g epoch=1
          a beat g
@@ -327,7 +327,7 @@ fn requests_are_checked_in_kafkas_order() {
 }
 
 #[test]
-fn a_silent_member_is_given_up() {
+fn member_is_removed_after_its_session_timeout() {
     check(
         "a beat g
          wait 1000
@@ -370,7 +370,7 @@ fn a_silent_member_is_given_up() {
 }
 
 #[test]
-fn a_member_that_does_not_revoke_is_given_up() {
+fn member_that_does_not_revoke_is_removed() {
     check(
         "a beat g timeout=20000
          wait 1000
@@ -418,7 +418,7 @@ fn a_member_that_does_not_revoke_is_given_up() {
 }
 
 #[test]
-fn targets_are_not_made_too_often() {
+fn assignment_interval_limits_new_target_assignments() {
     check(
         "a beat g
          b beat g
@@ -454,7 +454,7 @@ fn targets_are_not_made_too_often() {
 }
 
 #[test]
-fn new_partitions_and_topics_are_given_out() {
+fn new_partitions_and_topics_are_assigned() {
     check(
         "forget u
          a beat g topics=t+u
@@ -499,7 +499,7 @@ fn new_partitions_and_topics_are_given_out() {
 }
 
 #[test]
-fn members_want_an_assignor() {
+fn members_select_the_server_assignor() {
     check(
         "a beat g by=range topics=t+u
          wait 1000
@@ -542,7 +542,7 @@ fn members_want_an_assignor() {
 }
 
 #[test]
-fn what_was_never_written_is_taken_back() {
+fn failed_heartbeat_write_is_rolled_back() {
     check(
         "a beat g
          wait 1000
@@ -607,7 +607,7 @@ fn what_was_never_written_is_taken_back() {
 }
 
 #[test]
-fn expressions_follow_the_topics() {
+fn regex_subscriptions_track_topic_changes() {
     check(
         "topic foo1 2
          topic foo2 1

@@ -163,7 +163,7 @@ fn a_group_of_kip_848_is_joined_by_a_classic_member() {
 }
 
 #[test]
-fn a_classic_member_takes_the_place_of_the_last_of_kip_848() {
+fn classic_member_replaces_the_last_kip_848_member() {
     check(
         "topic foo 1
          a beat g as=x regex=f.*
@@ -211,7 +211,7 @@ fn a_classic_member_takes_the_place_of_the_last_of_kip_848() {
 }
 
 #[test]
-fn a_classic_member_that_does_not_come_back_is_given_up() {
+fn classic_member_that_does_not_rejoin_is_removed() {
     check(
         "a beat g
          wait 1000
@@ -266,7 +266,7 @@ fn a_classic_member_that_does_not_come_back_is_given_up() {
 
 /// What each policy lets happen when the other protocol comes to a group.
 #[test]
-fn policies_bar_the_ways() {
+fn migration_policy_restricts_upgrade_and_downgrade() {
     let mut host = Host::new(1);
     for policy in [Migration::Disabled, Migration::Upgrade, Migration::Downgrade] {
         host.settings.consumer_migration = policy;
@@ -461,7 +461,7 @@ fn a_cooperative_member_keeps_its_partitions_when_the_protocol_changes_in_a_reba
 
 /// The policy keeps the group one of KIP-848, and no heartbeat but theirs comes any more.
 #[test]
-fn classic_members_that_are_left_alone_share_what_the_last_one_had() {
+fn classic_members_get_the_partitions_of_the_last_kip_848_member() {
     let mut host = Host::new(1);
     host.settings.consumer_migration = Migration::Upgrade;
     let script = "a beat g
@@ -516,7 +516,7 @@ fn classic_members_that_are_left_alone_share_what_the_last_one_had() {
 }
 
 #[test]
-fn a_member_that_changes_its_protocol_is_not_waited_for_in_the_other() {
+fn timeouts_of_a_members_previous_protocol_do_not_apply() {
     check(
         "a beat g
          wait 1000

@@ -75,7 +75,7 @@ fn offsets_are_committed_without_members() {
 }
 
 #[test]
-fn offsets_that_members_want_stay() {
+fn offsets_of_subscribed_topics_are_not_deleted() {
     check(
         "a join g v=3 topics=t
          wait 10000
@@ -124,7 +124,7 @@ fn offsets_that_members_want_stay() {
 }
 
 #[test]
-fn offsets_expire_when_nobody_has_been_there_for_long() {
+fn offsets_of_an_empty_group_expire_after_retention() {
     check(
         "a commit g t:0=1
          b commit h t:0=1 v=4 retention=2000000
@@ -187,7 +187,7 @@ fn offsets_expire_when_nobody_has_been_there_for_long() {
 }
 
 #[test]
-fn offsets_of_a_stable_group_expire_where_it_does_not_want_the_topic() {
+fn offsets_of_unsubscribed_topics_expire_in_a_stable_group() {
     let mut host = crate::script::Host::new(1);
     host.run("c join i v=3 topics=t session=1800000");
     host.run("wait 10000");
@@ -214,7 +214,7 @@ fn offsets_of_a_stable_group_expire_where_it_does_not_want_the_topic() {
 }
 
 #[test]
-fn what_was_committed_of_a_deleted_topic_goes() {
+fn topic_deletion_removes_committed_offsets() {
     check(
         "a commit g t:0=1 u:0=2
          a commit h t:3=1
@@ -248,7 +248,7 @@ fn what_was_committed_of_a_deleted_topic_goes() {
 }
 
 #[test]
-fn offsets_of_a_transaction_hold_when_it_is_committed_unless_newer_ones_do() {
+fn transactional_offsets_apply_on_commit_unless_superseded() {
     let of = |partition, offset| {
         let key = OffsetCommitKey { group: "g".into(), topic: "t".into(), partition };
         Record::OffsetCommit(key, Some(OffsetCommitValue { offset, ..OffsetCommitValue::default() }))
@@ -290,7 +290,7 @@ fn offsets_of_a_transaction_hold_when_it_is_committed_unless_newer_ones_do() {
 }
 
 #[test]
-fn a_walk_over_many_groups_lets_others_have_their_turn() {
+fn maintenance_of_many_groups_runs_in_slices() {
     let mut host = Host::new(1);
     for group in 0..500 {
         host.run(&format!("a commit g{group} t:0=1"));

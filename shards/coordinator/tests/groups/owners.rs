@@ -6,7 +6,7 @@ use crate::script::check;
 
 /// `a` reads `t:1` until it joins again: its leader has given it to nobody yet.
 #[test]
-fn what_a_cooperative_member_is_to_give_up_is_its_own_until_it_has() {
+fn cooperative_member_owns_a_partition_until_it_revokes_it() {
     check(
         "topic t 2
          a join g v=3 topics=t
@@ -64,7 +64,7 @@ fn what_a_cooperative_member_is_to_give_up_is_its_own_until_it_has() {
 
 /// `b` was to get `t:1` in the next generation. It comes back before that, and wants nothing new.
 #[test]
-fn what_a_classic_group_has_not_assigned_yet_is_assigned_when_it_changes_its_protocol() {
+fn upgrade_assigns_partitions_left_unassigned_by_the_classic_group() {
     check(
         "topic t 2
          a join g v=3 topics=t
@@ -128,7 +128,7 @@ fn what_a_classic_group_has_not_assigned_yet_is_assigned_when_it_changes_its_pro
 
 /// `a` has not heard yet that it is to give up `t:1` for `b`, who comes back in the classic protocol.
 #[test]
-fn a_member_that_has_heard_of_neither_change_keeps_its_partitions() {
+fn downgrade_keeps_the_partitions_of_an_unreconciled_member() {
     check(
         "topic t 2
          a join g v=3 topics=t

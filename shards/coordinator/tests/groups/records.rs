@@ -74,7 +74,7 @@ fn offsets_of_kafka_0_8_are_read() {
 }
 
 #[test]
-fn records_of_others_are_left_to_them() {
+fn unknown_record_types_are_skipped() {
     // Types that no release has written, and what is no record at all.
     for key in [&b"\0\x12\0\x01g"[..], b"\x01\0\0\x01g", b"\0\x63", b"\0", b""] {
         assert_eq!(Record::decode(key, None), Ok(None), "{key:?}");

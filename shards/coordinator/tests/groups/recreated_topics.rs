@@ -35,7 +35,7 @@ fn deleting(deleted: Uuid, entries: Vec<Entry>) -> Host {
     host.run("restart");
     host.wait(1);
     let topic = Topic { id: deleted, name: "t".to_owned(), partitions: 4 };
-    host.act(|groups, world, out| groups.topics_deleted(world, &[topic], out));
+    host.act(|groups, world, out| groups.on_topics_deleted(world, &[topic], out));
     assert!(!host.shown().contains(GROUP), "the removal has not reached the group");
     host.now.wall.0 += 1;
     host
@@ -45,7 +45,7 @@ fn commit(host: &mut Host, topic_id: Uuid, committed_offset: i64) {
     let partitions = vec![OffsetCommitRequestPartition { committed_offset, ..Default::default() }];
     let topics = vec![OffsetCommitRequestTopic { name: "t".into(), topic_id, partitions }];
     let request = OffsetCommitRequest { group_id: GROUP.into(), topics, ..Default::default() };
-    host.ask("a", 9, Request::Commit(request));
+    host.send_request("a", 9, Request::Commit(request));
 }
 
 fn commit_in_transaction(host: &mut Host, topic_id: Uuid, committed_offset: i64) {
@@ -53,7 +53,7 @@ fn commit_in_transaction(host: &mut Host, topic_id: Uuid, committed_offset: i64)
     let topics = vec![TxnOffsetCommitRequestTopic { name: "t".into(), topic_id, partitions }];
     let request =
         TxnOffsetCommitRequest { group_id: GROUP.into(), producer_id: 7, topics, ..Default::default() };
-    host.ask("a", 6, Request::CommitInTransaction(request));
+    host.send_request("a", 6, Request::CommitInTransaction(request));
 }
 
 fn last_response(host: &Host) -> String {
@@ -77,7 +77,7 @@ fn check_offset(mut host: Host, end: &str, expected: i64) {
 fn txn_offset_commit_to_a_recreated_topic_survives_the_removal_of_old_offsets() {
     for old_id in [OLD, Uuid::ZERO] {
         let old = offset(GROUP, old_id, 900);
-        for old in [Entry::Record(old.clone()), Entry::OfTransaction(ProducerId(8), old)] {
+        for old in [Entry::Record(old.clone()), Entry::Transactional(ProducerId(8), old)] {
             for (end, expected) in [("commit", 1), ("abort", -1)] {
                 let mut host = deleting(OLD, vec![old.clone()]);
                 commit_in_transaction(&mut host, current_id(), 1);
@@ -89,7 +89,7 @@ fn txn_offset_commit_to_a_recreated_topic_survives_the_removal_of_old_offsets() 
 
 #[test]
 fn loaded_open_offset_of_a_recreated_topic_survives_the_removal_of_old_offsets() {
-    let open = Entry::OfTransaction(ProducerId(7), offset(GROUP, current_id(), 1));
+    let open = Entry::Transactional(ProducerId(7), offset(GROUP, current_id(), 1));
     check_offset(deleting(OLD, vec![Entry::Record(offset(GROUP, OLD, 900)), open]), "commit", 1);
 }
 
@@ -117,7 +117,7 @@ fn commit_to_an_undeleted_topic_survives_the_removal_of_old_offsets() {
 fn fetch_all(host: &mut Host) -> [String; 2] {
     [true, false].map(|require_stable| {
         let group = OffsetFetchRequestGroup { group_id: GROUP.into(), topics: None, ..Default::default() };
-        host.ask("a", 9, Request::Fetch { group, require_stable });
+        host.send_request("a", 9, Request::Fetch { group, require_stable });
         last_response(host)
     })
 }

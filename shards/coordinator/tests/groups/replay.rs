@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use coordinator::ask::{Client, Output, Request, Response};
+use coordinator::messages::{Client, Output, Request, Response};
 use coordinator::settings::GroupSettings;
-use coordinator::{Asker, Groups, Record};
+use coordinator::{Groups, Record, RequestId};
 use protocol::client::offset_fetch::OffsetFetchRequestGroup;
 use protocol::group::consumer_group_target_assignment_member::{
     ConsumerGroupTargetAssignmentMemberKey, ConsumerGroupTargetAssignmentMemberValue,
@@ -69,15 +69,15 @@ fn commands(rng: &mut Rng) -> Vec<String> {
             format!("{name} sync {group} name={protocol} {} a=1 b=2 c=3 d=4", instance(&name))
         }
         "commit" | "drop" => {
-            let place = one_of(&["t:0", "t:1", "u:0"]);
+            let position = one_of(&["t:0", "t:1", "u:0"]);
             let offset = one_of(&["1", "2"]);
-            let who = one_of(&["", "", "id= gen=-1"]);
-            format!("{name} {verb} {group} {} {who} {place}={offset}", instance(&name))
+            let identity = one_of(&["", "", "id= gen=-1"]);
+            format!("{name} {verb} {group} {} {identity} {position}={offset}", instance(&name))
         }
         "send" => {
-            let place = one_of(&["t:0", "t:1", "u:0"]);
+            let position = one_of(&["t:0", "t:1", "u:0"]);
             let (offset, producer) = (one_of(&["3", "4"]), one_of(&["7", "8", "9"]));
-            format!("{name} send {group} id= gen=-1 producer={producer} {place}={offset}")
+            format!("{name} send {group} id= gen=-1 producer={producer} {position}={offset}")
         }
         "end" => format!("end {} {}", one_of(&["7", "8", "9"]), one_of(&["commit", "commit", "abort"])),
         "forget" => one_of(&["forget t", "forget u", "topic t 4", "topic u 4"]),
@@ -90,7 +90,7 @@ fn commands(rng: &mut Rng) -> Vec<String> {
 
 /// All that anybody can see of a coordinator and that is in its records: for groups between two generations, only what they have committed.
 fn seen(host: &Host, groups: &mut Groups) -> Vec<Response> {
-    let ask = |groups: &mut Groups, request| {
+    let send_request = |groups: &mut Groups, request| {
         let mut out = Vec::new();
         let group_settings = |_: &str| -> GroupSettings { unreachable!("nobody speaks KIP-848 here") };
         let world = coordinator::groups::World {
@@ -100,9 +100,9 @@ fn seen(host: &Host, groups: &mut Groups) -> Vec<Response> {
             settings: &host.settings,
             group_settings: &group_settings,
         };
-        groups.request(&world, Asker(0), &Client { version: 6, ..Client::default() }, request, &mut out);
+        groups.request(&world, RequestId(0), &Client { version: 6, ..Client::default() }, request, &mut out);
         out.into_iter().find_map(|output| match output {
-            Output::Answer(_, response) => Some(response),
+            Output::Response(_, response) => Some(response),
             _ => None,
         })
     };
@@ -113,9 +113,9 @@ fn seen(host: &Host, groups: &mut Groups) -> Vec<Response> {
             topics: None,
             ..OffsetFetchRequestGroup::default()
         };
-        seen.extend(ask(groups, Request::Fetch { group: group.clone(), require_stable: true }));
-        seen.extend(ask(groups, Request::Fetch { group, require_stable: false }));
-        if let Some(Response::Describe(group)) = ask(groups, Request::Describe(name.to_owned())) {
+        seen.extend(send_request(groups, Request::Fetch { group: group.clone(), require_stable: true }));
+        seen.extend(send_request(groups, Request::Fetch { group, require_stable: false }));
+        if let Some(Response::Describe(group)) = send_request(groups, Request::Describe(name.to_owned())) {
             seen.push(Response::Describe(group));
         }
     }
@@ -133,7 +133,7 @@ pub fn compacted(log: &[Entry]) -> Vec<Entry> {
     };
     let outcomes: Vec<_> = (log.iter().enumerate())
         .map(|(at, entry)| match entry {
-            Entry::OfTransaction(producer, _) => outcome(at, *producer),
+            Entry::Transactional(producer, _) => outcome(at, *producer),
             Entry::Record(_) | Entry::End(..) => Some(true),
         })
         .collect();
@@ -166,7 +166,7 @@ pub fn load(log: &[Entry]) -> Groups {
         };
         let entry = match entry {
             Entry::Record(record) => Entry::Record(read(record)),
-            Entry::OfTransaction(producer, record) => Entry::OfTransaction(*producer, read(record)),
+            Entry::Transactional(producer, record) => Entry::Transactional(*producer, read(record)),
             Entry::End(..) => entry.clone(),
         };
         entry.replay(&mut groups);
@@ -188,7 +188,7 @@ fn is_equal(live: &Response, loaded: &Response, has_failed: bool) -> bool {
 }
 
 #[test]
-fn a_coordinator_is_what_its_records_say() {
+fn log_replay_restores_the_coordinator_state() {
     let mut stable_groups_count = 0;
     for seed in 0..200 {
         let mut rng = Rng::new(seed);
@@ -218,14 +218,14 @@ fn a_coordinator_is_what_its_records_say() {
         // Whoever waits is answered when nobody comes any more.
         host.run("commit");
         host.wait(2_000_000);
-        assert!(host.answered.iter().all(|is| *is), "seed {seed}: {}", host.shown());
+        assert!(host.responded.iter().all(|is| *is), "seed {seed}: {}", host.shown());
     }
     assert!(stable_groups_count > 100, "scripts get somewhere: {stable_groups_count}");
 }
 
 /// A log may say what somebody is to own who is no member. That ends as a session does, and counts for nobody.
 #[test]
-fn what_is_left_of_somebody_does_not_change_the_protocol() {
+fn orphaned_member_record_does_not_downgrade_the_group() {
     let left = ConsumerGroupTargetAssignmentMemberKey { group_id: "g".into(), member_id: "Left".into() };
     let left = Record::ConsumerGroupTargetAssignmentMember(
         left,

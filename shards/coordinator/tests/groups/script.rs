@@ -15,12 +15,12 @@
 
 use std::collections::BTreeMap;
 
-use coordinator::ask::{Kind, Marker, Output, Request, Response, Write};
 use coordinator::groups::World;
+use coordinator::messages::{Kind, Marker, Output, Request, Response, Write};
 use coordinator::settings::{GroupSettings, Migration, Settings, Slices, StreamsSettings, Timing};
 use coordinator::topics::{Names, Topic, TopicChanges, Topics};
 use coordinator::work::Work;
-use coordinator::{GroupFilter, Groups, Record, ask};
+use coordinator::{GroupFilter, Groups, Record, messages};
 use expect_test::Expect;
 use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 use protocol::client::consumer_protocol_assignment::{self, ConsumerProtocolAssignment};
@@ -68,7 +68,7 @@ fn assignment_of(topic: &str, partitions: &str) -> Vec<u8> {
 #[derive(Clone, Debug)]
 pub enum Entry {
     Record(Record),
-    OfTransaction(ProducerId, Record),
+    Transactional(ProducerId, Record),
     End(ProducerId, bool),
 }
 
@@ -77,8 +77,8 @@ impl Entry {
     pub fn of(write: Write) -> Vec<Self> {
         match write.kind {
             Kind::Plain => write.records.into_iter().map(Self::Record).collect(),
-            Kind::OfTransaction(producer, _) => {
-                write.records.into_iter().map(|record| Self::OfTransaction(producer, record)).collect()
+            Kind::Transactional(producer, _) => {
+                write.records.into_iter().map(|record| Self::Transactional(producer, record)).collect()
             }
             Kind::Marker(marker) => vec![Self::End(marker.producer_id, marker.is_committed)],
         }
@@ -86,7 +86,7 @@ impl Entry {
 
     pub fn record(&self) -> Option<&Record> {
         match self {
-            Self::Record(record) | Self::OfTransaction(_, record) => Some(record),
+            Self::Record(record) | Self::Transactional(_, record) => Some(record),
             Self::End(..) => None,
         }
     }
@@ -94,7 +94,7 @@ impl Entry {
     pub fn replay(self, groups: &mut Groups) {
         match self {
             Self::Record(record) => groups.replay(record),
-            Self::OfTransaction(producer, record) => groups.replay_in_transaction(producer, record),
+            Self::Transactional(producer, record) => groups.replay_in_transaction(producer, record),
             Self::End(producer, is_committed) => groups.end_transaction(producer, is_committed),
         }
     }
@@ -118,8 +118,8 @@ pub struct Host {
     /// What is to be computed, while that is kept back.
     slow: Option<Vec<Work>>,
     /// Who asked what, by number.
-    askers: Vec<(String, String)>,
-    pub answered: Vec<bool>,
+    requesters: Vec<(String, String)>,
+    pub responded: Vec<bool>,
     /// What clients remember of their groups.
     members: BTreeMap<(String, String), (String, i32)>,
     text: String,
@@ -218,8 +218,8 @@ impl Host {
             uncommitted: Vec::new(),
             is_held: false,
             slow: None,
-            askers: Vec::new(),
-            answered: Vec::new(),
+            requesters: Vec::new(),
+            responded: Vec::new(),
             members: BTreeMap::new(),
             text: String::new(),
             logged: Vec::new(),
@@ -294,7 +294,7 @@ impl Host {
                 Output::Write(write) => {
                     let of = match write.kind {
                         Kind::Plain => String::new(),
-                        Kind::OfTransaction(producer, _) => format!("in {} ", producer.0),
+                        Kind::Transactional(producer, _) => format!("in {} ", producer.0),
                         Kind::Marker(marker) => {
                             self.text += &format!("  write {}\n", short(&marker));
                             String::new()
@@ -305,11 +305,11 @@ impl Host {
                     }
                     self.uncommitted.push(write);
                 }
-                Output::Answer(asker, response) => self.answered(asker.0, &response),
+                Output::Response(request_id, response) => self.on_response(request_id.0, &response),
                 Output::Compute(work) => works.push(*work),
                 Output::Log(event) => self.logged.push(event.to_string()),
                 Output::ShareState(number, request) => self.share_requests.push((number, request)),
-                Output::Mark(_) | Output::Prune(_) => {
+                Output::WriteMarker(_) | Output::Prune(_) => {
                     unreachable!("not from a group")
                 }
             }
@@ -327,10 +327,10 @@ impl Host {
         self.log.extend(self.uncommitted.drain(..).flat_map(Entry::of));
     }
 
-    fn answered(&mut self, asker: u64, response: &Response) {
-        let asker = usize::try_from(asker).expect("it is an index");
-        assert!(!std::mem::replace(&mut self.answered[asker], true), "a request is answered once");
-        let (name, group) = self.askers[asker].clone();
+    fn on_response(&mut self, request_id: u64, response: &Response) {
+        let request_id = usize::try_from(request_id).expect("it is an index");
+        assert!(!std::mem::replace(&mut self.responded[request_id], true), "a request is answered once");
+        let (name, group) = self.requesters[request_id].clone();
         self.responses.push(response.clone());
         if let Response::Join(join) = response
             && !join.member_id.is_empty()
@@ -347,13 +347,13 @@ impl Host {
     }
 
     /// Asks, for a client of that name.
-    pub fn ask(&mut self, name: &str, version: i16, request: Request) {
-        let asker = ask::Asker(self.askers.len() as u64);
-        self.askers.push((name.to_owned(), request.group().unwrap_or_default().to_owned()));
-        self.answered.push(false);
+    pub fn send_request(&mut self, name: &str, version: i16, request: Request) {
+        let request_id = messages::RequestId(self.requesters.len() as u64);
+        self.requesters.push((name.to_owned(), request.group().unwrap_or_default().to_owned()));
+        self.responded.push(false);
         let client =
-            ask::Client { version, id: name.to_owned(), host: format!("/{name}"), describable: None };
-        self.act(|groups, world, out| groups.request(world, asker, &client, request, out));
+            messages::Client { version, id: name.to_owned(), host: format!("/{name}"), describable: None };
+        self.act(|groups, world, out| groups.request(world, request_id, &client, request, out));
     }
 
     /// Runs a command, and returns the last line that it brings out.
@@ -417,11 +417,11 @@ impl Host {
                 if let Some(first) = self.uncommitted.first().map(|write| write.id) {
                     self.uncommitted.clear();
                     let mut rejected = Vec::new();
-                    self.act(|groups, world, out| rejected = groups.taken_back(world, first, out));
-                    for asker in rejected {
+                    self.act(|groups, world, out| rejected = groups.on_rollback(world, first, out));
+                    for request_id in rejected {
                         let error_code = ErrorCode::NotCoordinator.code();
                         let response = ConsumerGroupHeartbeatResponse { error_code, ..Default::default() };
-                        self.answered(asker.0, &Response::ConsumerHeartbeat(response));
+                        self.on_response(request_id.0, &Response::ConsumerHeartbeat(response));
                     }
                 }
             }
@@ -445,14 +445,14 @@ impl Host {
                     is_committed: how == "commit",
                     transaction_version: 2,
                 };
-                self.ask("coordinator", 0, Request::Mark(marker));
+                self.send_request("coordinator", 0, Request::WriteMarker(marker));
             }
             ["forget", topic] => {
                 let Some(topic) = self.topics.named(topic) else { return };
                 self.topics.made.insert(topic.name.clone(), 0);
                 self.topics.version += 1;
                 self.topics.changes.record(self.topics.version, &topic.name);
-                self.act(|groups, world, out| groups.topics_deleted(world, &[topic], out));
+                self.act(|groups, world, out| groups.on_topics_deleted(world, &[topic], out));
             }
             ["topic", name, count] => {
                 self.topics.made.insert(name.to_owned(), count.parse().expect("a number"));
@@ -467,12 +467,12 @@ impl Host {
     /// Begins anew from what was committed.
     fn restart(&mut self) {
         // Another seed each time, or it would give ids out again.
-        self.groups = Groups::new(Rng::new(2 + self.askers.len() as u64));
+        self.groups = Groups::new(Rng::new(2 + self.requesters.len() as u64));
         for entry in self.log.clone() {
             entry.replay(&mut self.groups);
         }
         self.uncommitted.clear();
-        self.answered.fill(true);
+        self.responded.fill(true);
         self.share_requests.clear();
         self.act(|groups, world, out| groups.loaded(world, out));
     }
@@ -510,8 +510,8 @@ impl Host {
         let others = words.iter().filter(|word| !KEYS.iter().any(|key| word.starts_with(key)));
         // `topic:partition=number`
         let partitions = others.clone().filter_map(|word| {
-            let (place, offset) = word.split_once('=').unwrap_or((word, "0"));
-            let (topic, partition) = place.split_once(':')?;
+            let (position, offset) = word.split_once('=').unwrap_or((word, "0"));
+            let (topic, partition) = position.split_once(':')?;
             let partition: i32 = partition.parse().expect("a partition");
             Some((topic.to_owned(), partition, offset.parse::<i64>().expect("an offset")))
         });
@@ -525,7 +525,7 @@ impl Host {
                         .map(|index| index.parse().expect("a partition"))
                         .collect(),
                 });
-                let version_said: i16 = owned.is_some().into();
+                let subscription_version: i16 = owned.is_some().into();
                 let subscription = ConsumerProtocolSubscription {
                     owned_partitions: owned.into_iter().collect(),
                     topics: get("topics")
@@ -535,9 +535,9 @@ impl Host {
                         .collect(),
                     ..ConsumerProtocolSubscription::default()
                 };
-                let mut said = version_said.to_be_bytes().to_vec();
-                subscription.encode(&mut said, version_said).expect("it fits");
-                let said = get("says").map_or(said, |text| text.as_bytes().to_vec());
+                let mut declared = subscription_version.to_be_bytes().to_vec();
+                subscription.encode(&mut declared, subscription_version).expect("it fits");
+                let declared = get("says").map_or(declared, |text| text.as_bytes().to_vec());
                 let protocols = get("speaks").unwrap_or("range").split('+').filter(|name| !name.is_empty());
                 let session_timeout_ms = number("session", 10_000);
                 let request = JoinGroupRequest {
@@ -550,12 +550,12 @@ impl Host {
                     protocols: protocols
                         .map(|name| JoinGroupRequestProtocol {
                             name: name.to_owned().into(),
-                            metadata: said.clone().into(),
+                            metadata: declared.clone().into(),
                         })
                         .collect(),
                     reason: reason.clone(),
                 };
-                self.ask(name, version(9), Request::Join(request));
+                self.send_request(name, version(9), Request::Join(request));
             }
             "sync" => {
                 let assignments = others.filter_map(|word| {
@@ -570,7 +570,7 @@ impl Host {
                     })
                 });
                 let version = version(5);
-                let said = |key, otherwise: &str| {
+                let declared = |key, otherwise: &str| {
                     (version >= 5).then(|| get(key).unwrap_or(otherwise).to_owned().into())
                 };
                 let request = SyncGroupRequest {
@@ -578,11 +578,11 @@ impl Host {
                     generation_id: generation,
                     member_id: member_id.into(),
                     group_instance_id: instance_id,
-                    protocol_type: said("type", "consumer"),
-                    protocol_name: said("name", "range"),
+                    protocol_type: declared("type", "consumer"),
+                    protocol_name: declared("name", "range"),
                     assignments: assignments.collect(),
                 };
-                self.ask(name, version, Request::Sync(request));
+                self.send_request(name, version, Request::Sync(request));
             }
             "heartbeat" => {
                 let request = HeartbeatRequest {
@@ -591,7 +591,7 @@ impl Host {
                     member_id: member_id.into(),
                     group_instance_id: instance_id,
                 };
-                self.ask(name, version(4), Request::Heartbeat(request));
+                self.send_request(name, version(4), Request::Heartbeat(request));
             }
             "leave" => {
                 let identity = |member_id: String, group_instance_id| MemberIdentity {
@@ -607,7 +607,7 @@ impl Host {
                     request.member_id = member_id.into();
                 }
                 self.members.remove(&(name.to_owned(), group.to_owned()));
-                self.ask(name, version(5), Request::Leave(request));
+                self.send_request(name, version(5), Request::Leave(request));
             }
             "commit" => {
                 let metadata = get("metadata").unwrap_or_default();
@@ -630,7 +630,7 @@ impl Host {
                     retention_time_ms: number("retention", -1).into(),
                     topics: topics.collect(),
                 };
-                self.ask(name, version(9), Request::Commit(request));
+                self.send_request(name, version(9), Request::Commit(request));
             }
             "send" => {
                 let topics = partitions.map(|(topic, partition_index, committed_offset)| {
@@ -655,7 +655,7 @@ impl Host {
                     group_instance_id: instance_id,
                     topics: topics.collect(),
                 };
-                self.ask(name, version(5), Request::CommitInTransaction(request));
+                self.send_request(name, version(5), Request::CommitInTransaction(request));
             }
             "fetch" => {
                 let topics: Vec<_> = partitions
@@ -667,7 +667,11 @@ impl Host {
                     .collect();
                 let topics = (!topics.is_empty()).then_some(topics);
                 let group = OffsetFetchRequestGroup { group_id, member_id: None, member_epoch: -1, topics };
-                self.ask(name, version(9), Request::Fetch { group, require_stable: get("stable").is_some() });
+                self.send_request(
+                    name,
+                    version(9),
+                    Request::Fetch { group, require_stable: get("stable").is_some() },
+                );
             }
             "drop" => {
                 let topics = partitions.map(|(topic, partition_index, _)| OffsetDeleteRequestTopic {
@@ -675,20 +679,20 @@ impl Host {
                     partitions: vec![OffsetDeleteRequestPartition { partition_index }],
                 });
                 let request = OffsetDeleteRequest { group_id, topics: topics.collect() };
-                self.ask(name, 0, Request::DeleteOffsets(request));
+                self.send_request(name, 0, Request::DeleteOffsets(request));
             }
-            "describe" => self.ask(name, version(6), Request::Describe(group.to_owned())),
-            "delete" => self.ask(name, version(3), Request::Delete(group.to_owned())),
+            "describe" => self.send_request(name, version(6), Request::Describe(group.to_owned())),
+            "delete" => self.send_request(name, version(3), Request::Delete(group.to_owned())),
             "list" => {
                 let all = |key| get(key).into_iter().flat_map(|all| all.split('+')).collect::<Vec<_>>();
                 let filter = GroupFilter::new(&all("states"), &all("types"));
-                self.ask(name, version(5), Request::List(filter));
+                self.send_request(name, version(5), Request::List(filter));
             }
             "beat" => {
                 let request = crate::consumer::heartbeat(name, group, (member_id, generation), get);
-                self.ask(name, version(1), Request::ConsumerHeartbeat(request));
+                self.send_request(name, version(1), Request::ConsumerHeartbeat(request));
             }
-            "show" => self.ask(name, version(1), Request::ConsumerDescribe(group.to_owned())),
+            "show" => self.send_request(name, version(1), Request::ConsumerDescribe(group.to_owned())),
             _ => panic!("no verb: {verb}"),
         }
     }

@@ -25,7 +25,7 @@ fn send(host: &mut Host, member: &str, member_epoch: i32) {
         rack_id: None,
         subscribed_topic_names: (member_epoch == 0).then(|| vec!["t".into()]),
     };
-    host.ask(member, 1, Request::ShareHeartbeat(request));
+    host.send_request(member, 1, Request::ShareHeartbeat(request));
 }
 
 /// Sends a heartbeat after the assignment interval.
@@ -64,7 +64,7 @@ fn initialize(
 fn alter(host: &mut Host, partition_index: i32, start_offset: i64) {
     let partitions = vec![AlterShareGroupOffsetsRequestPartition { partition_index, start_offset }];
     let topics = vec![AlterShareGroupOffsetsRequestTopic { topic_name: "t".into(), partitions }];
-    host.ask(
+    host.send_request(
         "admin",
         0,
         Request::AlterShareOffsets(AlterShareGroupOffsetsRequest { group_id: "g".into(), topics }),
@@ -72,7 +72,7 @@ fn alter(host: &mut Host, partition_index: i32, start_offset: i64) {
 }
 
 fn show(host: &mut Host, request: fn(String) -> Request) -> String {
-    host.ask("admin", 1, request("g".to_owned()));
+    host.send_request("admin", 1, request("g".to_owned()));
     short(host.responses.last().unwrap())
 }
 
@@ -160,7 +160,7 @@ fn deleted_share_offsets_are_initialized_again_by_the_next_member() {
     let mut host = stable();
     beat(&mut host, "a", -1).unwrap();
     let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: "t".into() }];
-    host.ask(
+    host.send_request(
         "admin",
         0,
         Request::DeleteShareOffsets(DeleteShareGroupOffsetsRequest { group_id: "g".into(), topics }),
@@ -206,7 +206,7 @@ fn a_deleted_topic_leaves_a_share_members_assignment_before_the_next_target() {
 }
 
 #[test]
-fn a_share_groups_name_is_of_no_other_type() {
+fn share_group_id_cannot_be_used_by_another_group_type() {
     let mut host = stable();
     for command in ["x beat g", "x commit g t:0=1", "x describe g", "x drop g t:0", "x show g"] {
         assert!(host.last_line(command).contains("GROUP_ID_NOT_FOUND"), "{command}");
@@ -228,7 +228,7 @@ fn uncommitted_share_records_are_invisible_and_can_be_rolled_back() {
     send(&mut host, "b", 0);
     assert_eq!(show(&mut host, Request::ShareDescribe), before);
     host.run("fail");
-    assert!(host.answered.iter().all(|it| *it), "both waiting requests are rejected");
+    assert!(host.responded.iter().all(|it| *it), "both waiting requests are rejected");
     assert_eq!(show(&mut host, Request::ShareDescribe), before);
     assert_eq!(beat(&mut host, "b", 0), Ok((5, Some(vec![0, 1]))));
 }

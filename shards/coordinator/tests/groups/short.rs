@@ -48,7 +48,7 @@ impl<'a> Reader<'a> {
         }
         if let Some(mut items) = rest.skip("(") {
             // Wrappers say nothing; variants and records do.
-            if !["Some", "Asker", "WriteId"].contains(&name) {
+            if !["Some", "RequestId", "WriteId"].contains(&name) {
                 out.push_str(name);
                 out.push(' ');
             }

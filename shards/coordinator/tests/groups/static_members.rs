@@ -5,7 +5,7 @@ use expect_test::expect;
 use crate::script::check;
 
 #[test]
-fn a_static_member_comes_back_to_what_it_had() {
+fn rejoining_static_member_keeps_its_assignment() {
     check(
         "a join g as=x
          b join g as=y
@@ -71,7 +71,7 @@ fn a_static_member_comes_back_to_what_it_had() {
 }
 
 #[test]
-fn a_static_member_that_speaks_otherwise_begins_a_rebalance() {
+fn static_member_with_another_protocol_starts_a_rebalance() {
     check(
         "a join g as=x speaks=range+sticky
          b join g as=y speaks=range+sticky
@@ -112,7 +112,7 @@ fn a_static_member_that_speaks_otherwise_begins_a_rebalance() {
 }
 
 #[test]
-fn a_static_member_that_does_not_join_keeps_its_place_for_its_session() {
+fn absent_static_member_stays_until_its_session_timeout() {
     check(
         "a join g as=x rebalance=12000
          b join g as=y rebalance=12000 session=60000

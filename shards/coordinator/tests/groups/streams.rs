@@ -59,7 +59,7 @@ fn join(member: &'static str) -> Heartbeat {
 }
 
 fn send(host: &mut Host, request: Heartbeat) -> HeartbeatResult {
-    host.ask("client", 1, Request::StreamsHeartbeat(Box::new(request)));
+    host.send_request("client", 1, Request::StreamsHeartbeat(Box::new(request)));
     let Some(Response::StreamsHeartbeat(result)) = host.responses.pop() else { panic!("no response") };
     HeartbeatResult { response: result.full_response().into_owned(), ..*result }
 }
@@ -82,7 +82,7 @@ fn beat(host: &mut Host, request: Heartbeat) -> String {
 }
 
 fn describe(host: &mut Host) -> String {
-    host.ask(
+    host.send_request(
         "admin",
         1,
         Request::StreamsDescribe { group: "g".to_owned(), wants_topology_description: false },

@@ -5,7 +5,7 @@ use expect_test::expect;
 use crate::script::check;
 
 #[test]
-fn offsets_hold_when_their_transaction_is_committed() {
+fn txn_offset_commit_takes_effect_on_commit() {
     check(
         "a commit g t:0=1
          a send g t:0=5 t:1=6
@@ -30,7 +30,7 @@ fn offsets_hold_when_their_transaction_is_committed() {
               a: Fetch (group_id=g topics=[(name=t partitions=[(committed_offset=1 committed_leader_epoch=-1)])])
             end 7 commit
               write (producer_id=7 producer_epoch=1 is_committed=true transaction_version=2)
-              coordinator: Mark None
+              coordinator: WriteMarker None
             a fetch g stable=yes
               a: Fetch (group_id=g topics=[(name=t partitions=[(committed_offset=5 committed_leader_epoch=-1), (partition_index=1 committed_offset=6 committed_leader_epoch=-1)])])
             a send g producer=8 t:0=9
@@ -38,7 +38,7 @@ fn offsets_hold_when_their_transaction_is_committed() {
               a: CommitInTransaction (topics=[(name=t partitions=[()])])
             end 8 abort
               write (producer_id=8 producer_epoch=1 transaction_version=2)
-              coordinator: Mark None
+              coordinator: WriteMarker None
             a fetch g stable=yes
               a: Fetch (group_id=g topics=[(name=t partitions=[(committed_offset=5 committed_leader_epoch=-1), (partition_index=1 committed_offset=6 committed_leader_epoch=-1)])])
         "#]],
@@ -47,7 +47,7 @@ fn offsets_hold_when_their_transaction_is_committed() {
 
 /// The group's checks are those of a commit, but who names no member may commit to any group, and a rebalance does not matter.
 #[test]
-fn strangers_and_old_generations_are_refused() {
+fn txn_offset_commit_rejects_unknown_members_and_old_generations() {
     check(
         "a join g v=3
          wait 3000
@@ -98,7 +98,7 @@ fn strangers_and_old_generations_are_refused() {
 }
 
 #[test]
-fn what_a_transaction_did_can_be_taken_back() {
+fn transactional_offsets_can_be_rolled_back() {
     check(
         "a commit g t:0=1
          a send g t:0=5
@@ -135,7 +135,7 @@ fn what_a_transaction_did_can_be_taken_back() {
             fail
             end 7 commit
               write (producer_id=7 producer_epoch=1 is_committed=true transaction_version=2)
-              coordinator: Mark None
+              coordinator: WriteMarker None
             a fetch g
               a: Fetch (group_id=g topics=[(name=t partitions=[(committed_offset=5 committed_leader_epoch=-1)])])
             a send g t:0=6
@@ -144,7 +144,7 @@ fn what_a_transaction_did_can_be_taken_back() {
             hold
             end 7 commit
               write (producer_id=7 producer_epoch=1 is_committed=true transaction_version=2)
-              coordinator: Mark None
+              coordinator: WriteMarker None
             a fetch g stable=yes
               a: Fetch (group_id=g topics=[(name=t partitions=[(committed_offset=6 committed_leader_epoch=-1)])])
             fail
@@ -152,7 +152,7 @@ fn what_a_transaction_did_can_be_taken_back() {
               a: Fetch (group_id=g topics=[(name=t partitions=[(committed_offset=-1 committed_leader_epoch=-1 error_code=UNSTABLE_OFFSET_COMMIT)])])
             end 7 commit
               write (producer_id=7 producer_epoch=1 is_committed=true transaction_version=2)
-              coordinator: Mark None
+              coordinator: WriteMarker None
             a fetch g stable=yes
               a: Fetch (group_id=g topics=[(name=t partitions=[(committed_offset=6 committed_leader_epoch=-1)])])
             hold

@@ -33,7 +33,7 @@ fn transactions_are_described() {
 }
 
 #[test]
-fn transactions_are_listed_by_what_is_asked_for() {
+fn list_transactions_applies_its_filters() {
     check(
         "a init app-1
          b init app-2
@@ -82,7 +82,7 @@ fn transactions_are_listed_by_what_is_asked_for() {
 
 /// What a partition has open of which it may have lost the end.
 #[test]
-fn a_partition_is_told_what_became_of_a_transaction_where_that_is_certain() {
+fn resolve_reports_the_outcome_of_an_in_doubt_transaction() {
     check(
         "a init x
          lag

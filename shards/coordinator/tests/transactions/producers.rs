@@ -7,7 +7,7 @@ use protocol::{ProducerEpoch, ProducerId};
 use crate::script::{Host, check};
 
 #[test]
-fn a_new_producer_fences_the_one_before() {
+fn init_producer_id_fences_the_previous_producer() {
     check(
         "a init x
          a add x t:0
@@ -50,7 +50,7 @@ fn a_new_producer_fences_the_one_before() {
 
 /// Before version 4 of InitProducerId, and version 2 of the others, there is another code for it.
 #[test]
-fn old_clients_hear_of_fencing_in_their_own_way() {
+fn fenced_old_clients_get_invalid_producer_epoch() {
     check(
         "a init x
          b init x
@@ -84,7 +84,7 @@ fn old_clients_hear_of_fencing_in_their_own_way() {
 }
 
 #[test]
-fn what_no_producer_could_have_is_refused() {
+fn invalid_init_producer_id_is_rejected() {
     check(
         r#"a init ""
          a init x timeout=0
@@ -126,7 +126,7 @@ fn what_no_producer_could_have_is_refused() {
 
 /// KIP-360: a producer that says who it was goes on, and hears the same again if the first answer was lost.
 #[test]
-fn a_known_producer_gets_the_next_epoch_once() {
+fn retried_init_producer_id_bumps_the_epoch_once() {
     check(
         "a init x
          a init x again
@@ -168,7 +168,7 @@ fn check_with(epoch: i16, version: i16, script: &str, expected: &Expect) {
 
 /// The last epoch of an id is for fencing: who has the one before goes on under the next id, and hears so again if the answer was lost.
 #[test]
-fn the_end_that_uses_up_a_producer_id_brings_another() {
+fn end_txn_rotates_an_exhausted_producer_id() {
     check_with(
         32_765,
         2,
@@ -218,7 +218,7 @@ fn the_end_that_uses_up_a_producer_id_brings_another() {
 
 /// As with Kafka, nobody is told twice of the last epoch.
 #[test]
-fn a_new_producer_gets_another_id_when_the_old_one_is_used_up() {
+fn init_producer_id_rotates_an_exhausted_producer_id() {
     check_with(
         32_765,
         2,
@@ -294,7 +294,7 @@ fn fencing_takes_the_last_epoch() {
 
 /// Markers take longer than whoever has ended the transaction waits: he goes on under an id that nobody has yet.
 #[test]
-fn who_hears_of_his_next_producer_id_too_early_comes_again() {
+fn rotated_producer_id_must_retry_until_markers_are_written() {
     check_with(
         32_765,
         2,

@@ -1,13 +1,13 @@
 //! Records of `__transaction_state`, byte by byte.
 
-use coordinator::ask::LogRecord;
+use coordinator::messages::LogRecord;
 use coordinator::transactions::state::Transaction;
 use coordinator::transactions::{Record, Transactions};
 use protocol::{ProducerId, Timestamp};
 
 /// The older format knows one producer id, and not what the client can do.
 #[test]
-fn records_are_written_as_the_cluster_has_finalised_it() {
+fn record_format_follows_transaction_version() {
     let new =
         Transaction::new(ProducerId(5)).renewed(None, 60_000, Timestamp(1)).expect("it has epochs left");
     for (version, format) in [(0, 0), (1, 1), (2, 1)] {
@@ -22,7 +22,7 @@ fn records_are_written_as_the_cluster_has_finalised_it() {
 }
 
 #[test]
-fn what_nobody_writes_is_passed_over() {
+fn unknown_transaction_records_are_skipped() {
     assert_eq!(Record::decode(&[0, 7, 0, 0], None), Ok(None));
     let record = Transaction::new(ProducerId(5)).record("x", 2);
     let Record::Transaction(key, Some(mut value), version) = record else { panic!("it has a value") };

@@ -13,7 +13,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use coordinator::ask::{self, Owed, Write};
+use coordinator::messages::{self, PendingMarker, Write};
 use coordinator::transactions::state::Transaction;
 use coordinator::transactions::{Output, Record, Request, Response, Settings, Transactions, World};
 use expect_test::Expect;
@@ -44,11 +44,11 @@ pub struct Host {
     uncommitted: Vec<Write<Record>>,
     is_held: bool,
     /// Markers that may be written; none of them is while there is a lag.
-    owed: Vec<Owed>,
+    pending_markers: Vec<PendingMarker>,
     has_lag: bool,
     next_producer: i64,
     /// Who asked, by number.
-    askers: Vec<String>,
+    requesters: Vec<String>,
     /// The producer id and epoch that a client was told.
     producers: BTreeMap<String, (i64, i16)>,
     pub text: String,
@@ -97,10 +97,10 @@ impl Host {
             log: Vec::new(),
             uncommitted: Vec::new(),
             is_held: false,
-            owed: Vec::new(),
+            pending_markers: Vec::new(),
             has_lag: false,
             next_producer: 1000,
-            askers: Vec::new(),
+            requesters: Vec::new(),
             producers: BTreeMap::new(),
             text: String::new(),
             logged: String::new(),
@@ -131,19 +131,19 @@ impl Host {
                     }
                     self.uncommitted.push(write);
                 }
-                Output::Answer(asker, response) => self.answered(asker.0, &response),
-                Output::Mark(owed) => {
-                    let marker = owed.decision;
+                Output::Response(request_id, response) => self.on_response(request_id.0, &response),
+                Output::WriteMarker(pending) => {
+                    let marker = pending.decision;
                     self.text += &format!(
                         "  owe {}:{} the {} of {}/{} v={}\n",
-                        owed.topic,
-                        owed.partition,
+                        pending.topic,
+                        pending.partition,
                         if marker.is_committed { "commit" } else { "abort" },
                         marker.producer_id.0,
                         marker.producer_epoch.0,
                         marker.transaction_version,
                     );
-                    self.owed.push(owed);
+                    self.pending_markers.push(pending);
                 }
                 Output::Log(event) => self.logged += &format!("{event}\n"),
                 other => unreachable!("not from transactions: {other:?}"),
@@ -160,28 +160,30 @@ impl Host {
         }
         self.log.extend(self.uncommitted.drain(..).flat_map(|write| write.records));
         if !self.has_lag {
-            for owed in std::mem::take(&mut self.owed) {
-                self.act(|transactions, world, out| transactions.marked(world, owed.number, out));
+            for pending in std::mem::take(&mut self.pending_markers) {
+                self.act(|transactions, world, out| {
+                    transactions.on_marker_written(world, pending.number, out)
+                });
             }
         }
     }
 
-    fn answered(&mut self, asker: u64, response: &Response) {
-        let name = self.askers[usize::try_from(asker).expect("it is an index")].clone();
-        let told = match response {
+    fn on_response(&mut self, request_id: u64, response: &Response) {
+        let name = self.requesters[usize::try_from(request_id).expect("it is an index")].clone();
+        let reported = match response {
             Response::InitProducer(init) => (init.producer_id, init.producer_epoch),
             Response::EndTransaction(end) => (end.producer_id, end.producer_epoch),
             _ => (-1, -1),
         };
-        if told.0 >= 0 {
-            self.producers.insert(name.clone(), told);
+        if reported.0 >= 0 {
+            self.producers.insert(name.clone(), reported);
         }
         let error = |code: i16| ErrorCode::try_from(code).expect("a code that Kafka has").name();
-        let who =
+        let identity =
             |code: i16, (id, epoch)| if code == 0 { format!("{id}/{epoch}") } else { error(code).into() };
         let shown = match response {
-            Response::InitProducer(init) => who(init.error_code, told),
-            Response::EndTransaction(end) => who(end.error_code, told),
+            Response::InitProducer(init) => identity(init.error_code, reported),
+            Response::EndTransaction(end) => identity(end.error_code, reported),
             Response::AddPartitions(added) => {
                 let topics = added.topic_results.iter().flat_map(|topic| {
                     topic.results_by_partition.iter().map(|row| {
@@ -191,18 +193,18 @@ impl Host {
                 });
                 topics.collect::<Vec<_>>().join(", ")
             }
-            Response::Resolve(Ok(fates)) => format!("{fates:?}"),
+            Response::Resolve(Ok(resolutions)) => format!("{resolutions:?}"),
             response => short(response),
         };
         self.text += &format!("  {name}: {shown}\n");
     }
 
-    fn ask(&mut self, name: &str, version: i16, request: Request) {
-        let asker = ask::Asker(self.askers.len() as u64);
-        self.askers.push(name.to_owned());
+    fn send_request(&mut self, name: &str, version: i16, request: Request) {
+        let request_id = messages::RequestId(self.requesters.len() as u64);
+        self.requesters.push(name.to_owned());
         let client =
-            ask::Client { version, id: name.to_owned(), host: format!("/{name}"), describable: None };
-        self.act(|transactions, world, out| transactions.request(world, asker, &client, request, out));
+            messages::Client { version, id: name.to_owned(), host: format!("/{name}"), describable: None };
+        self.act(|transactions, world, out| transactions.request(world, request_id, &client, request, out));
     }
 
     /// Lets time pass.
@@ -227,7 +229,7 @@ impl Host {
             self.transactions.replay(record);
         }
         self.uncommitted.clear();
-        self.owed.clear();
+        self.pending_markers.clear();
         self.act(|transactions, world, out| transactions.loaded(world, out));
     }
 
@@ -244,10 +246,10 @@ impl Host {
             }
             ["fail"] => {
                 self.is_held = false;
-                self.owed.clear();
+                self.pending_markers.clear();
                 if let Some(first) = self.uncommitted.first().map(|write| write.id) {
                     self.uncommitted.clear();
-                    self.act(|transactions, world, out| transactions.taken_back(world, first, out));
+                    self.act(|transactions, world, out| transactions.on_rollback(world, first, out));
                 }
             }
             ["lag"] => self.has_lag = true,
@@ -268,23 +270,23 @@ impl Host {
         let short = |key: &str, otherwise: i16| number(key, otherwise.into()) as i16;
         let id = if id == "\"\"" { "" } else { id };
         let (producer_id, producer_epoch) = self.producers.get(name).copied().unwrap_or((-1, -1));
-        let is_again = words.contains(&"again");
-        let (told_id, told_epoch) = if is_again { (producer_id, producer_epoch) } else { (-1, -1) };
+        let is_retry = words.contains(&"again");
+        let (known_id, known_epoch) = if is_retry { (producer_id, producer_epoch) } else { (-1, -1) };
         match verb {
             "init" => {
                 let request = InitProducerIdRequest {
                     transactional_id: Some(id.to_owned().into()),
                     transaction_timeout_ms: number("timeout", 60_000) as i32,
-                    producer_id: number("producer", told_id),
-                    producer_epoch: short("epoch", told_epoch),
+                    producer_id: number("producer", known_id),
+                    producer_epoch: short("epoch", known_epoch),
                     enable2_pc: words.contains(&"2pc"),
                     keep_prepared_txn: words.contains(&"keep"),
                 };
-                self.ask(name, short("v", 5), Request::InitProducer(request));
+                self.send_request(name, short("v", 5), Request::InitProducer(request));
             }
             "add" | "verify" => {
-                let places = words.iter().filter_map(|word| word.split_once(':'));
-                let topics = places.map(|(topic, partition)| AddPartitionsToTxnTopic {
+                let positions = words.iter().filter_map(|word| word.split_once(':'));
+                let topics = positions.map(|(topic, partition)| AddPartitionsToTxnTopic {
                     name: topic.to_owned().into(),
                     partitions: partition
                         .split_terminator('+')
@@ -298,7 +300,7 @@ impl Host {
                     verify_only: verb == "verify",
                     topics: topics.collect(),
                 };
-                self.ask(name, short("v", 5), Request::AddPartitions(request));
+                self.send_request(name, short("v", 5), Request::AddPartitions(request));
             }
             "commit" | "abort" => {
                 let request = EndTxnRequest {
@@ -307,19 +309,19 @@ impl Host {
                     producer_epoch: short("epoch", producer_epoch),
                     committed: verb == "commit",
                 };
-                self.ask(name, short("v", 5), Request::EndTransaction(request));
+                self.send_request(name, short("v", 5), Request::EndTransaction(request));
             }
-            "describe" => self.ask(name, 0, Request::DescribeTransaction(id.to_owned())),
+            "describe" => self.send_request(name, 0, Request::DescribeTransaction(id.to_owned())),
             "resolve" => {
                 let (topic, partition) =
                     words.iter().find_map(|word| word.split_once(':')).expect("a partition");
-                let open = ask::OpenTransaction {
+                let open = messages::OpenTransaction {
                     producer_id: ProducerId(number("producer", producer_id)),
                     producer_epoch: ProducerEpoch(short("epoch", producer_epoch)),
                     topic: topic.into(),
                     partition: partition.parse().expect("a partition"),
                 };
-                self.ask(name, 0, Request::Resolve([open].into()));
+                self.send_request(name, 0, Request::Resolve([open].into()));
             }
             "list" => {
                 let all = |key| get(key).into_iter().flat_map(|all| all.split('+'));
@@ -329,7 +331,7 @@ impl Host {
                     duration_filter: number("age", -1),
                     transactional_id_pattern: None,
                 };
-                self.ask(name, 2, Request::ListTransactions(request));
+                self.send_request(name, 2, Request::ListTransactions(request));
             }
             _ => panic!("no verb: {verb}"),
         }

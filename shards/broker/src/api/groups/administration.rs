@@ -25,7 +25,7 @@ use super::sliced::{self, Collector, Decode};
 use super::{Part, REPEATS_COUNT_MAX, allows, allows_topic, ask_all_led, repeats_count};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
-use crate::coordinators::{self, has_consumer_protocol, refusal};
+use crate::coordinators::{self, group_errors, has_consumer_protocol};
 use crate::messages::coordinator::DecodedGroups;
 use crate::node::Node;
 
@@ -62,7 +62,8 @@ pub(super) fn describe_each(
 /// The response for a group on which the client is not authorized for that operation.
 fn denial(cx: &Cx<'_>, operation: AclOperation, request: &Request) -> Option<Response> {
     let is_allowed = allows(cx, operation, request.group()?);
-    (!is_allowed).then(|| refusal::to_request(request, cx.head.version, ErrorCode::GroupAuthorizationFailed))
+    (!is_allowed)
+        .then(|| group_errors::to_request(request, cx.head.version, ErrorCode::GroupAuthorizationFailed))
 }
 
 #[derive(Default)]
@@ -119,7 +120,7 @@ pub(super) struct ModernDescribe<G> {
 impl<G: Described> Collector for ModernDescribe<G> {
     fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part> {
         if !G::is_enabled(cx.node) {
-            return Some(Part::Told(refusal::to_request(
+            return Some(Part::Told(group_errors::to_request(
                 &request,
                 cx.head.version,
                 ErrorCode::UnsupportedVersion,

@@ -26,7 +26,7 @@ use protocol::wire::Reader;
 use super::{Part, allows, ask_all};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
-use crate::coordinators::{has_consumer_protocol, refusal};
+use crate::coordinators::{group_errors, has_consumer_protocol};
 
 /// Starts a JoinGroup.
 pub fn join(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -86,7 +86,7 @@ pub fn consumer_heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Has the group's coordinator answer, if the client may read the group.
 fn pass_on(cx: &mut Cx<'_>, request: Request) -> Outcome {
     let may_read = request.group().is_some_and(|group| allows(cx, AclOperation::Read, group));
-    let refuse = || refusal::to_request(&request, cx.head.version, ErrorCode::GroupAuthorizationFailed);
+    let refuse = || group_errors::to_request(&request, cx.head.version, ErrorCode::GroupAuthorizationFailed);
     let part = if may_read { Part::Ask(request) } else { Part::Told(refuse()) };
     ask_all(cx, vec![part], finish)
 }

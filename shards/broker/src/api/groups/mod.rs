@@ -17,14 +17,14 @@ pub mod streams;
 use std::hash::Hash;
 use std::net::IpAddr;
 
-use coordinator::ask::Client;
+use coordinator::messages::Client;
 use coordinator::{Request, Response};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::{ErrorCode, Set, Uuid};
 
 use super::{Cx, Outcome};
 use crate::api::gather::{Finish, Gather};
-use crate::coordinators::{self, refusal};
+use crate::coordinators::{self, group_errors};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::ShardResponse;
 use crate::node::moves;
@@ -83,7 +83,7 @@ fn route(cx: &mut Cx<'_>, row: u32, part: Part) -> Option<Response> {
         Part::Ask(request) => request,
     };
     let Some(key) = coordinators::of_request(cx.node, &request) else {
-        return Some(refusal::without_coordinator(
+        return Some(group_errors::without_coordinator(
             cx.node,
             &request,
             cx.head.version,

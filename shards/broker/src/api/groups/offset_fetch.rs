@@ -22,7 +22,7 @@ use protocol::{ErrorCode, Uuid};
 use super::sliced::{self, Collector};
 use super::{Part, REPEATS_COUNT_MAX, allows, numbering, repeated_partitions_count, repeats_count};
 use crate::api::{Cx, Outcome};
-use crate::coordinators::refusal::{self, unfetched};
+use crate::coordinators::group_errors::{self, unfetched};
 use crate::messages::coordinator::DecodedGroups;
 
 /// How many partitions a request may name again. Each is told with up to `offset.metadata.max.bytes`.
@@ -90,7 +90,9 @@ impl Collector for Fetch {
         self.rejected.push_back(rejected);
         Some(match is_allowed {
             true => Part::Ask(request),
-            false => Part::Told(refusal::to_request(&request, version, ErrorCode::GroupAuthorizationFailed)),
+            false => {
+                Part::Told(group_errors::to_request(&request, version, ErrorCode::GroupAuthorizationFailed))
+            }
         })
     }
 

@@ -21,7 +21,7 @@ use protocol::{ErrorCode, Map, Uuid};
 use super::{Part, allows, ask_all};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
-use crate::coordinators::refusal::uncommitted;
+use crate::coordinators::group_errors::uncommitted;
 
 /// Starts an OffsetCommit.
 pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {

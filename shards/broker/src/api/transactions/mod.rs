@@ -9,7 +9,7 @@ pub mod ending;
 pub mod offsets;
 pub mod partitions;
 
-use coordinator::ask::Client;
+use coordinator::messages::Client;
 use coordinator::transactions::{Request, Response};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::{ApiKey, ErrorCode, Uuid};

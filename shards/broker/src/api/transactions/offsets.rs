@@ -21,7 +21,7 @@ use crate::api::gather::Gather;
 use crate::api::groups::offsets::merge;
 use crate::api::groups::{Part, ask_all};
 use crate::api::{Cx, Outcome};
-use crate::coordinators::refusal;
+use crate::coordinators::group_errors;
 
 /// Starts a request.
 pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -40,7 +40,7 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         ErrorCode::None
     };
     if !denied.is_none() {
-        let refusal = refusal::to_request(&Request::CommitInTransaction(request), version, denied);
+        let refusal = group_errors::to_request(&Request::CommitInTransaction(request), version, denied);
         return ask_all(cx, vec![Part::Told(refusal)], committed);
     }
     let mut refused = Vec::new();

@@ -14,12 +14,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use coordinator::ask::{Client, Fate, OpenTransaction};
+use coordinator::messages::{Client, OpenTransaction, Resolution};
 use coordinator::transactions::{Request, Response};
 use protocol::{ErrorCode, Mono, PartitionIndex, ProducerEpoch};
 
 use super::{PendingMarker, RETRY_MS, is_over};
-use crate::coordinators::{Coordinators, TRANSACTION_TOPIC, guest, remote, send_request};
+use crate::coordinators::{Coordinators, TRANSACTION_TOPIC, internal_requester, remote, send_request};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::partition::ShardResponse;
@@ -43,7 +43,7 @@ struct Round {
     /// Coordinators that have not answered.
     waiting: BTreeSet<u32>,
     /// Those of them that are to be asked again.
-    again: BTreeSet<u32>,
+    retry: BTreeSet<u32>,
     /// Another broker has some of the coordinators.
     is_partial: bool,
     /// Until when such a round waits for a coordinator that is being read.
@@ -89,25 +89,25 @@ impl Coordinators {
         let round = Round {
             open: open.into(),
             doubts: doubts.into_iter().map(Some).collect(),
-            again: waiting.clone(),
+            retry: waiting.clone(),
             deadline: turn.now.mono.after_ms(PARTIAL_MS),
             is_partial: waiting.len() < count as usize,
             waiting,
         };
         self.in_doubt.rounds.insert(turn.node.token(Issuer::InDoubt), round);
-        self.go_on_in_doubt(turn);
+        self.advance_in_doubt(turn);
     }
 
     /// Asks whoever is to be asked, and sends the markers that are due.
-    pub(in crate::coordinators) fn go_on_in_doubt(&mut self, turn: &mut Turn<'_>) {
+    pub(in crate::coordinators) fn advance_in_doubt(&mut self, turn: &mut Turn<'_>) {
         if let Some(topic) = turn.node.topic_named(TRANSACTION_TOPIC).map(|topic| topic.id) {
             for (token, round) in &mut self.in_doubt.rounds {
-                for partition in std::mem::take(&mut round.again) {
+                for partition in std::mem::take(&mut round.retry) {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition as i32) };
                     let request = Request::Resolve(Arc::clone(&round.open));
                     send_request(
                         turn.node,
-                        guest(self.core, *token, partition),
+                        internal_requester(self.core, *token, partition),
                         key,
                         Client::default(),
                         request,
@@ -116,8 +116,8 @@ impl Coordinators {
             }
         }
         let (now, mut left) = (turn.now.mono, SLICE_COUNT);
-        let is_due = |_: &Token, (_, again): &mut (Doubt, Option<Mono>)| {
-            let is_due = left > 0 && again.is_some_and(|at| at <= now);
+        let is_due = |_: &Token, (_, retry): &mut (Doubt, Option<Mono>)| {
+            let is_due = left > 0 && retry.is_some_and(|at| at <= now);
             left -= usize::from(is_due);
             is_due
         };
@@ -137,24 +137,24 @@ impl Coordinators {
         response: ShardResponse,
     ) {
         if let Some(code) = super::result(&response) {
-            self.ended_in_doubt(turn, token, code);
+            self.on_in_doubt_marker(turn, token, code);
         } else if let ShardResponse::Transaction(response) = response
-            && let Response::Resolve(fates) = *response
+            && let Response::Resolve(resolutions) = *response
         {
-            self.resolved(turn, (token, row), fates);
+            self.on_resolved(turn, (token, row), resolutions);
         }
     }
 
     /// A coordinator says what it knows of the transactions of a round. What is known is decided at once: another coordinator may never come.
-    fn resolved(
+    fn on_resolved(
         &mut self,
         turn: &mut Turn<'_>,
         (token, row): (Token, u32),
-        fates: Result<Vec<Option<Fate>>, ErrorCode>,
+        resolutions: Result<Vec<Option<Resolution>>, ErrorCode>,
     ) {
         let Some(round) = self.in_doubt.rounds.get_mut(&token) else { return };
-        let fates = match fates {
-            Ok(fates) => fates,
+        let resolutions = match resolutions {
+            Ok(resolutions) => resolutions,
             Err(_)
                 if is_elsewhere(turn.node, row) || (round.is_partial && round.deadline <= turn.now.mono) =>
             {
@@ -162,38 +162,38 @@ impl Coordinators {
                 Vec::new()
             }
             Err(_) => {
-                round.again.insert(row);
+                round.retry.insert(row);
                 return turn.node.timers.insert(turn.now.mono.after_ms(RETRY_MS), Timer::RetryVerification);
             }
         };
         round.waiting.remove(&row);
         let mut decided = Vec::new();
-        for (doubt, fate) in round.doubts.iter_mut().zip(fates) {
-            decided.extend(fate.and_then(|fate| Some((doubt.take()?, fate))));
+        for (doubt, resolution) in round.doubts.iter_mut().zip(resolutions) {
+            decided.extend(resolution.and_then(|resolution| Some((doubt.take()?, resolution))));
         }
         if round.waiting.is_empty()
             && let Some(round) = self.in_doubt.rounds.remove(&token)
         {
-            let fate = if round.is_partial { Fate::Open } else { Fate::Aborted };
-            decided.extend(round.doubts.into_iter().flatten().map(|doubt| (doubt, fate)));
+            let resolution = if round.is_partial { Resolution::Open } else { Resolution::Aborted };
+            decided.extend(round.doubts.into_iter().flatten().map(|doubt| (doubt, resolution)));
         }
-        for ((key, mut pending), fate) in decided {
-            match fate {
-                Fate::Open => {
+        for ((key, mut pending), resolution) in decided {
+            match resolution {
+                Resolution::Open => {
                     turn.partitions.trust(key, pending.marker.producer_id);
                     continue;
                 }
-                Fate::Committed => pending.marker.is_committed = true,
-                Fate::Fenced => {
+                Resolution::Committed => pending.marker.is_committed = true,
+                Resolution::Fenced => {
                     let epoch = &mut pending.marker.producer_epoch;
                     *epoch = ProducerEpoch(epoch.0.saturating_add(1));
                 }
-                Fate::Aborted => {}
+                Resolution::Aborted => {}
             }
             let token = turn.node.token(Issuer::InDoubt);
             self.in_doubt.ending.insert(token, ((key, pending), Some(turn.now.mono)));
         }
-        self.go_on_in_doubt(turn);
+        self.advance_in_doubt(turn);
     }
 
     fn end_in_doubt(&mut self, turn: &mut Turn<'_>, doubt: Doubt) {
@@ -202,16 +202,16 @@ impl Coordinators {
             return;
         }
         let token = turn.node.token(Issuer::InDoubt);
-        pending.send_local(turn.node, guest(self.core, token, 0), *key);
+        pending.send_local(turn.node, internal_requester(self.core, token, 0), *key);
         self.in_doubt.ending.insert(token, (doubt, None));
     }
 
     /// A partition says what became of a marker.
-    fn ended_in_doubt(&mut self, turn: &mut Turn<'_>, token: Token, code: ErrorCode) {
-        let Some(((key, pending), again)) = self.in_doubt.ending.get_mut(&token) else { return };
+    fn on_in_doubt_marker(&mut self, turn: &mut Turn<'_>, token: Token, code: ErrorCode) {
+        let Some(((key, pending), retry)) = self.in_doubt.ending.get_mut(&token) else { return };
         if !is_over(code) {
             let at = turn.now.mono.after_ms(RETRY_MS);
-            *again = Some(at);
+            *retry = Some(at);
             turn.node.timers.insert(at, Timer::RetryVerification);
             return;
         }

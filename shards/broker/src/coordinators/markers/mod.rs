@@ -9,7 +9,7 @@ pub(super) mod queue;
 
 use std::sync::Arc;
 
-use coordinator::ask::{Client, Marker, Owed};
+use coordinator::messages::{Client, Marker};
 use coordinator::{Request, Response};
 use protocol::{ErrorCode, LeaderEpoch};
 
@@ -32,14 +32,18 @@ pub struct PendingMarker {
 
 impl PendingMarker {
     /// For a coordinator whose partition leads in `epoch`.
-    pub(super) fn new(owed: Owed, epoch: LeaderEpoch) -> Self {
-        Self { topic: owed.topic.into(), partition: owed.partition, marker: owed.decision.marker(epoch) }
+    pub(super) fn new(pending: coordinator::messages::PendingMarker, epoch: LeaderEpoch) -> Self {
+        Self {
+            topic: pending.topic.into(),
+            partition: pending.partition,
+            marker: pending.decision.marker(epoch),
+        }
     }
 
     /// Sends it to its partition on this broker.
     fn send_local(&self, node: &mut Node, requester: Requester, key: PartitionKey) {
         if &*self.topic == TOPIC {
-            return send_request(node, requester, key, Client::default(), Request::Mark(self.marker));
+            return send_request(node, requester, key, Client::default(), Request::WriteMarker(self.marker));
         }
         let request = PartitionRequest::WriteMarker { marker: self.marker };
         node.send(node.identity.owner(key), Mesh::PartitionRequest { requester, key, request });
@@ -51,7 +55,7 @@ impl PendingMarker {
 pub fn result(response: &ShardResponse) -> Option<ErrorCode> {
     match response {
         ShardResponse::WriteMarker(code) => Some(*code),
-        ShardResponse::Coordinator(response) if let Response::Mark(code) = **response => Some(code),
+        ShardResponse::Coordinator(response) if let Response::WriteMarker(code) = **response => Some(code),
         _ => None,
     }
 }

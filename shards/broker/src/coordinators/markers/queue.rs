@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, PartitionIndex};
 
 use super::{PendingMarker, RETRY_MS, is_over};
-use crate::coordinators::guest;
+use crate::coordinators::internal_requester;
 use crate::coordinators::remote::{self, Remote};
 use crate::messages::ids::{PartitionKey, Token};
 use crate::node::Node;
@@ -58,7 +58,7 @@ impl MarkerQueue {
                 return self.pending.remove(&row).map(|(number, _)| number);
             };
             let key = PartitionKey { topic: topic.id, partition: PartitionIndex(pending.partition) };
-            let requester = guest(node.core, token, row);
+            let requester = internal_requester(node.core, token, row);
             pending.marker.coordinator_epoch = epoch.0;
             match remote::leader_elsewhere(node, key) {
                 Some(broker) => remote.push_marker(node, requester, broker, pending.clone()),

@@ -14,13 +14,13 @@ mod wire;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use coordinator::ask::Client;
 use coordinator::log::LogEvent;
+use coordinator::messages::Client;
 use coordinator::share_state::{BATCHES_COUNT_MAX, Operation, PartitionState, Request, Response};
 use metadata::config::keys::NO_OP_PERSISTERS;
 use protocol::{BrokerId, ErrorCode, Map, Mono, PartitionIndex, Set};
 
-use super::{guest, remote, send_request, share_state_of};
+use super::{internal_requester, remote, send_request, share_state_of};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{Issuer, Requester, Token};
 use crate::messages::log::Level;
@@ -114,7 +114,7 @@ impl Persister {
             });
             return queue.push_back(number);
         }
-        let requester = guest(node.core, Token::new(Issuer::Persister, 0), number);
+        let requester = internal_requester(node.core, Token::new(Issuer::Persister, 0), number);
         send_request(node, requester, key, Client::default(), request.clone());
     }
 

@@ -26,9 +26,9 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
         assignment.owners.keys().map(|id| Topic { id: *id, subscribers: Vec::new() }).collect();
     for (index, member) in spec.members.iter().enumerate() {
         for topic in &*member.topics {
-            let place =
+            let position =
                 topics.binary_search_by_key(topic, |topic| topic.id).expect("every wanted topic has owners");
-            topics[place].subscribers.push(index);
+            topics[position].subscribers.push(index);
         }
     }
     topics.sort_by(|a, b| {
@@ -39,7 +39,7 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     });
 
     for topic in &topics {
-        assignment.give_out(topic);
+        assignment.assign_unowned(topic);
     }
     topics.retain(|topic| topic.subscribers.len() > 1);
     assignment.balance(&topics);
@@ -79,7 +79,7 @@ impl Assignment {
     }
 
     /// Gives the free partitions of a topic to those of its subscribers who have the least.
-    fn give_out(&mut self, topic: &Topic) {
+    fn assign_unowned(&mut self, topic: &Topic) {
         let owners = &self.owners[&topic.id];
         let free: Vec<i32> =
             (0..).zip(owners).filter(|(_, owner)| owner.is_none()).map(|(index, _)| index).collect();
@@ -88,7 +88,7 @@ impl Assignment {
         }
         let mut ranks = Ranks::new(&topic.subscribers, &self.loads);
         for partition in free {
-            let to = ranks.next_poorest(&self.loads);
+            let to = ranks.next_lightest(&self.loads);
             self.move_to(topic.id, partition, to);
         }
     }
@@ -115,17 +115,17 @@ impl Assignment {
             return false;
         }
         // What each subscriber can give: the highest partition first.
-        let mut gifts: Vec<Vec<i32>> = vec![Vec::new(); self.loads.len()];
+        let mut movable: Vec<Vec<i32>> = vec![Vec::new(); self.loads.len()];
         for (partition, owner) in (0..).zip(&self.owners[&topic.id]) {
-            gifts[owner.expect("every partition was given out")].push(partition);
+            movable[owner.expect("every partition was given out")].push(partition);
         }
         let mut has_moved = false;
         while !ranks.is_even() {
-            let Some(from) = ranks.next_richest(&self.loads, |member| !gifts[member].is_empty()) else {
+            let Some(from) = ranks.next_heaviest(&self.loads, |member| !movable[member].is_empty()) else {
                 break;
             };
-            let partition = gifts[from].pop().expect("only who has something to give was asked for");
-            let to = ranks.next_poorest(&self.loads);
+            let partition = movable[from].pop().expect("only who has something to give was asked for");
+            let to = ranks.next_lightest(&self.loads);
             if ranks.is_even() {
                 break;
             }
@@ -146,15 +146,15 @@ impl Assignment {
 /// ```
 struct Ranks {
     members: Vec<usize>,
-    poorest_end: usize,
+    lightest_end: usize,
     /// As many partitions each of the poorest has had when this round over them began.
-    poorest_load: isize,
-    next_poorest: usize,
-    richest_start: usize,
-    richest_end: usize,
-    richest_load: isize,
+    lightest_load: isize,
+    next_lightest: usize,
+    heaviest_start: usize,
+    heaviest_end: usize,
+    heaviest_load: isize,
     /// One above the next of the richest who gives.
-    next_richest: usize,
+    next_heaviest: usize,
 }
 
 impl Ranks {
@@ -162,17 +162,17 @@ impl Ranks {
         let mut members = subscribers.to_vec();
         members.sort_by_key(|&member| (loads[member], member));
         let count = members.len();
-        let poorest = loads[members[0]] as isize;
-        let richest = loads[members[count - 1]] as isize;
+        let lightest = loads[members[0]] as isize;
+        let heaviest = loads[members[count - 1]] as isize;
         Self {
             members,
-            poorest_end: 0,
-            poorest_load: poorest - 1,
-            next_poorest: 0,
-            richest_start: count,
-            richest_end: count,
-            richest_load: richest + 1,
-            next_richest: count,
+            lightest_end: 0,
+            lightest_load: lightest - 1,
+            next_lightest: 0,
+            heaviest_start: count,
+            heaviest_end: count,
+            heaviest_load: heaviest + 1,
+            next_heaviest: count,
         }
     }
 
@@ -183,47 +183,50 @@ impl Ranks {
 
     /// Whether a move from the one group to the other would gain nothing.
     fn is_even(&self) -> bool {
-        self.richest_load - self.poorest_load <= 1
+        self.heaviest_load - self.lightest_load <= 1
     }
 
     /// Who is to get the next partition.
-    fn next_poorest(&mut self, loads: &[usize]) -> usize {
-        if self.next_poorest >= self.poorest_end {
-            self.poorest_load += 1;
-            while self.members.get(self.poorest_end).is_some_and(|&m| loads[m] as isize == self.poorest_load)
+    fn next_lightest(&mut self, loads: &[usize]) -> usize {
+        if self.next_lightest >= self.lightest_end {
+            self.lightest_load += 1;
+            while self
+                .members
+                .get(self.lightest_end)
+                .is_some_and(|&m| loads[m] as isize == self.lightest_load)
             {
-                self.poorest_end += 1;
+                self.lightest_end += 1;
             }
-            self.next_poorest = 0;
+            self.next_lightest = 0;
         }
-        self.next_poorest += 1;
-        self.members[self.next_poorest - 1]
+        self.next_lightest += 1;
+        self.members[self.next_lightest - 1]
     }
 
     /// Who is to give the next partition, of those who can.
-    fn next_richest(&mut self, loads: &[usize], can_give: impl Fn(usize) -> bool) -> Option<usize> {
+    fn next_heaviest(&mut self, loads: &[usize], can_give: impl Fn(usize) -> bool) -> Option<usize> {
         loop {
-            if self.next_richest <= self.richest_start {
-                self.richest_load = if self.richest_end <= self.richest_start && self.richest_start > 0 {
+            if self.next_heaviest <= self.heaviest_start {
+                self.heaviest_load = if self.heaviest_end <= self.heaviest_start && self.heaviest_start > 0 {
                     // Nobody of the group could give: it begins anew with the next below.
-                    loads[self.members[self.richest_start - 1]] as isize
+                    loads[self.members[self.heaviest_start - 1]] as isize
                 } else {
-                    self.richest_load - 1
+                    self.heaviest_load - 1
                 };
-                while self.richest_start > 0
-                    && loads[self.members[self.richest_start - 1]] as isize == self.richest_load
+                while self.heaviest_start > 0
+                    && loads[self.members[self.heaviest_start - 1]] as isize == self.heaviest_load
                 {
-                    self.richest_start -= 1;
+                    self.heaviest_start -= 1;
                 }
-                self.next_richest = self.richest_end;
+                self.next_heaviest = self.heaviest_end;
             }
-            self.next_richest = self.next_richest.checked_sub(1)?;
-            let member = self.members[self.next_richest];
+            self.next_heaviest = self.next_heaviest.checked_sub(1)?;
+            let member = self.members[self.next_heaviest];
             if can_give(member) {
                 return Some(member);
             }
-            self.richest_end -= 1;
-            self.members.swap(self.next_richest, self.richest_end);
+            self.heaviest_end -= 1;
+            self.members.swap(self.next_heaviest, self.heaviest_end);
         }
     }
 }

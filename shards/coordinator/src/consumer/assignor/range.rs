@@ -27,7 +27,7 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
         rest.subscribers += 1;
     }
     let mut order: Vec<usize> = (0..spec.members.len()).collect();
-    order.sort_by(|&a, &b| place(&spec.members[a]).cmp(&place(&spec.members[b])));
+    order.sort_by(|&a, &b| position(&spec.members[a]).cmp(&position(&spec.members[b])));
     let mut targets = vec![Arc::default(); spec.members.len()];
     for index in order {
         let mut target = Partitions::new();
@@ -47,7 +47,7 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
 }
 
 /// Static members by instance id, then the others by member id.
-fn place(member: &Subscriber) -> (bool, &str) {
+fn position(member: &Subscriber) -> (bool, &str) {
     match &member.instance_id {
         Some(instance) => (false, instance),
         None => (true, &member.id),

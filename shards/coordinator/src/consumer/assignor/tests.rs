@@ -32,9 +32,9 @@ fn show(targets: &[Arc<Partitions>]) -> String {
     let mut text = String::new();
     for (index, target) in targets.iter().enumerate() {
         text.push_str(if index > 0 { " | " } else { "" });
-        for (place, (topic, partitions)) in target.iter().enumerate() {
+        for (position, (topic, partitions)) in target.iter().enumerate() {
             let partitions: Vec<_> = partitions.iter().map(i32::to_string).collect();
-            let space = if place > 0 { " " } else { "" };
+            let space = if position > 0 { " " } else { "" };
             write!(text, "{space}{}:{}", u128::from_be_bytes(topic.0), partitions.join(","))
                 .expect("it is a string");
         }

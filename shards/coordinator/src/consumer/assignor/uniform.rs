@@ -20,32 +20,32 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     let least = total / count.max(1);
     // How many members may still have one more than the others.
     let mut larger = total % count.max(1);
-    let mut rooms = Vec::with_capacity(count);
+    let mut capacities = Vec::with_capacity(count);
     for (index, target) in targets.iter_mut().enumerate() {
         let mut is_larger = larger > 0;
-        let mut room = least + usize::from(is_larger);
-        let mut given_up = Vec::new();
+        let mut capacity = least + usize::from(is_larger);
+        let mut released = Vec::new();
         for (topic, partitions) in &**target {
-            let stays = partitions.len().min(room);
-            room -= stays;
-            given_up.extend(partitions.iter().skip(stays).map(|partition| (*topic, *partition)));
+            let stays = partitions.len().min(capacity);
+            capacity -= stays;
+            released.extend(partitions.iter().skip(stays).map(|partition| (*topic, *partition)));
         }
-        for (topic, partition) in &given_up {
+        for (topic, partition) in &released {
             take(Arc::make_mut(target), *topic, *partition);
         }
-        free.append(&mut given_up);
-        if is_larger && room > 0 && count - index > larger {
+        free.append(&mut released);
+        if is_larger && capacity > 0 && count - index > larger {
             // It does not need the one more, and enough members follow who may.
             is_larger = false;
-            room -= 1;
+            capacity -= 1;
         }
         larger -= usize::from(is_larger);
-        rooms.push(room);
+        capacities.push(capacity);
     }
 
     let mut free = free.into_iter();
-    for (target, room) in targets.iter_mut().zip(rooms) {
-        for (topic, partition) in free.by_ref().take(room) {
+    for (target, capacity) in targets.iter_mut().zip(capacities) {
+        for (topic, partition) in free.by_ref().take(capacity) {
             Arc::make_mut(target).entry(topic).or_default().insert(partition);
         }
     }

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use protocol::group::offset_commit::OffsetCommitValue;
 use protocol::{Mono, Timestamp, Uuid};
 
-use crate::ask::Output;
 use crate::groups::{Group, Groups, World};
+use crate::messages::Output;
 use crate::offsets::Retention;
 use crate::topics::Topic;
 use crate::{events, share};
@@ -21,7 +21,7 @@ const GROUP_AS_OFFSETS_COUNT: usize = 20;
 
 /// The walks that are to be made.
 #[derive(Default, Debug)]
-pub struct Upkeep {
+pub struct Maintenance {
     walks: VecDeque<Walk>,
     /// When offsets are looked through next; never, before the groups are loaded.
     expiry: Option<Mono>,
@@ -29,13 +29,13 @@ pub struct Upkeep {
 
 #[derive(Debug)]
 struct Walk {
-    what: What,
+    kind: WalkKind,
     /// The last group that it has been to.
     last: Option<Arc<str>>,
 }
 
 #[derive(Debug)]
-enum What {
+enum WalkKind {
     /// Groups have come out of the log: members are waited for.
     Wake,
     /// Offsets that nobody needs any more go, and groups with nothing left.
@@ -46,7 +46,7 @@ enum What {
 
 type DeletedTopics = BTreeMap<String, Vec<(Uuid, Timestamp)>>;
 
-impl Upkeep {
+impl Maintenance {
     /// When there is something to do: at once, while a walk is under way.
     #[must_use]
     pub fn deadline(&self) -> Mono {
@@ -56,44 +56,44 @@ impl Upkeep {
     /// Whether an offset belongs to a deleted topic whose offsets are still being removed.
     #[must_use]
     pub fn is_being_deleted(&self, world: &World<'_>, topic: &str, value: &OffsetCommitValue<'_>) -> bool {
-        self.walks.iter().any(|walk| match &walk.what {
-            What::Forget(deleted) => is_of_deleted_topic(world, deleted, topic, value),
-            What::Wake | What::Expire => false,
+        self.walks.iter().any(|walk| match &walk.kind {
+            WalkKind::Forget(deleted) => is_of_deleted_topic(world, deleted, topic, value),
+            WalkKind::Wake | WalkKind::Expire => false,
         })
     }
 }
 
 impl Groups {
     /// Begins with upkeep: the groups are loaded.
-    pub(crate) fn begin_upkeep(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
-        self.upkeep.expiry = Some(world.now.mono.after_ms(world.settings.offsets_check_interval_ms));
-        self.upkeep.walks.push_back(Walk { what: What::Wake, last: None });
-        self.keep_up(world, out);
+    pub(crate) fn start_maintenance(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
+        self.maintenance.expiry = Some(world.now.mono.after_ms(world.settings.offsets_check_interval_ms));
+        self.maintenance.walks.push_back(Walk { kind: WalkKind::Wake, last: None });
+        self.run_maintenance(world, out);
     }
 
     /// What was committed of these topics goes, the first slice of it at once.
     pub(crate) fn forget_topics(&mut self, world: &World<'_>, topics: &[Topic], out: &mut Vec<Output>) {
         // One walk that has not begun takes in all that comes.
-        if !matches!(self.upkeep.walks.back(), Some(Walk { what: What::Forget(_), last: None })) {
-            self.upkeep.walks.push_back(Walk { what: What::Forget(BTreeMap::new()), last: None });
+        if !matches!(self.maintenance.walks.back(), Some(Walk { kind: WalkKind::Forget(_), last: None })) {
+            self.maintenance.walks.push_back(Walk { kind: WalkKind::Forget(BTreeMap::new()), last: None });
         }
-        if let Some(Walk { what: What::Forget(deleted), .. }) = self.upkeep.walks.back_mut() {
+        if let Some(Walk { kind: WalkKind::Forget(deleted), .. }) = self.maintenance.walks.back_mut() {
             for topic in topics {
                 deleted.entry(topic.name.clone()).or_default().push((topic.id, world.now.wall));
             }
         }
-        self.keep_up(world, out);
+        self.run_maintenance(world, out);
     }
 
     /// Goes one slice further.
-    pub(crate) fn keep_up(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
-        if self.upkeep.expiry.is_some_and(|at| at <= world.now.mono) {
-            self.upkeep.expiry = Some(world.now.mono.after_ms(world.settings.offsets_check_interval_ms));
-            if !self.upkeep.walks.iter().any(|walk| matches!(walk.what, What::Expire)) {
-                self.upkeep.walks.push_back(Walk { what: What::Expire, last: None });
+    pub(crate) fn run_maintenance(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
+        if self.maintenance.expiry.is_some_and(|at| at <= world.now.mono) {
+            self.maintenance.expiry = Some(world.now.mono.after_ms(world.settings.offsets_check_interval_ms));
+            if !self.maintenance.walks.iter().any(|walk| matches!(walk.kind, WalkKind::Expire)) {
+                self.maintenance.walks.push_back(Walk { kind: WalkKind::Expire, last: None });
             }
         }
-        let Some(mut walk) = self.upkeep.walks.pop_front() else { return };
+        let Some(mut walk) = self.maintenance.walks.pop_front() else { return };
         let mut looked_at = 0;
         while looked_at < world.settings.slices.maintenance_offsets_count {
             let from = walk.last.take().map_or(Bound::Unbounded, Bound::Excluded);
@@ -102,15 +102,15 @@ impl Groups {
             let name = name.clone();
             looked_at += held.offsets.len() + GROUP_AS_OFFSETS_COUNT;
             self.wake(world, &name, out);
-            match &walk.what {
-                What::Wake => {}
-                What::Expire => self.expire(world, &name, out),
-                What::Forget(topics) => self.forget(world, &name, topics, out),
+            match &walk.kind {
+                WalkKind::Wake => {}
+                WalkKind::Expire => self.expire(world, &name, out),
+                WalkKind::Forget(topics) => self.forget(world, &name, topics, out),
             }
             self.rearm(&name);
             walk.last = Some(name);
         }
-        self.upkeep.walks.push_front(walk);
+        self.maintenance.walks.push_front(walk);
     }
 
     /// Takes away the offsets of a group whose time is over, and the group if nothing is left of it.
@@ -145,7 +145,7 @@ impl Groups {
             records.extend(held.tombstones(name));
             logged.push(events::group_expired(name));
         }
-        self.write_apart(records, out);
+        self.write_in_chunks(records, out);
         out.extend(logged.into_iter().map(Output::Log));
     }
 
@@ -159,7 +159,7 @@ impl Groups {
             .offsets
             .tombstones(name, |topic, value, _| is_of_deleted_topic(world, deleted, topic, value));
         let event = events::offsets_deleted(name, "topic deleted", &records);
-        self.write_apart(records, out);
+        self.write_in_chunks(records, out);
         out.extend(event.map(Output::Log));
     }
 }

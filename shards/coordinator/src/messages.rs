@@ -48,7 +48,7 @@ use crate::work::Work;
 
 /// Whom an answer is for. The host's own number; the coordinator only keeps it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
-pub struct Asker(pub u64);
+pub struct RequestId(pub u64);
 
 /// What the coordinator has to know of whoever asks.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -102,7 +102,7 @@ pub enum Request {
     /// TxnOffsetCommit: offsets that hold when their transaction is committed. The host has had the transaction verified.
     CommitInTransaction(TxnOffsetCommitRequest<'static>),
     /// A transaction has ended that has written to this partition: its marker is to be written, and its offsets hold or go. Of all groups.
-    Mark(Marker),
+    WriteMarker(Marker),
 }
 
 impl Request {
@@ -148,7 +148,7 @@ impl Request {
             Self::ShareDescribe(group)
             | Self::SharePartitions(group)
             | Self::StreamsDescribe { group, .. } => Some(group),
-            Self::List(_) | Self::Mark(_) => None,
+            Self::List(_) | Self::WriteMarker(_) => None,
         }
     }
 }
@@ -176,7 +176,7 @@ pub enum Response {
     StreamsHeartbeat(Box<HeartbeatResult>),
     StreamsDescribe(Box<streams_group_describe::DescribedGroup<'static>>),
     CommitInTransaction(TxnOffsetCommitResponse<'static>),
-    Mark(ErrorCode),
+    WriteMarker(ErrorCode),
 }
 
 /// A transaction as a partition has it that it has written to.
@@ -191,7 +191,7 @@ pub struct OpenTransaction {
 
 /// What a coordinator knows of such a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fate {
+pub enum Resolution {
     /// The partition will get its marker.
     Open,
     Committed,
@@ -220,7 +220,7 @@ pub enum Kind {
     #[default]
     Plain,
     /// Part of a transaction.
-    OfTransaction(ProducerId, ProducerEpoch),
+    Transactional(ProducerId, ProducerEpoch),
     /// The end of one. Such a write has no records of its own, and is a batch by itself.
     Marker(Marker),
 }
@@ -260,13 +260,13 @@ pub struct Write<R = Record> {
 #[derive(Clone, PartialEq, Debug)]
 pub enum Output<R = Record, A = Response> {
     Write(Write<R>),
-    Answer(Asker, A),
+    Response(RequestId, A),
     /// To be run beside the core; [`Groups::computed`](crate::groups::Groups::computed) takes what comes of it.
     Compute(Box<Work>),
     /// A partition is owed the end of a transaction. Leaves as an answer does, when all that came out before it is committed. The host
     /// tries until the marker is committed there, or the topic is gone, and says so by
-    /// [`Transactions::marked`](crate::transactions::Transactions::marked).
-    Mark(Owed),
+    /// [`Transactions::on_marker_written`](crate::transactions::Transactions::marked).
+    WriteMarker(PendingMarker),
     /// A request to the share coordinator, with the sender's own number for it. Leaves as a marker does. The host delivers one
     /// response, unless the coordinator is unloaded first.
     ShareState(u64, crate::share_state::Request),
@@ -278,7 +278,7 @@ pub enum Output<R = Record, A = Response> {
 
 /// A marker that a partition is owed.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Owed {
+pub struct PendingMarker {
     /// The coordinator's own number for it.
     pub number: u64,
     pub topic: String,

@@ -5,7 +5,7 @@ use expect_test::expect;
 use crate::script::check;
 
 #[test]
-fn a_transaction_that_takes_too_long_is_aborted() {
+fn transaction_is_aborted_after_its_timeout() {
     check(
         "a init x timeout=15000
          a add x t:0
@@ -41,7 +41,7 @@ fn a_transaction_that_takes_too_long_is_aborted() {
 }
 
 #[test]
-fn producers_of_the_first_version_are_fenced_by_a_timeout() {
+fn timeout_fences_a_producer_before_transaction_version_2() {
     check(
         "version 1
          a init x v=4 timeout=1000
@@ -72,7 +72,7 @@ fn producers_of_the_first_version_are_fenced_by_a_timeout() {
 
 /// KIP-939. As with Kafka 4.4 nothing is kept from a new producer.
 #[test]
-fn who_commits_in_two_phases_has_all_the_time() {
+fn two_phase_commit_transaction_never_times_out() {
     let mut host = crate::script::Host::new();
     host.settings.is_two_phase_on = true;
     host.run("a init x 2pc v=6 timeout=1");
@@ -97,7 +97,7 @@ fn who_commits_in_two_phases_has_all_the_time() {
 }
 
 #[test]
-fn ids_that_nobody_uses_are_forgotten() {
+fn unused_transactional_ids_expire() {
     check(
         "a init x
          b init y

@@ -20,7 +20,7 @@ use crate::node::Identity;
 
 /// A producer in a partition.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Place {
+pub struct ProducerPartition {
     /// Where it writes.
     pub partition: PartitionKey,
     /// Who writes.
@@ -29,14 +29,14 @@ pub struct Place {
 
 /// How long a transaction that is being ended is waited for before the next one of its producer is refused.
 #[derive(Clone, Copy, Debug)]
-pub struct Patience {
+pub struct VerificationTimeout {
     /// `add.partitions.to.txn.retry.backoff.ms`
     pub backoff_ms: i64,
     /// `add.partitions.to.txn.retry.backoff.max.ms`
     pub wait_ms_max: i64,
 }
 
-impl Patience {
+impl VerificationTimeout {
     /// As the settings have it.
     #[must_use]
     pub fn of(identity: &Identity) -> Self {
@@ -54,9 +54,9 @@ pub type Decided<T> = Vec<(T, ErrorCode)>;
 
 /// What a coordinator has said of the one partition that it was asked about.
 #[must_use]
-pub fn verdict(result: &AddPartitionsToTxnResult<'_>) -> ErrorCode {
-    let row = result.topic_results.iter().flat_map(|topic| &topic.results_by_partition).next();
-    let code = row.and_then(|row| ErrorCode::try_from(row.partition_error_code).ok());
+pub fn partition_error(result: &AddPartitionsToTxnResult<'_>) -> ErrorCode {
+    let entry = result.topic_results.iter().flat_map(|topic| &topic.results_by_partition).next();
+    let code = entry.and_then(|entry| ErrorCode::try_from(entry.partition_error_code).ok());
     code.unwrap_or(ErrorCode::UnknownServerError)
 }
 
@@ -67,190 +67,197 @@ struct Queue<T> {
     epoch: ProducerEpoch,
     /// The lowest sequence that has come. Until the transaction is open nothing is let in before it: it may have been refused, and come again.
     lowest: i32,
-    question: Question,
-    parts: VecDeque<(i32, T)>,
+    verification: Verification,
+    items: VecDeque<(i32, T)>,
 }
 
-enum Question {
+enum Verification {
     None,
-    UnderWay {
+    InFlight {
         token: Token,
         /// As it was put, and until when it is put again; none if it is put once.
-        again: Option<(Box<AddPartitionsToTxnTransaction<'static>>, Mono)>,
+        retry: Option<(Box<AddPartitionsToTxnTransaction<'static>>, Mono)>,
     },
     /// To be put again, until so long.
     Postponed(Box<AddPartitionsToTxnTransaction<'static>>, Mono),
 }
 
 /// See the module's comment. `T` is what waits.
-pub struct Admission<T> {
-    patience: Patience,
-    queues: BTreeMap<Place, Queue<T>>,
-    questions: Map<Token, Place>,
+pub struct TxnVerifier<T> {
+    timeout: VerificationTimeout,
+    queues: BTreeMap<ProducerPartition, Queue<T>>,
+    in_flight: Map<Token, ProducerPartition>,
     /// Questions to be put again, by rising times.
-    postponed: VecDeque<(Mono, Place)>,
+    postponed: VecDeque<(Mono, ProducerPartition)>,
     /// Places where nothing waited at some time, the oldest first.
-    idle: VecDeque<Place>,
+    idle: VecDeque<ProducerPartition>,
 }
 
-impl<T> Admission<T> {
+impl<T> TxnVerifier<T> {
     /// Nothing waits.
     #[must_use]
-    pub fn new(patience: Patience) -> Self {
+    pub fn new(timeout: VerificationTimeout) -> Self {
         Self {
-            patience,
+            timeout,
             queues: BTreeMap::new(),
-            questions: Map::default(),
+            in_flight: Map::default(),
             postponed: VecDeque::new(),
             idle: VecDeque::new(),
         }
     }
 
     /// A part comes whose transaction is not open in the partition. Its sequence is -1 where it has none. True if a question has to be put, which
-    /// [`Admission::ask`] is told; otherwise one is on its way.
-    pub fn enter(
+    /// [`TxnVerifier::on_request_sent`] is told; otherwise one is on its way.
+    pub fn enqueue(
         &mut self,
-        place: Place,
+        key: ProducerPartition,
         epoch: ProducerEpoch,
         sequence: i32,
-        part: T,
+        item: T,
         decided: &mut Decided<T>,
     ) -> bool {
-        let new = || Queue { epoch, lowest: sequence, question: Question::None, parts: VecDeque::new() };
-        let queue = self.queues.entry(place).or_insert_with(new);
+        let new =
+            || Queue { epoch, lowest: sequence, verification: Verification::None, items: VecDeque::new() };
+        let queue = self.queues.entry(key).or_insert_with(new);
         // An epoch that the coordinator has refused says nothing of others.
         if epoch < queue.epoch && !queue.is_idle() {
-            decided.push((part, ErrorCode::InvalidProducerEpoch));
+            decided.push((item, ErrorCode::InvalidProducerEpoch));
             return false;
         }
         if epoch != queue.epoch {
-            let Queue { question, parts, .. } = std::mem::replace(queue, new());
-            if let Question::UnderWay { token, .. } = question {
-                self.questions.remove(&token);
+            let Queue { verification, items, .. } = std::mem::replace(queue, new());
+            if let Verification::InFlight { token, .. } = verification {
+                self.in_flight.remove(&token);
             }
-            decided.extend(parts.into_iter().map(|(_, part)| (part, ErrorCode::InvalidProducerEpoch)));
+            decided.extend(items.into_iter().map(|(_, item)| (item, ErrorCode::InvalidProducerEpoch)));
         }
         queue.lowest = queue.lowest.min(sequence);
-        queue.parts.push_back((sequence, part));
-        matches!(queue.question, Question::None)
+        queue.items.push_back((sequence, item));
+        matches!(queue.verification, Verification::None)
     }
 
     /// The oldest part that waits at a place.
     #[must_use]
-    pub fn first(&self, place: Place) -> Option<&T> {
-        self.queues.get(&place)?.parts.front().map(|(_, part)| part)
+    pub fn first(&self, key: ProducerPartition) -> Option<&T> {
+        self.queues.get(&key)?.items.front().map(|(_, item)| item)
     }
 
     /// A question is put for all that waits at a place. One that adds the partition is put again while the transaction before is being ended.
-    pub fn ask(
+    pub fn on_request_sent(
         &mut self,
         now: Mono,
-        place: Place,
+        key: ProducerPartition,
         token: Token,
         transaction: &AddPartitionsToTxnTransaction<'static>,
     ) {
-        let Some(queue) = self.queues.get_mut(&place) else { return };
-        let patient_until = match queue.question {
-            Question::Postponed(_, until) => until,
-            _ => now.after_ms(self.patience.wait_ms_max),
+        let Some(queue) = self.queues.get_mut(&key) else { return };
+        let retry_until = match queue.verification {
+            Verification::Postponed(_, until) => until,
+            _ => now.after_ms(self.timeout.wait_ms_max),
         };
-        let again = (!transaction.verify_only).then(|| (Box::new(transaction.clone()), patient_until));
-        queue.question = Question::UnderWay { token, again };
-        self.questions.insert(token, place);
+        let retry = (!transaction.verify_only).then(|| (Box::new(transaction.clone()), retry_until));
+        queue.verification = Verification::InFlight { token, retry };
+        self.in_flight.insert(token, key);
     }
 
     /// The answer to a question: what it was about is let in or refused. Says which place that is and, where the question is to be put again
-    /// instead, when ([`Admission::due`]).
-    pub fn answered(
+    /// instead, when ([`TxnVerifier::due`]).
+    pub fn on_response(
         &mut self,
         now: Mono,
         token: Token,
         code: ErrorCode,
         decided: &mut Decided<T>,
-    ) -> Option<(Place, Option<Mono>)> {
-        let place = self.questions.remove(&token)?;
-        let queue = self.queues.get_mut(&place)?;
-        let question = std::mem::replace(&mut queue.question, Question::None);
+    ) -> Option<(ProducerPartition, Option<Mono>)> {
+        let key = self.in_flight.remove(&token)?;
+        let queue = self.queues.get_mut(&key)?;
+        let verification = std::mem::replace(&mut queue.verification, Verification::None);
         if code == ErrorCode::ConcurrentTransactions
-            && let Question::UnderWay { again: Some((transaction, until)), .. } = question
+            && let Verification::InFlight { retry: Some((transaction, until)), .. } = verification
             && now < until
         {
-            queue.question = Question::Postponed(transaction, until);
-            let at = now.after_ms(self.patience.backoff_ms);
-            self.postponed.push_back((at, place));
-            return Some((place, Some(at)));
+            queue.verification = Verification::Postponed(transaction, until);
+            let at = now.after_ms(self.timeout.backoff_ms);
+            self.postponed.push_back((at, key));
+            return Some((key, Some(at)));
         }
         let mut is_open = false;
-        for (sequence, part) in queue.parts.drain(..) {
+        for (sequence, item) in queue.items.drain(..) {
             let code = match code {
                 ErrorCode::None if !is_open && sequence > queue.lowest => ErrorCode::OutOfOrderSequenceNumber,
                 code => code,
             };
             is_open |= code == ErrorCode::None;
-            decided.push((part, code));
+            decided.push((item, code));
         }
-        self.idle.push_back(place);
+        self.idle.push_back(key);
         if self.idle.len() > IDLE_MAX
             && let Some(oldest) = self.idle.pop_front()
             && self.queues.get(&oldest).is_some_and(Queue::is_idle)
         {
             self.queues.remove(&oldest);
         }
-        Some((place, None))
+        Some((key, None))
     }
 
-    /// A question whose time has come to be put again: to be told to [`Admission::ask`] once more.
-    pub fn due(&mut self, now: Mono) -> Option<(Place, AddPartitionsToTxnTransaction<'static>)> {
-        while let Some((_, place)) = self.postponed.pop_front_if(|(at, _)| *at <= now) {
-            if let Some(Queue { question: Question::Postponed(transaction, _), .. }) = self.queues.get(&place)
+    /// A question whose time has come to be put again: to be told to [`TxnVerifier::on_request_sent`] once more.
+    pub fn due(&mut self, now: Mono) -> Option<(ProducerPartition, AddPartitionsToTxnTransaction<'static>)> {
+        while let Some((_, key)) = self.postponed.pop_front_if(|(at, _)| *at <= now) {
+            if let Some(Queue { verification: Verification::Postponed(transaction, _), .. }) =
+                self.queues.get(&key)
             {
-                return Some((place, (**transaction).clone()));
+                return Some((key, (**transaction).clone()));
             }
         }
         None
     }
 
     /// A part was written: the transaction is open, and nothing has to be remembered of the place but what waits there.
-    pub fn opened(&mut self, place: Place) {
-        if self.queues.get(&place).is_some_and(Queue::is_idle) {
-            self.queues.remove(&place);
+    pub fn on_opened(&mut self, key: ProducerPartition) {
+        if self.queues.get(&key).is_some_and(Queue::is_idle) {
+            self.queues.remove(&key);
         }
     }
 
     /// A marker is written: the transaction has ended in the partition, whatever its coordinator is about to answer.
-    pub fn marked(&mut self, place: Place, epoch: ProducerEpoch, decided: &mut Decided<T>) {
-        let is_of_the_next = |queue: &Queue<T>| match queue.question {
+    pub fn on_marker_written(
+        &mut self,
+        key: ProducerPartition,
+        epoch: ProducerEpoch,
+        decided: &mut Decided<T>,
+    ) {
+        let is_of_the_next = |queue: &Queue<T>| match queue.verification {
             // It has waited for this marker, and is asked about behind it.
-            Question::Postponed(..) => true,
+            Verification::Postponed(..) => true,
             // Who adds partitions has a new epoch for each transaction, and the marker of the one before bears it. Kafka's coordinators
             // let the producer go on before that marker is written.
-            Question::UnderWay { again: Some(_), .. } => epoch <= queue.epoch,
-            Question::UnderWay { again: None, .. } => epoch < queue.epoch,
-            Question::None => false,
+            Verification::InFlight { retry: Some(_), .. } => epoch <= queue.epoch,
+            Verification::InFlight { retry: None, .. } => epoch < queue.epoch,
+            Verification::None => false,
         };
-        if self.queues.get(&place).is_some_and(is_of_the_next) {
+        if self.queues.get(&key).is_some_and(is_of_the_next) {
             return;
         }
-        if let Some(queue) = self.queues.remove(&place) {
-            self.refuse(queue, ErrorCode::InvalidTxnState, decided);
+        if let Some(queue) = self.queues.remove(&key) {
+            self.reject(queue, ErrorCode::InvalidTxnState, decided);
         }
     }
 
     /// A partition is not led here any more, or by another leader epoch: what waits for it is refused.
-    pub fn left(&mut self, partition: PartitionKey, code: ErrorCode, decided: &mut Decided<T>) {
-        let from = |producer| Place { partition, producer: ProducerId(producer) };
-        while let Some((&place, _)) = self.queues.range(from(i64::MIN)..=from(i64::MAX)).next() {
-            if let Some(queue) = self.queues.remove(&place) {
-                self.refuse(queue, code, decided);
+    pub fn on_resigned(&mut self, partition: PartitionKey, code: ErrorCode, decided: &mut Decided<T>) {
+        let from = |producer| ProducerPartition { partition, producer: ProducerId(producer) };
+        while let Some((&key, _)) = self.queues.range(from(i64::MIN)..=from(i64::MAX)).next() {
+            if let Some(queue) = self.queues.remove(&key) {
+                self.reject(queue, code, decided);
             }
         }
     }
 
-    fn refuse(&mut self, queue: Queue<T>, code: ErrorCode, decided: &mut Decided<T>) {
-        if let Question::UnderWay { token, .. } = queue.question {
-            self.questions.remove(&token);
+    fn reject(&mut self, queue: Queue<T>, code: ErrorCode, decided: &mut Decided<T>) {
+        if let Verification::InFlight { token, .. } = queue.verification {
+            self.in_flight.remove(&token);
         }
-        decided.extend(queue.parts.into_iter().map(|(_, part)| (part, code)));
+        decided.extend(queue.items.into_iter().map(|(_, item)| (item, code)));
     }
 
     /// Whether nothing is remembered.
@@ -261,26 +268,26 @@ impl<T> Admission<T> {
 
     /// Panics where something does not hold that must between two turns.
     pub fn check(&self) {
-        for (place, queue) in &self.queues {
-            let is_asked = !matches!(queue.question, Question::None);
-            assert!(is_asked || queue.parts.is_empty(), "{place:?}: parts wait for nothing");
+        for (key, queue) in &self.queues {
+            let is_verifying = !matches!(queue.verification, Verification::None);
+            assert!(is_verifying || queue.items.is_empty(), "{key:?}: parts wait for nothing");
         }
-        for (token, place) in &self.questions {
-            let queue = self.queues.get(place);
-            assert!(queue.is_some_and(|queue| queue.question.is(*token)), "{place:?}: asked for nobody");
+        for (token, key) in &self.in_flight {
+            let queue = self.queues.get(key);
+            assert!(queue.is_some_and(|queue| queue.verification.is(*token)), "{key:?}: asked for nobody");
         }
     }
 }
 
 impl<T> Queue<T> {
     fn is_idle(&self) -> bool {
-        self.parts.is_empty() && matches!(self.question, Question::None)
+        self.items.is_empty() && matches!(self.verification, Verification::None)
     }
 }
 
-impl Question {
+impl Verification {
     fn is(&self, other: Token) -> bool {
-        matches!(self, Self::UnderWay { token, .. } if *token == other)
+        matches!(self, Self::InFlight { token, .. } if *token == other)
     }
 }
 
@@ -293,93 +300,93 @@ mod tests {
     use super::*;
     use crate::messages::ids::Issuer;
 
-    fn place(partition: i32) -> Place {
+    fn key(partition: i32) -> ProducerPartition {
         let partition = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(partition) };
-        Place { partition, producer: ProducerId(7) }
+        ProducerPartition { partition, producer: ProducerId(7) }
     }
 
     /// Runs a script for one producer: `E:S` a part of epoch E with sequence S comes, `ok`, `busy`, `no` answer the question before the last
-    /// comma, `late` answers the one before that, `marker` (of epoch 1), `gone`, `open`, and `+N` lets N ms pass. Shows `?` for a question, and each part
+    /// comma, `pop_timed_out` answers the one before that, `marker` (of epoch 1), `gone`, `open`, and `+N` lets N ms pass. Shows `?` for a question, and each part
     /// with what became of it.
     fn run(is_added: bool, script: &str) -> String {
-        let patience = Patience { backoff_ms: 20, wait_ms_max: 50 };
-        let (mut admission, mut log) = (Admission::new(patience), String::new());
-        let (mut now, mut asked) = (Mono(0), 0);
+        let timeout = VerificationTimeout { backoff_ms: 20, wait_ms_max: 50 };
+        let (mut verifier, mut log) = (TxnVerifier::new(timeout), String::new());
+        let (mut now, mut sent) = (Mono(0), 0);
         let transaction = AddPartitionsToTxnTransaction { verify_only: !is_added, ..Default::default() };
         for step in script.split(' ') {
             let mut decided = Vec::new();
-            let mut put = |now, admission: &mut Admission<String>, log: &mut String| {
-                asked += 1;
-                admission.ask(now, place(0), Token::new(Issuer::Partition, asked), &transaction);
+            let mut put = |now, verifier: &mut TxnVerifier<String>, log: &mut String| {
+                sent += 1;
+                verifier.on_request_sent(now, key(0), Token::new(Issuer::Partition, sent), &transaction);
                 log.push_str("? ");
             };
             if let Some((epoch, sequence)) = step.split_once(':') {
                 let epoch = ProducerEpoch(epoch.parse().expect("a number"));
                 let sequence = sequence.parse().expect("a number");
-                if admission.enter(place(0), epoch, sequence, step.to_owned(), &mut decided) {
-                    put(now, &mut admission, &mut log);
+                if verifier.enqueue(key(0), epoch, sequence, step.to_owned(), &mut decided) {
+                    put(now, &mut verifier, &mut log);
                 }
             } else if let Some(ms) = step.strip_prefix('+') {
                 now = now.after_ms(ms.parse().expect("a number"));
-                while let Some((at, _)) = admission.due(now) {
-                    assert_eq!(at, place(0));
-                    put(now, &mut admission, &mut log);
+                while let Some((at, _)) = verifier.due(now) {
+                    assert_eq!(at, key(0));
+                    put(now, &mut verifier, &mut log);
                 }
             } else {
-                let mut answer = |number, code| {
-                    admission.answered(now, Token::new(Issuer::Partition, number), code, &mut decided);
+                let mut respond = |number, code| {
+                    verifier.on_response(now, Token::new(Issuer::Partition, number), code, &mut decided);
                 };
                 match step {
-                    "ok" => answer(asked, ErrorCode::None),
-                    "late" => answer(asked - 1, ErrorCode::None),
-                    "busy" => answer(asked, ErrorCode::ConcurrentTransactions),
-                    "no" => answer(asked, ErrorCode::NotCoordinator),
-                    "marker" => admission.marked(place(0), ProducerEpoch(1), &mut decided),
+                    "ok" => respond(sent, ErrorCode::None),
+                    "late" => respond(sent - 1, ErrorCode::None),
+                    "busy" => respond(sent, ErrorCode::ConcurrentTransactions),
+                    "no" => respond(sent, ErrorCode::NotCoordinator),
+                    "marker" => verifier.on_marker_written(key(0), ProducerEpoch(1), &mut decided),
                     "gone" => {
-                        admission.left(place(0).partition, ErrorCode::NotLeaderOrFollower, &mut decided);
+                        verifier.on_resigned(key(0).partition, ErrorCode::NotLeaderOrFollower, &mut decided);
                     }
-                    "open" => admission.opened(place(0)),
+                    "open" => verifier.on_opened(key(0)),
                     _ => panic!("{step} is no step"),
                 }
             }
-            for (part, code) in decided {
+            for (item, code) in decided {
                 match code {
-                    ErrorCode::None => write!(log, "{part} ").expect("a string takes all"),
-                    code => write!(log, "{part}={code:?} ").expect("a string takes all"),
+                    ErrorCode::None => write!(log, "{item} ").expect("a string takes all"),
+                    code => write!(log, "{item}={code:?} ").expect("a string takes all"),
                 }
             }
-            admission.check();
+            verifier.check();
         }
         log.trim_end().to_owned()
     }
 
     #[test]
-    fn parts_of_a_producer_wait_for_one_answer_in_order() {
+    fn writes_of_a_producer_share_one_verification_in_order() {
         assert_eq!(run(true, "0:0 0:1 0:2 ok open 0:3 ok"), "? 0:0 0:1 0:2 ? 0:3");
     }
 
     #[test]
-    fn a_marker_refuses_what_waits_and_the_answer_that_was_on_its_way_lets_nobody_in() {
+    fn marker_rejects_pending_writes_despite_a_late_verification() {
         assert_eq!(run(true, "0:0 marker ok"), "? 0:0=InvalidTxnState");
         assert_eq!(run(true, "0:0 marker 0:0 late ok"), "? 0:0=InvalidTxnState ? 0:0");
     }
 
     #[test]
-    fn the_marker_of_the_transaction_before_refuses_nothing_of_the_next() {
+    fn marker_of_the_previous_transaction_keeps_pending_writes() {
         assert_eq!(run(true, "1:0 marker ok"), "? 1:0");
         assert_eq!(run(false, "2:0 marker ok"), "? 2:0");
         assert_eq!(run(false, "1:0 marker ok"), "? 1:0=InvalidTxnState", "older producers keep their epoch");
     }
 
     #[test]
-    fn what_was_refused_and_comes_again_is_not_overtaken() {
-        let refused = "? 0:0=NotCoordinator ? 0:1=OutOfOrderSequenceNumber ? 0:0 0:1";
-        assert_eq!(run(false, "0:0 no 0:1 ok 0:0 0:1 ok"), refused);
+    fn rejected_sequence_is_not_overtaken_before_its_retry() {
+        let rejected = "? 0:0=NotCoordinator ? 0:1=OutOfOrderSequenceNumber ? 0:0 0:1";
+        assert_eq!(run(false, "0:0 no 0:1 ok 0:0 0:1 ok"), rejected);
         assert_eq!(run(false, "0:1 0:0 ok"), "? 0:1=OutOfOrderSequenceNumber 0:0");
     }
 
     #[test]
-    fn a_newer_epoch_fences_what_waits() {
+    fn newer_producer_epoch_fences_pending_writes() {
         assert_eq!(
             run(true, "1:4 2:0 1:5 late ok"),
             "? ? 1:4=InvalidProducerEpoch 1:5=InvalidProducerEpoch 2:0"
@@ -388,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_that_is_being_ended_is_waited_for_and_not_for_ever() {
+    fn concurrent_transactions_is_retried_until_the_timeout() {
         assert_eq!(run(true, "0:0 busy 0:1 +19 +1 ok"), "? ? 0:0 0:1");
         assert_eq!(run(true, "0:0 busy +20 busy +20 busy +20 busy"), "? ? ? ? 0:0=ConcurrentTransactions");
         assert_eq!(run(false, "0:0 busy"), "? 0:0=ConcurrentTransactions");
@@ -396,21 +403,26 @@ mod tests {
     }
 
     #[test]
-    fn nothing_waits_for_a_partition_that_is_led_elsewhere() {
+    fn leader_change_rejects_pending_writes() {
         assert_eq!(run(true, "0:0 0:1 gone ok"), "? 0:0=NotLeaderOrFollower 0:1=NotLeaderOrFollower");
     }
 
     #[test]
-    fn what_is_remembered_of_places_is_bounded() {
-        let mut admission = Admission::new(Patience { backoff_ms: 1, wait_ms_max: 1 });
+    fn idle_verification_queues_are_bounded() {
+        let mut verifier = TxnVerifier::new(VerificationTimeout { backoff_ms: 1, wait_ms_max: 1 });
         for partition in 0..3_000 {
             let mut decided = Vec::new();
             let token = Token::new(Issuer::Partition, partition as u64);
-            assert!(admission.enter(place(partition), ProducerEpoch(0), 0, (), &mut decided));
-            admission.ask(Mono(0), place(partition), token, &AddPartitionsToTxnTransaction::default());
-            admission.answered(Mono(0), token, ErrorCode::NotCoordinator, &mut decided);
+            assert!(verifier.enqueue(key(partition), ProducerEpoch(0), 0, (), &mut decided));
+            verifier.on_request_sent(
+                Mono(0),
+                key(partition),
+                token,
+                &AddPartitionsToTxnTransaction::default(),
+            );
+            verifier.on_response(Mono(0), token, ErrorCode::NotCoordinator, &mut decided);
             assert_eq!(decided.len(), 1);
         }
-        assert_eq!(admission.queues.len(), IDLE_MAX);
+        assert_eq!(verifier.queues.len(), IDLE_MAX);
     }
 }

@@ -5,7 +5,7 @@ use expect_test::expect;
 use crate::script::{Host, check};
 
 #[test]
-fn an_assignment_that_is_not_written_is_made_again() {
+fn rolled_back_assignment_starts_a_rebalance() {
     check(
         "a join g v=3
          b join g v=3
@@ -54,7 +54,7 @@ fn an_assignment_that_is_not_written_is_made_again() {
 }
 
 #[test]
-fn a_group_that_is_not_written_is_none() {
+fn rolled_back_group_creation_leaves_no_group() {
     check(
         "hold
          a join g
@@ -83,7 +83,7 @@ fn a_group_that_is_not_written_is_none() {
 }
 
 #[test]
-fn a_deleted_group_is_back_if_that_is_not_written() {
+fn rolled_back_delete_groups_restores_the_group() {
     check(
         "a join g v=3
          a commit g id= gen=-1 t:0=1
@@ -142,7 +142,7 @@ fn a_deleted_group_is_back_if_that_is_not_written() {
 
 /// `b` is taken back while the target with it is computed; `c` comes in the epoch that `b` would have begun.
 #[test]
-fn a_target_of_an_epoch_that_never_was_is_nobodys() {
+fn target_assignment_of_a_rolled_back_epoch_is_dropped() {
     let mut host = Host::new(1);
     let script = "topic u 2500
         a beat g topics=u
@@ -165,7 +165,7 @@ fn a_target_of_an_epoch_that_never_was_is_nobodys() {
 }
 
 #[test]
-fn who_joins_while_an_upgrade_fails_can_begin_anew() {
+fn member_can_rejoin_after_a_rolled_back_upgrade() {
     let mut host = Host::new(1);
     let script = "a join g
         a join g
@@ -184,7 +184,7 @@ fn who_joins_while_an_upgrade_fails_can_begin_anew() {
 
 /// Or its last member of KIP-848 could never go, where no batch can hold the classic group.
 #[test]
-fn a_group_that_cannot_become_a_classic_one_stays_what_it_is() {
+fn failed_downgrade_keeps_the_consumer_group() {
     let mut host = Host::new(1);
     let script = "a beat g
         b join g topics=t
@@ -202,7 +202,7 @@ fn a_group_that_cannot_become_a_classic_one_stays_what_it_is() {
 
 /// What an expression matches may find no room in a record.
 #[test]
-fn an_expression_whose_record_is_refused_is_not_tried_with_every_heartbeat() {
+fn regex_resolution_backs_off_after_a_rejected_write() {
     check(
         "topic foo 1
          slow
@@ -238,7 +238,7 @@ fn an_expression_whose_record_is_refused_is_not_tried_with_every_heartbeat() {
 
 /// Both groups are in the same epoch when the first one's target comes.
 #[test]
-fn a_target_of_an_earlier_group_of_that_name_is_not_taken() {
+fn recreated_group_ignores_its_predecessors_target_assignment() {
     for (member, topic) in [("b", "t"), ("a", "u")] {
         let mut host = Host::new(1);
         host.settings.slices.assignment_size_max = 0;
@@ -280,11 +280,11 @@ fn a_rejected_write_of_one_member_does_not_rebalance_a_stable_classic_group() {
 }
 
 #[test]
-fn a_join_is_answered_when_the_deletion_of_its_groups_predecessor_is_rolled_back() {
+fn join_group_gets_a_response_when_an_earlier_group_deletion_is_rolled_back() {
     for first in ["a beat g\n a beat g epoch=-1", "a join g v=3\n wait 3000\n a leave g"] {
         let mut host = Host::new(1);
         host.run_all(&format!("{first}\n hold\n a delete g\n b commit g t:0=1\n b join g v=3\n fail"));
-        assert!(host.answered.iter().all(|is_answered| *is_answered), "{}", host.shown());
+        assert!(host.responded.iter().all(|responds_at_once| *responds_at_once), "{}", host.shown());
     }
 }
 

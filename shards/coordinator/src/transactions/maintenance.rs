@@ -16,53 +16,53 @@ const SLICE_IDS_COUNT: usize = 4_000;
 /// Up to how many bytes of ids are forgotten in one write. Small, as the topic may take no more; the host makes larger batches of them.
 const WRITE_SIZE_MAX: usize = 10_000;
 /// How long the end of a transaction rests that the log has not taken.
-const REST_MS: i64 = 100;
+const RETRY_MS: i64 = 100;
 
 /// When what is due.
 #[derive(Default, Debug)]
-pub struct Upkeep {
+pub struct Maintenance {
     /// When unfinished transactions go on.
     finish_at: Mono,
     /// When it is looked next which ones take too long.
     abort_at: Mono,
     /// When it is looked next which ids are forgotten; never, before they are loaded.
-    forget_at: Option<Mono>,
+    expire_at: Option<Mono>,
     /// The last id that the look at them has been to, while it is under way.
     walk: Option<Arc<str>>,
 }
 
-impl Upkeep {
+impl Maintenance {
     /// Everything is loaded.
     pub fn begin(&mut self, world: &World<'_>) {
         self.abort_at = world.now.mono.after_ms(world.settings.abort_interval_ms);
-        self.forget_at = Some(world.now.mono.after_ms(world.settings.expiration_interval_ms));
+        self.expire_at = Some(world.now.mono.after_ms(world.settings.expiration_interval_ms));
     }
 
     /// The end of a transaction was taken back.
     pub fn finish_later(&mut self, now: Mono) {
-        self.finish_at = now.after_ms(REST_MS);
+        self.finish_at = now.after_ms(RETRY_MS);
     }
 }
 
 impl Transactions {
-    pub(super) fn upkeep_deadline(&self) -> Mono {
-        let Some(forget_at) = self.upkeep.forget_at else { return Mono::NEVER };
-        let finish_at = if self.unfinished.is_empty() { Mono::NEVER } else { self.upkeep.finish_at };
-        let abort_at = if self.expiring.is_empty() { Mono::NEVER } else { self.upkeep.abort_at };
-        forget_at.min(finish_at).min(abort_at)
+    pub(super) fn maintenance_deadline(&self) -> Mono {
+        let Some(expire_at) = self.maintenance.expire_at else { return Mono::NEVER };
+        let finish_at = if self.unfinished.is_empty() { Mono::NEVER } else { self.maintenance.finish_at };
+        let abort_at = if self.expiring.is_empty() { Mono::NEVER } else { self.maintenance.abort_at };
+        expire_at.min(finish_at).min(abort_at)
     }
 
     /// Goes one slice further in all that is due.
-    pub(super) fn keep_up(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
+    pub(super) fn run_maintenance(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         let now = world.now.mono;
-        if self.upkeep.finish_at <= now {
+        if self.maintenance.finish_at <= now {
             self.finish_some(world, out);
         }
-        if self.upkeep.abort_at <= now && !self.abort_some(world, out) {
-            self.upkeep.abort_at = now.after_ms(world.settings.abort_interval_ms);
+        if self.maintenance.abort_at <= now && !self.abort_some(world, out) {
+            self.maintenance.abort_at = now.after_ms(world.settings.abort_interval_ms);
         }
-        if self.upkeep.forget_at.is_some_and(|at| at <= now) && !self.forget_some(world, out) {
-            self.upkeep.forget_at = Some(now.after_ms(world.settings.expiration_interval_ms));
+        if self.maintenance.expire_at.is_some_and(|at| at <= now) && !self.expire_some(world, out) {
+            self.maintenance.expire_at = Some(now.after_ms(world.settings.expiration_interval_ms));
         }
     }
 
@@ -90,9 +90,9 @@ impl Transactions {
     }
 
     /// Forgets ids that have not been used for long. Returns whether there are more to be looked at.
-    fn forget_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
+    fn expire_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
         let last = world.retention_time.0.saturating_sub(world.settings.id_expiration_ms);
-        let from = self.upkeep.walk.take().map_or(Bound::Unbounded, Bound::Excluded);
+        let from = self.maintenance.walk.take().map_or(Bound::Unbounded, Bound::Excluded);
         let (mut forgotten, mut expired) = (Vec::new(), Vec::new());
         let mut looked_at = None;
         let slice = self.held.range::<Arc<str>, _>((from, Bound::Unbounded)).take(SLICE_IDS_COUNT);
@@ -117,7 +117,7 @@ impl Transactions {
             self.forget(ids, out);
         }
         out.append(&mut expired);
-        self.upkeep.walk = looked_at;
-        self.upkeep.walk.is_some()
+        self.maintenance.walk = looked_at;
+        self.maintenance.walk.is_some()
     }
 }

@@ -4,19 +4,19 @@
 //! Without that a commit that was late on its way would begin a transaction that nobody ends, and whoever wants stable offsets would come back for
 //! ever. Where the transaction is open in the partition already, nothing waits.
 
-use coordinator::ask::Marker;
 use coordinator::log::LogEvent;
+use coordinator::messages::Marker;
 use coordinator::{Request, transactions};
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
-use super::{Coordinators, State, TOPIC, ask_transaction, guest};
-use crate::admission::{Decided, Place, verdict};
+use super::{Coordinators, State, TOPIC, internal_requester, verify_transaction};
 use crate::messages::coordinator::{AnyRequest, CoordinatorRequest};
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
 use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
 use crate::turn::Turn;
+use crate::txn_verification::{Decided, ProducerPartition, partition_error};
 
 /// Somebody who commits, and what.
 pub type Commit = (Requester, Box<CoordinatorRequest>);
@@ -28,26 +28,26 @@ const ABORTABLE_VERSION: i16 = 4;
 
 impl Coordinators {
     /// Whether a question has to wait until its transaction's coordinator was asked.
-    pub(super) fn must_be_let_in(
+    pub(super) fn needs_verification(
         &self,
         turn: &mut Turn<'_>,
         key: PartitionKey,
-        question: &CoordinatorRequest,
+        incoming: &CoordinatorRequest,
     ) -> bool {
-        let AnyRequest::Group(Request::CommitInTransaction(commit)) = &question.request else { return false };
+        let AnyRequest::Group(Request::CommitInTransaction(commit)) = &incoming.request else { return false };
         // The group's coordinator refuses a group without a name.
         if commit.group_id.is_empty() {
             return false;
         }
         let (producer, epoch) = (ProducerId(commit.producer_id), ProducerEpoch(commit.producer_epoch));
-        let is_asked_for = question.client.version >= ADDING_VERSION
+        let is_required = incoming.client.version >= ADDING_VERSION
             || turn.node.layers.settings.read::<bool>("transaction.partition.verification.enable");
         // The log does not know yet of an end that is about to be written.
         let is_ending = match self.hosts.get(&key).map(|host| &host.state) {
             Some(State::Serving(served)) => served.journal.ends(producer),
             _ => false,
         };
-        is_asked_for && (is_ending || !turn.partitions.has_transaction(key, producer, epoch))
+        is_required && (is_ending || !turn.partitions.has_transaction(key, producer, epoch))
     }
 
     /// Logs a TxnOffsetCommit that the group's partition rejects for its epoch. The transaction coordinator never sees such a request.
@@ -55,11 +55,11 @@ impl Coordinators {
         &mut self,
         turn: &mut Turn<'_>,
         key: PartitionKey,
-        question: &CoordinatorRequest,
+        incoming: &CoordinatorRequest,
         code: ErrorCode,
     ) {
         let (AnyRequest::Group(Request::CommitInTransaction(commit)), ErrorCode::InvalidProducerEpoch) =
-            (&question.request, code)
+            (&incoming.request, code)
         else {
             return;
         };
@@ -69,8 +69,8 @@ impl Coordinators {
             .with("producer.epoch", commit.producer_epoch)
             .with("api", "TxnOffsetCommit")
             .with("group", &commit.group_id)
-            .with("client.id", &question.client.id)
-            .with("client.host", &question.client.host);
+            .with("client.id", &incoming.client.id)
+            .with("client.host", &incoming.client.host);
         if let Some(State::Serving(served)) = self.hosts.get_mut(&key).map(|host| &mut host.state) {
             served.act(turn, &self.view, |_, _, out| out.groups.push(event.into()));
             self.settle(turn, key);
@@ -78,38 +78,38 @@ impl Coordinators {
     }
 
     /// A commit comes whose transaction is not open in the group's partition.
-    pub(super) fn let_in(
+    pub(super) fn start_verification(
         &mut self,
         turn: &mut Turn<'_>,
         key: PartitionKey,
-        (asker, question): (Requester, CoordinatorRequest),
+        (requester, incoming): (Requester, CoordinatorRequest),
     ) {
-        let AnyRequest::Group(Request::CommitInTransaction(commit)) = &question.request else { return };
-        let place = Place { partition: key, producer: ProducerId(commit.producer_id) };
+        let AnyRequest::Group(Request::CommitInTransaction(commit)) = &incoming.request else { return };
+        let queue_key = ProducerPartition { partition: key, producer: ProducerId(commit.producer_id) };
         let epoch = ProducerEpoch(commit.producer_epoch);
         let transaction = AddPartitionsToTxnTransaction {
             transactional_id: commit.transactional_id.clone(),
             producer_id: commit.producer_id,
             producer_epoch: commit.producer_epoch,
-            verify_only: question.client.version < ADDING_VERSION,
+            verify_only: incoming.client.version < ADDING_VERSION,
             topics: vec![AddPartitionsToTxnTopic { name: TOPIC.into(), partitions: vec![key.partition.0] }],
         };
         let mut decided = Vec::new();
-        if self.admission.enter(place, epoch, -1, (asker, Box::new(question)), &mut decided) {
-            self.ask_about(turn, place, transaction);
+        if self.verifier.enqueue(queue_key, epoch, -1, (requester, Box::new(incoming)), &mut decided) {
+            self.send_verification(turn, queue_key, transaction);
         }
         self.decide(turn, key, decided);
     }
 
-    fn ask_about(
+    fn send_verification(
         &mut self,
         turn: &mut Turn<'_>,
-        place: Place,
+        queue_key: ProducerPartition,
         transaction: AddPartitionsToTxnTransaction<'static>,
     ) {
         let token = turn.node.token(Issuer::CommitVerification);
-        self.admission.ask(turn.now.mono, place, token, &transaction);
-        ask_transaction(turn.node, guest(self.core, token, 0), transaction);
+        self.verifier.on_request_sent(turn.now.mono, queue_key, token, &transaction);
+        verify_transaction(turn.node, internal_requester(self.core, token, 0), transaction);
     }
 
     /// Handles a response to `Issuer::CommitVerification`.
@@ -117,28 +117,28 @@ impl Coordinators {
         let ShardResponse::Transaction(response) = response else { return };
         let transactions::Response::AddPartitions(result) = &*response else { return };
         let mut decided = Vec::new();
-        let answered = self.admission.answered(turn.now.mono, token, verdict(result), &mut decided);
-        let Some((place, again)) = answered else { return };
-        if let Some(at) = again {
+        let outcome = self.verifier.on_response(turn.now.mono, token, partition_error(result), &mut decided);
+        let Some((queue_key, retry)) = outcome else { return };
+        if let Some(at) = retry {
             turn.node.timers.insert(at, Timer::RetryVerification);
         }
-        self.decide(turn, place.partition, decided);
-        self.admission.opened(place);
+        self.decide(turn, queue_key.partition, decided);
+        self.verifier.on_opened(queue_key);
     }
 
     /// Coordinators that were ending the transaction before may be done with it.
-    pub fn ask_again(&mut self, turn: &mut Turn<'_>) {
-        self.go_on_in_doubt(turn);
-        while let Some((place, transaction)) = self.admission.due(turn.now.mono) {
-            self.ask_about(turn, place, transaction);
+    pub fn retry_verifications(&mut self, turn: &mut Turn<'_>) {
+        self.advance_in_doubt(turn);
+        while let Some((queue_key, transaction)) = self.verifier.due(turn.now.mono) {
+            self.send_verification(turn, queue_key, transaction);
         }
     }
 
     /// A transaction ends in a partition: what waits to become part of it comes too late.
-    pub(super) fn ended(&mut self, turn: &mut Turn<'_>, key: PartitionKey, marker: &Marker) {
+    pub(super) fn on_transaction_end(&mut self, turn: &mut Turn<'_>, key: PartitionKey, marker: &Marker) {
         let mut decided = Vec::new();
-        self.admission.marked(
-            Place { partition: key, producer: marker.producer_id },
+        self.verifier.on_marker_written(
+            ProducerPartition { partition: key, producer: marker.producer_id },
             marker.producer_epoch,
             &mut decided,
         );
@@ -146,20 +146,20 @@ impl Coordinators {
     }
 
     /// A partition does not lead here any more: nothing waits for it.
-    pub(super) fn turn_away(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
+    pub(super) fn fail_unverified(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let mut decided = Vec::new();
-        self.admission.left(key, ErrorCode::NotCoordinator, &mut decided);
+        self.verifier.on_resigned(key, ErrorCode::NotCoordinator, &mut decided);
         self.decide(turn, key, decided);
     }
 
     /// Lets the group's coordinator have what may go on, and answers the rest.
     fn decide(&mut self, turn: &mut Turn<'_>, key: PartitionKey, decided: Decided<Commit>) {
-        for ((asker, question), code) in decided {
+        for ((requester, incoming), code) in decided {
             match code {
-                ErrorCode::None => self.ask_here(turn, asker, key, *question),
+                ErrorCode::None => self.dispatch(turn, requester, key, *incoming),
                 code => {
-                    let code = of_admission(code, question.client.version);
-                    Self::refuse(turn, asker, &question, code);
+                    let code = verification_error(code, incoming.client.version);
+                    Self::reject(turn, requester, &incoming, code);
                 }
             }
         }
@@ -167,7 +167,7 @@ impl Coordinators {
 }
 
 /// What a client is told where its transaction's coordinator has refused.
-fn of_admission(code: ErrorCode, version: i16) -> ErrorCode {
+fn verification_error(code: ErrorCode, version: i16) -> ErrorCode {
     match code {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::TransactionAbortable if version < ABORTABLE_VERSION => ErrorCode::InvalidTxnState,

@@ -5,7 +5,7 @@ use expect_test::expect;
 use crate::script::{Host, check};
 
 #[test]
-fn a_start_goes_on_where_a_transaction_stands() {
+fn reload_resumes_a_transaction() {
     check(
         "a init x
          lag
@@ -46,7 +46,7 @@ fn a_start_goes_on_where_a_transaction_stands() {
 }
 
 #[test]
-fn a_decision_that_is_not_written_is_none() {
+fn rolled_back_end_txn_leaves_the_transaction_ongoing() {
     check(
         "a init x
          a add x t:0
@@ -83,7 +83,7 @@ fn a_decision_that_is_not_written_is_none() {
 }
 
 #[test]
-fn an_end_that_is_not_written_is_written_again() {
+fn rolled_back_completion_is_retried() {
     check(
         "a init x
          lag
@@ -130,7 +130,7 @@ fn an_end_that_is_not_written_is_written_again() {
 }
 
 #[test]
-fn a_producer_that_is_not_written_is_none() {
+fn rolled_back_init_producer_id_leaves_no_state() {
     check(
         "hold
          a init x
@@ -154,7 +154,7 @@ fn a_producer_that_is_not_written_is_none() {
 
 /// The marker has waited for a write of another transaction.
 #[test]
-fn a_marker_that_has_not_left_comes_out_again() {
+fn unsent_marker_is_emitted_again_after_a_rollback() {
     let mut host = Host::new();
     let run = |host: &mut Host, script: &str| {
         script.lines().map(str::trim).for_each(|line| host.run(line));

@@ -6,7 +6,7 @@ use crate::script::check;
 
 /// KIP-890: the answer brings the next epoch, and an end that comes twice is recognised.
 #[test]
-fn every_end_brings_the_next_epoch() {
+fn end_txn_bumps_the_producer_epoch() {
     check(
         "a init x
          a add x t:0 t:1 u:0
@@ -55,7 +55,7 @@ fn every_end_brings_the_next_epoch() {
 }
 
 #[test]
-fn producers_of_the_first_version_keep_their_epoch() {
+fn end_txn_before_v5_keeps_the_producer_epoch() {
     check(
         "a init x v=4
          a add x v=3 t:0
@@ -99,7 +99,7 @@ fn producers_of_the_first_version_keep_their_epoch() {
 }
 
 #[test]
-fn only_an_abort_can_end_what_has_not_begun() {
+fn end_txn_can_only_abort_an_empty_transaction() {
     check(
         "a init x
          a commit x
@@ -135,7 +135,7 @@ fn only_an_abort_can_end_what_has_not_begun() {
 
 /// The answer waits for the markers, so that the next transaction can begin at once; but not for long.
 #[test]
-fn an_end_is_answered_when_all_are_marked_or_after_a_moment() {
+fn end_txn_responds_after_its_markers_or_a_timeout() {
     check(
         "a init x
          lag
@@ -191,7 +191,7 @@ fn an_end_is_answered_when_all_are_marked_or_after_a_moment() {
 }
 
 #[test]
-fn older_clients_have_their_partitions_looked_up() {
+fn partitions_of_older_clients_are_verified() {
     check(
         "a init x
          a verify x t:0
@@ -229,7 +229,7 @@ fn older_clients_have_their_partitions_looked_up() {
 
 /// Whoever knows the producer can end its transaction, as Flink does after a start.
 #[test]
-fn a_transaction_can_be_ended_from_outside() {
+fn end_txn_is_accepted_from_another_client() {
     check(
         "a init x 2pc v=6
          a init x
@@ -256,7 +256,7 @@ fn a_transaction_can_be_ended_from_outside() {
 }
 
 #[test]
-fn a_topic_of_which_nothing_is_written_does_not_keep_a_transaction_from_its_end() {
+fn topic_added_without_partitions_does_not_block_end_txn() {
     check(
         "a init x
          a add x t:

@@ -1,6 +1,6 @@
 //! What whoever asked a coordinator is told when it cannot answer: Kafka's codes, in the shape of the answer that was owed.
 
-pub use coordinator::errors::{instead_of, to_request, uncommitted, unfetched};
+pub use coordinator::errors::{replace_with_error, to_request, uncommitted, unfetched};
 use coordinator::{Request, Response, checks};
 use protocol::ErrorCode;
 
@@ -9,7 +9,7 @@ use crate::node::Node;
 
 /// What a coordinator's client is told where the log has refused a write. It looks for its coordinator again, or asks again.
 #[must_use]
-pub fn of_append(code: ErrorCode) -> ErrorCode {
+pub fn from_append_error(code: ErrorCode) -> ErrorCode {
     match code {
         ErrorCode::UnknownTopicOrPartition | ErrorCode::NotEnoughReplicas | ErrorCode::RequestTimedOut => {
             ErrorCode::CoordinatorNotAvailable
@@ -22,7 +22,7 @@ pub fn of_append(code: ErrorCode) -> ErrorCode {
 
 /// Whether a write was refused for its producer's sake, and not for the log's.
 #[must_use]
-pub fn is_of_producer(code: ErrorCode) -> bool {
+pub fn is_producer_error(code: ErrorCode) -> bool {
     matches!(
         code,
         ErrorCode::InvalidProducerEpoch
@@ -34,8 +34,8 @@ pub fn is_of_producer(code: ErrorCode) -> bool {
 
 /// What those are told whose writes came behind one that was refused: what is wrong with its producer is nothing of theirs.
 #[must_use]
-pub fn of_others(code: ErrorCode) -> ErrorCode {
-    if is_of_producer(code) { ErrorCode::NotCoordinator } else { code }
+pub fn for_later_writes(code: ErrorCode) -> ErrorCode {
+    if is_producer_error(code) { ErrorCode::NotCoordinator } else { code }
 }
 
 /// The answer where the coordinator is not here, or not loaded. What is wrong whoever is asked is refused for that, as by any broker of
@@ -51,6 +51,7 @@ pub fn without_coordinator(node: &Node, request: &Request, version: i16, code: E
             | Request::ShareHeartbeat(_)
             | Request::StreamsHeartbeat(_)
     );
-    let refusal = needs_settings.then(|| checks::refusal(version, &world::settings(node), request));
-    refusal.flatten().unwrap_or_else(|| to_request(request, version, code))
+    let rejection =
+        needs_settings.then(|| checks::validation_error(version, &world::settings(node), request));
+    rejection.flatten().unwrap_or_else(|| to_request(request, version, code))
 }

@@ -7,8 +7,8 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use coordinator::Asker;
-use coordinator::ask::{Client, Decision, LogRecord, Owed, Write};
+use coordinator::RequestId;
+use coordinator::messages::{Client, Decision, LogRecord, PendingMarker, Write};
 use coordinator::transactions::state::{State, Transaction};
 use coordinator::transactions::{Output, Record, Request, Response, Settings, Transactions, World};
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
@@ -23,7 +23,7 @@ const PARTITIONS_COUNT: usize = 5;
 
 /// What a producer wants next.
 #[derive(Clone, Debug)]
-enum Wish {
+enum NextStep {
     /// To be somebody.
     Begin,
     /// To write in this transaction, which it numbers itself.
@@ -36,12 +36,12 @@ struct Producer {
     id: &'static str,
     /// Whether it knows KIP-890.
     is_new: bool,
-    who: (i64, i16),
-    wish: Wish,
+    identity: (i64, i16),
+    next_step: NextStep,
     /// Partitions that its transaction has.
     added: BTreeSet<usize>,
     /// Its request, while it waits for the answer.
-    asked: Option<Asker>,
+    requested: Option<RequestId>,
 }
 
 /// What stands in a partition's log.
@@ -57,7 +57,7 @@ struct Partition {
     log: Vec<Entry>,
 }
 
-struct Life {
+struct Simulation {
     rng: Rng,
     transactions: Transactions,
     settings: Settings,
@@ -68,21 +68,21 @@ struct Life {
     parked: Vec<(u64, Output)>,
     written: u64,
     /// Markers under way.
-    owed: Vec<Owed>,
+    pending_markers: Vec<PendingMarker>,
     partitions: Vec<Partition>,
     producers: Vec<Producer>,
     asked_count: u64,
     next_producer: i64,
     transactions_count: usize,
     /// How producers were told that their transactions have ended.
-    told: BTreeMap<usize, bool>,
+    reported: BTreeMap<usize, bool>,
     /// Requests that may come again.
     late: Vec<Request>,
 }
 
-impl Life {
+impl Simulation {
     fn new(seed: u64) -> Self {
-        let mut life = Self {
+        let mut simulation = Self {
             rng: Rng::new(seed),
             transactions: Transactions::new(),
             settings: Settings { version: if seed.is_multiple_of(4) { 1 } else { 2 }, ..settings() },
@@ -91,13 +91,13 @@ impl Life {
             uncommitted: Vec::new(),
             parked: Vec::new(),
             written: 0,
-            owed: Vec::new(),
+            pending_markers: Vec::new(),
             partitions: (0..PARTITIONS_COUNT).map(|_| Partition::default()).collect(),
             producers: Vec::new(),
             asked_count: 0,
             next_producer: 1000,
             transactions_count: 0,
-            told: BTreeMap::new(),
+            reported: BTreeMap::new(),
             late: Vec::new(),
         };
         if seed.is_multiple_of(3) {
@@ -105,11 +105,11 @@ impl Life {
             for (at, id) in IDS.iter().enumerate() {
                 let mut held = Transaction::new(ProducerId(at as i64));
                 held.producer_epoch = ProducerEpoch(32_760);
-                life.log.push(held.record(id, 2));
+                simulation.log.push(held.record(id, 2));
             }
         }
-        life.restart(false);
-        life
+        simulation.restart(false);
+        simulation
     }
 
     fn act(&mut self, event: impl FnOnce(&mut Transactions, &World<'_>, &mut Vec<Output>)) {
@@ -144,11 +144,11 @@ impl Life {
         }
         self.log.extend(committed.into_iter().flat_map(|write| write.records));
         let upto = self.uncommitted.first().map_or(u64::MAX, |write| write.id.0);
-        for (behind, output) in std::mem::take(&mut self.parked) {
+        for (depends_on, output) in std::mem::take(&mut self.parked) {
             match output {
-                output if behind >= upto => self.parked.push((behind, output)),
-                Output::Answer(asker, response) => self.hear(asker, Some(&response)),
-                Output::Mark(owed) => self.owed.push(owed),
+                output if depends_on >= upto => self.parked.push((depends_on, output)),
+                Output::Response(request_id, response) => self.on_response(request_id, Some(&response)),
+                Output::WriteMarker(pending_markers) => self.pending_markers.push(pending_markers),
                 Output::Log(_) => {}
                 _ => unreachable!("only what waits is parked"),
             }
@@ -161,12 +161,12 @@ impl Life {
         let Some(from) = self.uncommitted.first().map(|write| write.id) else { return };
         self.uncommitted.clear();
         for (_, output) in std::mem::take(&mut self.parked) {
-            if let Output::Answer(asker, _) = output {
-                self.hear(asker, None);
+            if let Output::Response(request_id, _) = output {
+                self.on_response(request_id, None);
             }
         }
         self.written = 0;
-        self.act(|transactions, world, out| transactions.taken_back(world, from, out));
+        self.act(|transactions, world, out| transactions.on_rollback(world, from, out));
         self.commit(0);
     }
 
@@ -176,42 +176,44 @@ impl Life {
         self.log.extend(self.uncommitted.drain(..kept).flat_map(|write| write.records));
         self.uncommitted.clear();
         self.parked.clear();
-        self.owed.clear();
+        self.pending_markers.clear();
         self.written = 0;
         for producer in &mut self.producers {
-            producer.asked = None;
+            producer.requested = None;
         }
         self.transactions = load(&if is_compacted { compacted(&self.log) } else { self.log.clone() });
         self.act(|transactions, world, out| transactions.loaded(world, out));
     }
 
     fn mark(&mut self) {
-        if self.owed.is_empty() {
+        if self.pending_markers.is_empty() {
             return;
         }
-        let at = self.rng.below(self.owed.len() as u64) as usize;
-        let Owed { number, partition, decision, .. } = self.owed[at].clone();
+        let at = self.rng.below(self.pending_markers.len() as u64) as usize;
+        let PendingMarker { number, partition, decision, .. } = self.pending_markers[at].clone();
         self.partitions[partition as usize].mark(decision);
         // Where that is not heard, it is written again.
         if !self.rng.one_in(5) {
-            self.owed.swap_remove(at);
-            self.act(|transactions, world, out| transactions.marked(world, number, out));
+            self.pending_markers.swap_remove(at);
+            self.act(|transactions, world, out| transactions.on_marker_written(world, number, out));
         }
     }
 
-    fn ask(&mut self, version: i16, request: Request) -> Asker {
+    fn send_request(&mut self, version: i16, request: Request) -> RequestId {
         self.asked_count += 1;
-        let asker = Asker(self.asked_count);
+        let request_id = RequestId(self.asked_count);
         let client = Client { version, ..Client::default() };
-        self.act(|transactions, world, out| transactions.request(world, asker, &client, request, out));
-        asker
+        self.act(|transactions, world, out| transactions.request(world, request_id, &client, request, out));
+        request_id
     }
 
     /// A producer does what it wants to, if it does not wait for anything.
-    fn go_on(&mut self, at: usize) {
-        let Producer { id, is_new, who, ref wish, asked: None, .. } = self.producers[at] else { return };
-        let (version, request) = match *wish {
-            Wish::Begin => {
+    fn advance(&mut self, at: usize) {
+        let Producer { id, is_new, identity, ref next_step, requested: None, .. } = self.producers[at] else {
+            return;
+        };
+        let (version, request) = match *next_step {
+            NextStep::Begin => {
                 let request = InitProducerIdRequest {
                     transactional_id: Some(id.into()),
                     transaction_timeout_ms: 30_000,
@@ -219,22 +221,22 @@ impl Life {
                 };
                 (5, Request::InitProducer(request))
             }
-            Wish::Write(_) => {
+            NextStep::Write(_) => {
                 let partition = self.rng.below(PARTITIONS_COUNT as u64) as i32;
                 let request = AddPartitionsToTxnTransaction {
                     transactional_id: id.into(),
-                    producer_id: who.0,
-                    producer_epoch: who.1,
+                    producer_id: identity.0,
+                    producer_epoch: identity.1,
                     verify_only: false,
                     topics: vec![AddPartitionsToTxnTopic { name: "t".into(), partitions: vec![partition] }],
                 };
                 (if is_new { 5 } else { 3 }, Request::AddPartitions(request))
             }
-            Wish::End(_, committed) => {
+            NextStep::End(_, committed) => {
                 let request = EndTxnRequest {
                     transactional_id: id.into(),
-                    producer_id: who.0,
-                    producer_epoch: who.1,
+                    producer_id: identity.0,
+                    producer_epoch: identity.1,
                     committed,
                 };
                 (if is_new { 5 } else { 4 }, Request::EndTransaction(request))
@@ -244,20 +246,21 @@ impl Life {
         if is_new && self.rng.one_in(4) {
             self.late.push(request.clone());
         }
-        let asker = self.ask(version, request);
+        let request_id = self.send_request(version, request);
         // Some do not wait.
         if !self.rng.one_in(10) {
-            self.producers[at].asked = Some(asker);
+            self.producers[at].requested = Some(request_id);
         }
     }
 
     /// An answer reaches its producer, or a refusal by the host.
-    fn hear(&mut self, asker: Asker, response: Option<&Response>) {
-        let Some(at) = self.producers.iter().position(|producer| producer.asked == Some(asker)) else {
+    fn on_response(&mut self, request_id: RequestId, response: Option<&Response>) {
+        let Some(at) = self.producers.iter().position(|producer| producer.requested == Some(request_id))
+        else {
             return;
         };
         let producer = &mut self.producers[at];
-        producer.asked = None;
+        producer.requested = None;
         let Some(response) = response else { return };
         let code = match response {
             Response::InitProducer(init) => init.error_code,
@@ -273,36 +276,36 @@ impl Life {
             | ErrorCode::CoordinatorNotAvailable
             | ErrorCode::CoordinatorLoadInProgress => return,
             ErrorCode::ProducerFenced | ErrorCode::InvalidProducerIdMapping | ErrorCode::InvalidTxnState => {
-                producer.wish = Wish::Begin;
+                producer.next_step = NextStep::Begin;
                 return;
             }
             error => panic!("{error:?} for {producer:?}"),
         }
-        match (response, producer.wish.clone()) {
+        match (response, producer.next_step.clone()) {
             (Response::InitProducer(init), _) => {
-                producer.who = (init.producer_id, init.producer_epoch);
+                producer.identity = (init.producer_id, init.producer_epoch);
                 self.begin(at);
             }
-            (Response::AddPartitions(added), Wish::Write(number)) => {
+            (Response::AddPartitions(added), NextStep::Write(number)) => {
                 let partition = added.topic_results[0].results_by_partition[0].partition_index as usize;
-                let (id, epoch) = (ProducerId(producer.who.0), ProducerEpoch(producer.who.1));
+                let (id, epoch) = (ProducerId(producer.identity.0), ProducerEpoch(producer.identity.1));
                 if !self.partitions[partition].write(id, epoch, number) {
-                    producer.wish = Wish::Begin;
+                    producer.next_step = NextStep::Begin;
                     return;
                 }
                 producer.added.insert(partition);
                 if self.rng.one_in(3) {
-                    producer.wish = Wish::End(number, !self.rng.one_in(3));
+                    producer.next_step = NextStep::End(number, !self.rng.one_in(3));
                 }
             }
-            (Response::EndTransaction(end), Wish::End(number, is_committed)) => {
-                self.told.insert(number, is_committed);
+            (Response::EndTransaction(end), NextStep::End(number, is_committed)) => {
+                self.reported.insert(number, is_committed);
                 if producer.is_new {
-                    producer.who = (end.producer_id, end.producer_epoch);
+                    producer.identity = (end.producer_id, end.producer_epoch);
                 }
                 self.begin(at);
             }
-            (response, wish) => panic!("{response:?} does not answer {wish:?}"),
+            (response, next_step) => panic!("{response:?} does not answer {next_step:?}"),
         }
     }
 
@@ -310,7 +313,7 @@ impl Life {
         self.transactions_count += 1;
         let producer = &mut self.producers[at];
         producer.added.clear();
-        producer.wish = Wish::Write(self.transactions_count);
+        producer.next_step = NextStep::Write(self.transactions_count);
     }
 
     fn wait(&mut self, ms: i64) {
@@ -327,10 +330,10 @@ impl Life {
                 self.producers.push(Producer {
                     id: IDS[self.rng.below(IDS.len() as u64) as usize],
                     is_new,
-                    who: (-1, -1),
-                    wish: Wish::Begin,
+                    identity: (-1, -1),
+                    next_step: NextStep::Begin,
                     added: BTreeSet::new(),
-                    asked: None,
+                    requested: None,
                 });
             }
             1 if self.rng.one_in(10) => {
@@ -351,7 +354,7 @@ impl Life {
             5 if !self.late.is_empty() => {
                 let at = self.rng.below(self.late.len() as u64) as usize;
                 let request = self.late[at].clone();
-                self.ask(5, request);
+                self.send_request(5, request);
             }
             6..10 => {
                 let is_all = self.rng.one_in(2);
@@ -361,7 +364,7 @@ impl Life {
             10..15 => self.mark(),
             _ if !self.producers.is_empty() => {
                 let at = self.rng.below(self.producers.len() as u64) as usize;
-                self.go_on(at);
+                self.advance(at);
             }
             _ => {}
         }
@@ -372,7 +375,7 @@ impl Life {
         self.producers.clear();
         for _ in 0..8 {
             self.commit(self.uncommitted.len());
-            while !self.owed.is_empty() {
+            while !self.pending_markers.is_empty() {
                 self.mark();
                 self.commit(self.uncommitted.len());
             }
@@ -475,20 +478,20 @@ fn compacted(log: &[Record]) -> Vec<Record> {
 }
 
 #[test]
-fn every_transaction_ends_in_one_way() {
+fn transaction_has_the_same_outcome_on_all_partitions() {
     let mut committed_count = 0;
     for seed in 0..100 {
-        let mut life = Life::new(seed);
+        let mut simulation = Simulation::new(seed);
         for _ in 0..1_000 {
-            life.turn();
-            if life.uncommitted.is_empty() && life.rng.one_in(50) {
-                life.check_log(seed);
+            simulation.turn();
+            if simulation.uncommitted.is_empty() && simulation.rng.one_in(50) {
+                simulation.check_log(seed);
             }
         }
-        life.settle();
-        life.check_log(seed);
-        let outcomes = life.outcomes(seed);
-        for (number, is_committed) in &life.told {
+        simulation.settle();
+        simulation.check_log(seed);
+        let outcomes = simulation.outcomes(seed);
+        for (number, is_committed) in &simulation.reported {
             let outcome = outcomes.get(number).unwrap_or(is_committed);
             assert_eq!(outcome, is_committed, "seed {seed}: {number} ended as its producer was told");
         }
