@@ -1,14 +1,14 @@
-//! Parts of transactions that wait until the coordinator has said that their partition belongs to the transaction (KIP-890).
+//! Holds transactional writes until the coordinator has verified or added their partition (KIP-890).
 //!
-//! One producer's parts for one partition wait in the order in which they came, and one question is put for all of them. Knows neither logs nor
-//! coordinators: whoever has the partition puts the questions, and says what it has written. Where the transaction is open in the partition,
-//! nothing comes here.
+//! The writes of one producer to one partition are queued in arrival order and share one AddPartitionsToTxn.
+//! The partition's owner sends the request and reports its appends. Writes bypass this module once their
+//! transaction is open in the partition.
 //!
 //! Invariants:
-//! - what is let in belongs to a transaction that has not ended in the partition since it was asked about: its marker refuses all that waits, and
-//!   the answer that comes later is about nobody;
-//! - of one producer, parts of one epoch wait;
-//! - every part is given back once, with `ErrorCode::None` if it is let in.
+//! - a write is accepted only if its transaction has not ended in the partition since the request was sent: a
+//!   marker rejects the queued writes, and the late response is ignored;
+//! - the writes in a queue all have the same producer epoch;
+//! - every write is returned exactly once, with `ErrorCode::None` if it is accepted.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -18,16 +18,13 @@ use protocol::{ErrorCode, Map, Mono, ProducerEpoch, ProducerId};
 use crate::messages::ids::{PartitionKey, Token};
 use crate::node::Identity;
 
-/// A producer in a partition.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct ProducerPartition {
-    /// Where it writes.
     pub partition: PartitionKey,
-    /// Who writes.
     pub producer: ProducerId,
 }
 
-/// How long a transaction that is being ended is waited for before the next one of its producer is refused.
+/// How long verification is retried while the producer's previous transaction is being completed.
 #[derive(Clone, Copy, Debug)]
 pub struct VerificationTimeout {
     /// `add.partitions.to.txn.retry.backoff.ms`
@@ -37,7 +34,6 @@ pub struct VerificationTimeout {
 }
 
 impl VerificationTimeout {
-    /// As the settings have it.
     #[must_use]
     pub fn of(identity: &Identity) -> Self {
         let fixed = &identity.config.fixed;
@@ -49,10 +45,10 @@ impl VerificationTimeout {
     }
 }
 
-/// Parts that were let in or refused.
+/// Writes that were accepted or rejected.
 pub type Decided<T> = Vec<(T, ErrorCode)>;
 
-/// What a coordinator has said of the one partition that it was asked about.
+/// The error code for the only partition of an AddPartitionsToTxn result.
 #[must_use]
 pub fn partition_error(result: &AddPartitionsToTxnResult<'_>) -> ErrorCode {
     let entry = result.topic_results.iter().flat_map(|topic| &topic.results_by_partition).next();
@@ -60,12 +56,13 @@ pub fn partition_error(result: &AddPartitionsToTxnResult<'_>) -> ErrorCode {
     code.unwrap_or(ErrorCode::UnknownServerError)
 }
 
-/// Places that are remembered though nothing waits there.
+/// The maximum number of empty queues that are kept.
 const IDLE_MAX: usize = 1024;
 
 struct Queue<T> {
     epoch: ProducerEpoch,
-    /// The lowest sequence that has come. Until the transaction is open nothing is let in before it: it may have been refused, and come again.
+    /// The lowest sequence received. No higher sequence may open the transaction, since the producer may
+    /// still retry this one.
     lowest: i32,
     verification: Verification,
     items: VecDeque<(i32, T)>,
@@ -75,26 +72,24 @@ enum Verification {
     None,
     InFlight {
         token: Token,
-        /// As it was put, and until when it is put again; none if it is put once.
+        /// The request and its retry deadline; `None` if it is not retried.
         retry: Option<(Box<AddPartitionsToTxnTransaction<'static>>, Mono)>,
     },
-    /// To be put again, until so long.
+    /// The request is backing off, and is retried until this deadline.
     Postponed(Box<AddPartitionsToTxnTransaction<'static>>, Mono),
 }
 
-/// See the module's comment. `T` is what waits.
 pub struct TxnVerifier<T> {
     timeout: VerificationTimeout,
     queues: BTreeMap<ProducerPartition, Queue<T>>,
     in_flight: Map<Token, ProducerPartition>,
-    /// Questions to be put again, by rising times.
+    /// Scheduled retries, ordered by time.
     postponed: VecDeque<(Mono, ProducerPartition)>,
-    /// Places where nothing waited at some time, the oldest first.
+    /// Queues that have become empty at some point, oldest first.
     idle: VecDeque<ProducerPartition>,
 }
 
 impl<T> TxnVerifier<T> {
-    /// Nothing waits.
     #[must_use]
     pub fn new(timeout: VerificationTimeout) -> Self {
         Self {
@@ -106,8 +101,8 @@ impl<T> TxnVerifier<T> {
         }
     }
 
-    /// A part comes whose transaction is not open in the partition. Its sequence is -1 where it has none. True if a question has to be put, which
-    /// [`TxnVerifier::on_request_sent`] is told; otherwise one is on its way.
+    /// Queues a write whose transaction is not open in the partition; `sequence` is -1 if it has none.
+    /// Returns whether the caller must send a request and call [`Self::on_request_sent`].
     pub fn enqueue(
         &mut self,
         key: ProducerPartition,
@@ -119,7 +114,7 @@ impl<T> TxnVerifier<T> {
         let new =
             || Queue { epoch, lowest: sequence, verification: Verification::None, items: VecDeque::new() };
         let queue = self.queues.entry(key).or_insert_with(new);
-        // An epoch that the coordinator has refused says nothing of others.
+        // An epoch that the coordinator has rejected does not fence lower epochs.
         if epoch < queue.epoch && !queue.is_idle() {
             decided.push((item, ErrorCode::InvalidProducerEpoch));
             return false;
@@ -136,13 +131,14 @@ impl<T> TxnVerifier<T> {
         matches!(queue.verification, Verification::None)
     }
 
-    /// The oldest part that waits at a place.
+    /// The oldest write in the queue.
     #[must_use]
     pub fn first(&self, key: ProducerPartition) -> Option<&T> {
         self.queues.get(&key)?.items.front().map(|(_, item)| item)
     }
 
-    /// A question is put for all that waits at a place. One that adds the partition is put again while the transaction before is being ended.
+    /// Records the request that verifies a queue. A request that adds the partition is retried on
+    /// CONCURRENT_TRANSACTIONS.
     pub fn on_request_sent(
         &mut self,
         now: Mono,
@@ -160,8 +156,8 @@ impl<T> TxnVerifier<T> {
         self.in_flight.insert(token, key);
     }
 
-    /// The answer to a question: what it was about is let in or refused. Says which place that is and, where the question is to be put again
-    /// instead, when ([`TxnVerifier::due`]).
+    /// Accepts or rejects the queued writes. Returns the queue's key and, if the request is to be retried
+    /// instead, the time of the retry ([`Self::due`]).
     pub fn on_response(
         &mut self,
         now: Mono,
@@ -200,7 +196,7 @@ impl<T> TxnVerifier<T> {
         Some((key, None))
     }
 
-    /// A question whose time has come to be put again: to be told to [`TxnVerifier::on_request_sent`] once more.
+    /// The next retry that is due. The caller sends it and calls [`Self::on_request_sent`].
     pub fn due(&mut self, now: Mono) -> Option<(ProducerPartition, AddPartitionsToTxnTransaction<'static>)> {
         while let Some((_, key)) = self.postponed.pop_front_if(|(at, _)| *at <= now) {
             if let Some(Queue { verification: Verification::Postponed(transaction, _), .. }) =
@@ -212,14 +208,14 @@ impl<T> TxnVerifier<T> {
         None
     }
 
-    /// A part was written: the transaction is open, and nothing has to be remembered of the place but what waits there.
+    /// Drops the queue if it is empty, after an append has opened the transaction.
     pub fn on_opened(&mut self, key: ProducerPartition) {
         if self.queues.get(&key).is_some_and(Queue::is_idle) {
             self.queues.remove(&key);
         }
     }
 
-    /// A marker is written: the transaction has ended in the partition, whatever its coordinator is about to answer.
+    /// Rejects the writes of the transaction that the marker ends, regardless of any response in flight.
     pub fn on_marker_written(
         &mut self,
         key: ProducerPartition,
@@ -227,10 +223,10 @@ impl<T> TxnVerifier<T> {
         decided: &mut Decided<T>,
     ) {
         let is_of_the_next = |queue: &Queue<T>| match queue.verification {
-            // It has waited for this marker, and is asked about behind it.
+            // The request was waiting for this marker, and is retried after it.
             Verification::Postponed(..) => true,
-            // Who adds partitions has a new epoch for each transaction, and the marker of the one before bears it. Kafka's coordinators
-            // let the producer go on before that marker is written.
+            // With transaction version 2 the previous transaction's marker carries the epoch of the next one.
+            // Kafka's coordinator lets the producer continue before that marker is written.
             Verification::InFlight { retry: Some(_), .. } => epoch <= queue.epoch,
             Verification::InFlight { retry: None, .. } => epoch < queue.epoch,
             Verification::None => false,
@@ -243,7 +239,7 @@ impl<T> TxnVerifier<T> {
         }
     }
 
-    /// A partition is not led here any more, or by another leader epoch: what waits for it is refused.
+    /// Rejects a partition's queued writes after a change of leader or leader epoch.
     pub fn on_resigned(&mut self, partition: PartitionKey, code: ErrorCode, decided: &mut Decided<T>) {
         let from = |producer| ProducerPartition { partition, producer: ProducerId(producer) };
         while let Some((&key, _)) = self.queues.range(from(i64::MIN)..=from(i64::MAX)).next() {
@@ -260,21 +256,26 @@ impl<T> TxnVerifier<T> {
         decided.extend(queue.items.into_iter().map(|(_, item)| (item, code)));
     }
 
-    /// Whether nothing is remembered.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.queues.is_empty()
     }
 
-    /// Panics where something does not hold that must between two turns.
+    /// Asserts the invariants that hold between turns.
     pub fn check(&self) {
         for (key, queue) in &self.queues {
             let is_verifying = !matches!(queue.verification, Verification::None);
-            assert!(is_verifying || queue.items.is_empty(), "{key:?}: parts wait for nothing");
+            assert!(
+                is_verifying || queue.items.is_empty(),
+                "{key:?}: writes are queued without a verification"
+            );
         }
         for (token, key) in &self.in_flight {
             let queue = self.queues.get(key);
-            assert!(queue.is_some_and(|queue| queue.verification.is(*token)), "{key:?}: asked for nobody");
+            assert!(
+                queue.is_some_and(|queue| queue.verification.is(*token)),
+                "{key:?}: a request is in flight without a queue"
+            );
         }
     }
 }
@@ -305,9 +306,10 @@ mod tests {
         ProducerPartition { partition, producer: ProducerId(7) }
     }
 
-    /// Runs a script for one producer: `E:S` a part of epoch E with sequence S comes, `ok`, `busy`, `no` answer the question before the last
-    /// comma, `pop_timed_out` answers the one before that, `marker` (of epoch 1), `gone`, `open`, and `+N` lets N ms pass. Shows `?` for a question, and each part
-    /// with what became of it.
+    /// Runs a script for one producer. `E:S` queues a write with epoch E and sequence S; `ok`, `busy` and
+    /// `no` respond to the latest request, `late` to the one before; `marker` writes a marker of epoch 1;
+    /// `gone` resigns; `open` opens the transaction; `+N` advances N ms. The output has `?` for each request,
+    /// and each write with its result.
     fn run(is_added: bool, script: &str) -> String {
         let timeout = VerificationTimeout { backoff_ms: 20, wait_ms_max: 50 };
         let (mut verifier, mut log) = (TxnVerifier::new(timeout), String::new());
@@ -351,8 +353,8 @@ mod tests {
             }
             for (item, code) in decided {
                 match code {
-                    ErrorCode::None => write!(log, "{item} ").expect("a string takes all"),
-                    code => write!(log, "{item}={code:?} ").expect("a string takes all"),
+                    ErrorCode::None => write!(log, "{item} ").expect("writing to a String cannot fail"),
+                    code => write!(log, "{item}={code:?} ").expect("writing to a String cannot fail"),
                 }
             }
             verifier.check();
@@ -391,7 +393,7 @@ mod tests {
             run(true, "1:4 2:0 1:5 late ok"),
             "? ? 1:4=InvalidProducerEpoch 1:5=InvalidProducerEpoch 2:0"
         );
-        assert_eq!(run(true, "9:0 no 1:0 ok"), "? 9:0=NotCoordinator ? 1:0", "but not when it was refused");
+        assert_eq!(run(true, "9:0 no 1:0 ok"), "? 9:0=NotCoordinator ? 1:0", "a rejected epoch does not");
     }
 
     #[test]

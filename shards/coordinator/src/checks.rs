@@ -1,5 +1,5 @@
-//! What is refused before any group is looked at, and how requests of old versions are read like newer ones. The host asks too, where it has no
-//! coordinator for the group.
+//! Request validation that needs no group state, and the normalization of old request versions. The host also
+//! validates requests for which it has no coordinator.
 //!
 //! The group id "" may have committed offsets, as with Kafka, but no members.
 
@@ -12,10 +12,11 @@ use crate::messages::{Client, Request, Response};
 use crate::settings::Settings;
 use crate::{classic, consumer, errors, share, streams};
 
-/// How many protocols a member may speak. All of its group's are looked through at each rebalance, and clients have a few.
+/// The maximum number of protocols in a JoinGroup. Every rebalance scans them all, and real clients send only
+/// a few.
 const PROTOCOLS_COUNT_MAX: usize = 1_000;
 
-/// The answer to a request that no group could grant.
+/// The error response for a request that is invalid regardless of the group's state.
 #[must_use]
 pub fn validation_error(version: i16, settings: &Settings, request: &Request) -> Option<Response> {
     let has_no_group = lacks_name(request);
@@ -79,7 +80,8 @@ pub fn not_classic(client: &Client, request: &Request) -> Option<Response> {
     })
 }
 
-/// Whether a request is about a group without a name, and about something that such a group does not have. It has committed offsets.
+/// Whether the group id is empty in an API that requires one. OffsetCommit and OffsetFetch accept an empty
+/// id.
 #[must_use]
 pub fn lacks_name(request: &Request) -> bool {
     let needs_name = matches!(
@@ -100,13 +102,13 @@ pub fn lacks_name(request: &Request) -> bool {
     needs_name && request.group() == Some("")
 }
 
-/// From version 5 a member has to say what it takes the group for (KIP-559).
+/// From v5 on, SyncGroup must carry the protocol type and name (KIP-559).
 #[must_use]
 pub fn names_no_protocol(version: i16, sync: &SyncGroupRequest<'_>) -> bool {
     version >= 5 && (sync.protocol_type.is_none() || sync.protocol_name.is_none())
 }
 
-/// Before version 3 a LeaveGroup is about one member, whom it names elsewhere.
+/// Before v3, LeaveGroup has a single top-level member id. This copies it into `members`.
 pub fn name_members(client: &Client, leave: &mut LeaveGroupRequest<'static>) {
     if client.version < 3 {
         let member_id = leave.member_id.clone();
@@ -114,7 +116,7 @@ pub fn name_members(client: &Client, leave: &mut LeaveGroupRequest<'static>) {
     }
 }
 
-/// The answer as that version has it: before version 3 with the code of the one member for all.
+/// Before v3, the single member's error becomes the top-level error.
 #[must_use]
 pub fn leave_response(
     client: &Client,

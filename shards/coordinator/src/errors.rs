@@ -1,4 +1,5 @@
-//! Error responses in the shape of each request: for one that no coordinator takes, and for one whose write is not committed.
+//! Error responses in the shape of each request: for one that no coordinator takes, and for one whose write
+//! is not committed.
 
 use std::borrow::Cow;
 
@@ -33,7 +34,7 @@ use crate::classic;
 use crate::messages::{Request, Response};
 use crate::streams::HeartbeatResult;
 
-/// The answer to a request that no coordinator has taken in. `version` is the request's.
+/// The error response to a request that no coordinator has handled.
 #[must_use]
 pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response {
     let number = code.code();
@@ -53,7 +54,7 @@ pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response 
             ..Default::default()
         }),
         Request::Fetch { group, .. } => {
-            // Version 1 has no other place for it.
+            // OffsetFetch v1 has no top-level error code.
             let topics = group.topics.iter().flatten().filter(|_| version < 2);
             Response::Fetch(OffsetFetchResponseGroup {
                 group_id: group.group_id.clone(),
@@ -74,7 +75,7 @@ pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response 
             error_code: number,
             ..Default::default()
         }),
-        // Another broker has these groups, and tells of them itself.
+        // The broker that leads the partition lists these groups.
         Request::List(_) if code == ErrorCode::NotCoordinator => {
             Response::List(ListGroupsResponse::default())
         }
@@ -112,7 +113,7 @@ pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response 
     }
 }
 
-/// An answer that has waited for a write, where that is not committed: the same request is refused.
+/// Replaces a response whose write was not committed.
 #[must_use]
 pub fn replace_with_error(response: Response, version: i16, code: ErrorCode) -> Response {
     let number = code.code();
@@ -132,7 +133,7 @@ pub fn replace_with_error(response: Response, version: i16, code: ErrorCode) -> 
             Response::Commit(response)
         }
         Response::Fetch(mut group) => {
-            // Older consumers do not know what to do about the other code here.
+            // Older consumers do not handle COORDINATOR_NOT_AVAILABLE in OffsetFetch.
             let code =
                 if code == ErrorCode::CoordinatorNotAvailable { ErrorCode::NotCoordinator } else { code };
             group.topics.clear();
@@ -179,7 +180,7 @@ pub fn replace_with_error(response: Response, version: i16, code: ErrorCode) -> 
     }
 }
 
-/// The row of an OffsetCommit's answer for a topic of which nothing is committed.
+/// A topic's entry in an OffsetCommit response, with the error for every partition.
 #[must_use]
 pub fn uncommitted(
     topic: &OffsetCommitRequestTopic<'_>,
@@ -193,7 +194,7 @@ pub fn uncommitted(
     }
 }
 
-/// The row of an OffsetFetch's answer for a topic of which nothing is told.
+/// A topic's entry in an OffsetFetch response, with the error for every partition.
 #[must_use]
 pub fn unfetched(
     topic: &OffsetFetchRequestTopics<'_>,

@@ -1,18 +1,18 @@
-//! All groups of one partition of `__consumer_offsets`, with what they have committed.
+//! All groups of one partition of `__consumer_offsets`, and their committed offsets.
 //!
-//! State that has to outlive this process is changed by records alone, at the moment they come out: `apply` gives back the record that
-//! held before, so that what was never committed can be taken back. What is not in records (who waits for a rebalance, when a
-//! member was last heard of) begins anew with every load, as with Kafka.
+//! Durable state changes only through records, which are applied when they are emitted. `apply` returns the
+//! previous state, so that uncommitted writes can be rolled back. As in Kafka, in-memory state such as
+//! pending joins and session timers is reset by every load.
 //!
-//! Here is what all kinds of groups share: who a request is for, writes and their undoing, timers. `classic/`, `consumer/`,
-//! `share/` and `streams/` know the members, `offsets.rs` what is committed, `maintenance.rs` what is done for all, `uncommitted.rs` the state before
-//! each write that is in flight.
+//! This file has the parts common to all group types: request dispatch, writes, rollback and timers.
+//! Membership is in `classic/`, `consumer/`, `share/` and `streams/`, committed offsets in `offsets.rs`,
+//! background work in `maintenance.rs`, and the state before each in-flight write in `uncommitted.rs`.
 //!
 //! Invariants:
-//! - loading the log's records again gives what the records have made of a coordinator that ran;
-//! - a request is answered once;
-//! - a group is held from its first record to its tombstone, even if all it ever committed is gone; `due` has each group at most once, at
-//!   its deadline.
+//! - replaying the log reproduces the durable state of the coordinator that wrote it;
+//! - every request gets exactly one response;
+//! - a group exists from its first record to its tombstone, even if all its offsets are deleted; `due` has
+//!   each group at most once, at its deadline.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,22 +32,22 @@ use crate::uncommitted::Uncommitted;
 use crate::work::{Computed, Outcome};
 use crate::{checks, classic, consumer, errors, modern, offsets, share, streams, transactional};
 
-/// Up to how many bytes of keys are one write where records need not stand or fall together. Small, as a topic may take no more; the host
-/// makes larger batches of them.
+/// The key bytes per write for records that need not be atomic. It is small because the topic's batch limit
+/// may be; the host combines writes into larger batches.
 const WRITE_SIZE_MAX: usize = 10_000;
 
-/// What a coordinator looks at and does not own.
+/// The broker state that a coordinator borrows while it handles an event.
 pub struct World<'a> {
     pub now: Now,
     /// The time by which offsets expire: `now.wall`, or earlier during a retention hold.
     pub retention_time: protocol::Timestamp,
     pub topics: &'a dyn Topics,
     pub settings: &'a Settings,
-    /// What is set for a group of that name.
+    /// Looks up a group's config by group id.
     pub group_settings: &'a dyn Fn(&str) -> GroupSettings,
 }
 
-/// Members of a group, by the protocol that the group speaks.
+/// A group's membership, by group type.
 #[derive(Debug)]
 pub enum Group {
     Classic(classic::Group),
@@ -56,28 +56,30 @@ pub enum Group {
     Streams(Box<streams::Group>),
 }
 
-/// What is held under a group's name.
+/// The state stored under one group id.
 #[derive(Default, Debug)]
 pub struct GroupEntry {
-    /// None where somebody only commits offsets under that name (a *simple* group, which Kafka shows as a classic one).
+    /// `None` for a *simple* group, which only stores offsets. Kafka reports it as a classic group.
     pub group: Option<Group>,
     pub offsets: Offsets,
-    /// It has come out of the log, and its members are not waited for yet.
+    /// The group was loaded, and its timers have not been started yet.
     pub(crate) needs_resume: bool,
-    /// Where it stands in `Groups::due`.
+    /// The group's deadline in `Groups::due`.
     pub(crate) due: Option<Mono>,
 }
 
-/// What held before a record, or before a transaction has ended.
+/// The state before a record or transaction marker, for rollback.
 pub(crate) enum Before {
     Offset(offsets::Before),
-    /// Nothing was held under this name.
+    /// The group did not exist.
     Absent(Arc<str>),
-    /// A classic group wrote its record; for a static member's replacement, if it was only that.
+    /// A classic group wrote its record. The rollback state is set if the write only replaced a static
+    /// member.
     ClassicWrite(Arc<str>, Option<Box<classic::Replaced>>),
-    /// The classic group that a tombstone has removed. Its record would not bring back the members' other protocols, nor a rebalance.
+    /// The classic group that a tombstone has removed. Its record would not bring back the members' other
+    /// protocols, nor a rebalance.
     Classic(Arc<str>, Box<classic::Group>),
-    /// Of anything else, the record that held.
+    /// The previous record under any other key.
     Record(Record),
 }
 
@@ -91,7 +93,7 @@ impl Before {
     }
 }
 
-/// What a rollback has done to one group.
+/// The effects of a rollback on one group.
 #[derive(Default)]
 struct Rollback {
     /// Its members were restored, so their timers may be missing or stale.
@@ -102,8 +104,8 @@ struct Rollback {
     has_lost_assignment: bool,
 }
 
-/// Group epochs that were started for a member that joined or changed, or for changed topics or configs. As in Kafka, the removal of
-/// a member does not count.
+/// Group epochs that were started for a member that joined or changed, or for changed topics or configs. As
+/// in Kafka, the removal of a member does not count.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct RebalanceCounts {
     pub consumer: u64,
@@ -111,34 +113,33 @@ pub struct RebalanceCounts {
     pub streams: u64,
 }
 
-/// See the module's comment.
 pub struct Groups {
     pub(crate) rng: Rng,
-    /// In the order of names, so that upkeep can go on where it stopped.
+    /// Sorted, so that maintenance can resume where it stopped.
     pub(crate) held: BTreeMap<Arc<str>, GroupEntry>,
     pub(crate) share_operations: share::state::Operations,
     pub(crate) maintenance: Maintenance,
-    /// Of the topics that groups subscribe to.
+    /// Cached hashes of subscribed topics.
     pub(crate) topic_hashes: consumer::Hashes,
     /// The groups that open transactions have written offsets for.
     pub(crate) transactions: BTreeMap<ProducerId, BTreeSet<Arc<str>>>,
     due: BTreeSet<(Mono, Arc<str>)>,
     pub(crate) is_loaded: bool,
-    /// The newest write that came out.
+    /// The id of the newest write.
     written: WriteId,
     pub(crate) uncommitted: Uncommitted,
     /// Heartbeats that wait for the assignor.
     pub(crate) deferred: consumer::Deferred,
-    /// What holds already and goes out with the next write, each with what held before.
+    /// Applied records that go into the next write, each with the previous state.
     put: Vec<(Record, Before)>,
     /// Log events that go out after the next write.
     events: Vec<LogEvent>,
-    /// Since the host last collected them.
+    /// The counts since the host last collected them.
     pub(crate) rebalances: RebalanceCounts,
 }
 
 impl Groups {
-    /// A coordinator that has read nothing yet. `rng` makes member ids.
+    /// Creates an empty coordinator. `rng` generates member ids.
     #[must_use]
     pub fn new(rng: Rng) -> Self {
         Self {
@@ -159,11 +160,12 @@ impl Groups {
         }
     }
 
-    /// Takes in a record of the log, while it is loaded. Nothing comes out.
+    /// Applies a log record during loading, without producing output.
     pub fn replay(&mut self, record: Record) {
         assert!(!self.is_loaded, "records are replayed before the coordinator runs");
         if let Record::GroupMetadata(key, Some(_)) = &record {
-            // The newer record says all about the group. One that runs knows better than its record, but this one does not run.
+            // The record replaces the whole group. `apply` would keep an existing group, assuming that it is
+            // live.
             if let Some(held) = self.held.get_mut(&*key.group) {
                 held.group = None;
             }
@@ -171,19 +173,19 @@ impl Groups {
         self.apply(record);
     }
 
-    /// The same, of a record that a transaction has written: it holds when that is committed. Kafka has only offsets written so.
+    /// Replays a transactional record, which takes effect on commit. Kafka only writes offsets in
+    /// transactions.
     pub fn replay_in_transaction(&mut self, producer: ProducerId, record: Record) {
         let Record::OffsetCommit(key, Some(value)) = record else { return self.replay(record) };
         self.apply_in_transaction(producer, key, value);
     }
 
-    /// Everything is read: members are waited for from now on.
+    /// Ends loading and starts the members' timers.
     pub fn loaded(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         self.is_loaded = true;
         self.start_maintenance(world, out);
     }
 
-    /// Somebody asks.
     pub fn request(
         &mut self,
         world: &World<'_>,
@@ -201,7 +203,7 @@ impl Groups {
             match request {
                 Request::List(filter) => self.list(request_id, &filter, out),
                 Request::WriteMarker(marker) => self.mark(request_id, marker, out),
-                _ => unreachable!("the host asks transactions of that"),
+                _ => unreachable!("all other requests name a group"),
             }
             return;
         };
@@ -214,7 +216,7 @@ impl Groups {
                 return out.push(Output::Response(request_id, error));
             }
         };
-        // An empty streams group gives way to the first classic member.
+        // A classic JoinGroup converts an empty streams group.
         let rejects_classic = match self.group(&name) {
             Some(Group::Share(_)) => true,
             Some(Group::Streams(group)) => !matches!(request, Request::Join(_)) || !group.is_empty(),
@@ -230,7 +232,7 @@ impl Groups {
         if !reads_committed {
             self.wake(world, &name, out);
         }
-        // An empty group of KIP-848 gives way to the first classic member.
+        // A classic JoinGroup converts an empty KIP-848 group.
         let is_consumer = match self.group(&name) {
             Some(Group::Consumer(group)) => !matches!(request, Request::Join(_)) || !group.is_empty(),
             _ => false,
@@ -315,9 +317,10 @@ impl Groups {
         self.uncommitted.commit(upto);
     }
 
-    /// This write and all behind it are not in the log and never will be. The host refuses those who wait for them.
+    /// Rolls back this write and all later ones. The host rejects the responses that wait for them.
     ///
-    /// Gives back the requests that waited for the assignor or the share coordinator and depend on these writes: the host rejects them too.
+    /// Returns the requests that depend on these writes and waited for the assignor or the share coordinator.
+    /// The host rejects them too.
     pub fn on_rollback(&mut self, world: &World<'_>, from: WriteId, out: &mut Vec<Output>) -> Vec<RequestId> {
         let mut touched = BTreeMap::<Arc<str>, Rollback>::new();
         while let Some(undo) = self.uncommitted.pop_from(from) {
@@ -382,12 +385,12 @@ impl Groups {
         }
     }
 
-    /// Topics are gone: what was committed of them goes too.
+    /// Removes the committed offsets of deleted topics.
     pub fn on_topics_deleted(&mut self, world: &World<'_>, topics: &[Topic], out: &mut Vec<Output>) {
         self.forget_topics(world, topics, out);
     }
 
-    /// Something that it wanted to be computed is.
+    /// Handles the result of an assignment or regex job.
     pub fn computed(&mut self, world: &World<'_>, computed: Computed, out: &mut Vec<Output>) {
         let Computed { group: name, outcome, waiting } = computed;
         match outcome {
@@ -409,8 +412,9 @@ impl Groups {
         self.rearm(&name);
     }
 
-    /// Carries out what is due in one group, so that no other's answers come behind a write that may be refused; where no group has
-    /// anything, a slice of upkeep. Returns whether it was a group's; [`Groups::deadline`] says whether there is more.
+    /// Handles the timers of only one group, so that a rejected write cannot fail another group's responses.
+    /// If no group is due, runs a slice of maintenance. Returns whether a group was handled;
+    /// [`Groups::deadline`] shows whether more is due.
     pub fn tick(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
         let due = self.due.first().filter(|(at, _)| *at <= world.now.mono);
         let Some((_, name)) = due.cloned() else {
@@ -438,26 +442,25 @@ impl Groups {
         totals.streams += streams;
     }
 
-    /// When something is due next. A time that has passed means: as soon as others have had their turn.
+    /// When `tick` is due next. A time in the past means the next turn.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.due.first().map_or(Mono::NEVER, |(at, _)| *at).min(self.maintenance.deadline())
     }
 }
 
-/// For the types of groups, `offsets.rs` and `maintenance.rs`.
+/// Helpers for the group types, `offsets.rs` and `maintenance.rs`.
 impl Groups {
-    /// The members under that name.
     pub(crate) fn group(&self, name: &str) -> Option<&Group> {
         self.held.get(name)?.group.as_ref()
     }
 
-    /// The same, to change what is in no record.
+    /// Mutable access to a group, only for state that is not stored in records.
     pub(crate) fn group_mut(&mut self, name: &str) -> Option<&mut Group> {
         self.held.get_mut(name)?.group.as_mut()
     }
 
-    /// Lets a record hold from now on. It goes out with the next [`Groups::write`].
+    /// Applies a record and adds it to the next [`Groups::write`].
     pub(crate) fn put(&mut self, record: Record) {
         let before = self.apply(record.clone());
         self.put.push((record, before));
@@ -478,8 +481,8 @@ impl Groups {
         WriteId(self.written.0 + u64::from(!self.put.is_empty()))
     }
 
-    /// Lets records hold from now on, and has them written as one batch, behind those that were put. Answers pushed behind it leave when it
-    /// is committed.
+    /// Applies the records and emits them in one write, after those from [`Self::put`]. Responses pushed
+    /// later wait for its commit.
     pub(crate) fn write(&mut self, records: Vec<Record>, out: &mut Vec<Output>) {
         for record in records {
             self.put(record);
@@ -503,7 +506,7 @@ impl Groups {
         out.push(Output::Write(Write { id: self.written, kind, records }));
     }
 
-    /// Writes tombstones that need not stand or fall together, in batches that the topic takes.
+    /// Writes tombstones that need not be atomic, in writes small enough for the topic.
     pub(crate) fn write_in_chunks(&mut self, records: Vec<Record>, out: &mut Vec<Output>) {
         let (mut batch, mut size) = (Vec::new(), 0);
         for record in records {
@@ -518,7 +521,8 @@ impl Groups {
         self.write(batch, out);
     }
 
-    /// Makes a classic group of that name: of a simple one, of an empty consumer or streams group, or of nothing. Only a new one is written.
+    /// Creates a classic group, or converts a simple group or an empty consumer or streams group. Converting
+    /// a simple group writes no record.
     pub(crate) fn make_classic(&mut self, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
         let mut records = match self.held.get_mut(name) {
             Some(held) if held.group.is_none() => {
@@ -532,7 +536,7 @@ impl Groups {
         self.write(records, out);
     }
 
-    /// Lets a record hold. Gives back what held before, under the same key.
+    /// Applies a record and returns the previous state of its key.
     fn apply(&mut self, record: Record) -> Before {
         if !self.held.contains_key(record.group()) {
             if record.is_tombstone() {
@@ -541,7 +545,7 @@ impl Groups {
             let held = GroupEntry { needs_resume: !self.is_loaded, ..GroupEntry::default() };
             self.held.insert(Arc::from(record.group()), held);
         }
-        let held = self.held.get_mut(record.group()).expect("it was put there if it was missing");
+        let held = self.held.get_mut(record.group()).expect("the group was inserted above");
         let before = match record {
             Record::OffsetCommit(key, value) => return Before::Offset(held.offsets.apply(key, value)),
             Record::GroupMetadata(key, value) => classic::apply(&mut held.group, key, value),
@@ -559,7 +563,7 @@ impl Groups {
         before
     }
 
-    /// The members under that name are no more.
+    /// Drops a group's membership and keeps its offsets.
     pub(crate) fn end(&mut self, name: &str) {
         if let Some(held) = self.held.get_mut(name) {
             held.group = None;
@@ -567,7 +571,7 @@ impl Groups {
         }
     }
 
-    /// Holds a group no longer that has neither members nor offsets.
+    /// Removes a group that has neither members nor offsets.
     fn drop_vacant(&mut self, name: &str) {
         if self.held.get(name).is_some_and(|held| held.group.is_none() && held.offsets.is_empty()) {
             let (name, held) = self.held.remove_entry(name).expect("it was found above");
@@ -577,7 +581,7 @@ impl Groups {
         }
     }
 
-    /// Waits for the members of a group from now on, if it has come out of the log and nobody has done so.
+    /// Starts a loaded group's timers, unless they have been started.
     pub(crate) fn wake(&mut self, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
         let Some(held) = self.held.get_mut(name) else { return };
         if !std::mem::take(&mut held.needs_resume) {
@@ -592,7 +596,7 @@ impl Groups {
         }
     }
 
-    /// Notes when the group is due next. To be called when anything about it may have changed.
+    /// Updates the group's entry in `due`. Call it after any change to the group.
     pub(crate) fn rearm(&mut self, name: &str) {
         let Some(held) = self.held.get_mut(name) else { return };
         let due = match &held.group {
@@ -618,7 +622,7 @@ impl Groups {
 }
 
 impl GroupEntry {
-    /// Whether somebody may do that with the offsets.
+    /// Validates an operation on the group's offsets.
     pub(crate) fn check_offsets(&self, access: &Access<'_>) -> Result<(), ErrorCode> {
         match &self.group {
             Some(Group::Classic(group)) => group.check_offsets(access),
@@ -629,7 +633,7 @@ impl GroupEntry {
         }
     }
 
-    /// Whether members want that topic, so that what is committed of it has to stay.
+    /// Whether the group subscribes to the topic, which protects its offsets from deletion.
     pub(crate) fn subscribes_to(&self, topic: &str) -> bool {
         match &self.group {
             Some(Group::Classic(group)) => group.subscribes_to(topic),
@@ -639,7 +643,7 @@ impl GroupEntry {
         }
     }
 
-    /// From when on its offsets grow old.
+    /// When the retention period of a group's offsets starts.
     pub(crate) fn retention(&self) -> Retention {
         match &self.group {
             Some(Group::Classic(group)) => group.retention(),
@@ -647,7 +651,7 @@ impl GroupEntry {
         }
     }
 
-    /// Whether nobody is in it, nor about to be.
+    /// Whether the group has neither members nor pending members.
     pub(crate) fn is_idle(&self) -> bool {
         match &self.group {
             Some(Group::Classic(group)) => group.is_idle(),
@@ -658,7 +662,7 @@ impl GroupEntry {
         }
     }
 
-    /// The records that take away everything about it but its offsets.
+    /// The tombstones for all of the group's records except its offsets.
     pub(crate) fn tombstones(&self, name: &str) -> Vec<Record> {
         match &self.group {
             Some(Group::Consumer(group)) => group.tombstones(name),
@@ -670,7 +674,7 @@ impl GroupEntry {
         }
     }
 
-    /// Its kind and its state, as ListGroups names them.
+    /// The group's type and state, as ListGroups names them.
     pub(crate) fn state(&self) -> (&'static str, &'static str) {
         match &self.group {
             Some(Group::Classic(group)) => (CLASSIC, group.state_name()),

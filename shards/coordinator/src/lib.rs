@@ -1,9 +1,9 @@
-//! Groups of consumers with what they have committed, and transactions: requests and replayed records in, records and answers out.
+//! The group, transaction and share coordinators, as state machines that turn requests into records and
+//! responses.
 //!
-//! [`Groups`](groups::Groups) is all that one partition of `__consumer_offsets` holds, [`Transactions`](transactions::Transactions) all of one
-//! of `__transaction_state`. They know no connection, no partition, no core and no clock: their host writes what they want written, says
-//! what became of that, and loads them by replay.
-//! [`ShareStates`] is the same for a partition of `__share_group_state`.
+//! [`Groups`] holds one partition of `__consumer_offsets`, [`Transactions`] one of `__transaction_state`, and
+//! [`ShareStates`] one of `__share_group_state`. They do no I/O and read no clock. Their host loads them by
+//! replay, appends their records, and reports commits and rollbacks.
 
 #![forbid(unsafe_code)]
 

@@ -1,7 +1,8 @@
-//! Log messages of the coordinators, as data: they are returned in [`Output::Log`], and the host writes and rate-limits them.
+//! Log messages of the coordinators, as data: they are returned in [`Output::Log`], and the host writes and
+//! rate-limits them.
 //!
-//! An event is logged when it happens, before its records are committed. Push it after the write that it describes: the host drops it if
-//! that write is too large for a batch, and logs a rollback itself.
+//! An event is logged when it happens, before its records are committed. Push it after the write that it
+//! describes: the host drops it if that write is too large for a batch, and logs a rollback itself.
 
 use std::fmt::Display;
 

@@ -1,7 +1,7 @@
-//! What is done for all groups.
+//! Maintenance of all groups: starts timers after a load, expires offsets, and removes the offsets of deleted
+//! topics.
 //!
-//! Walks over them go in slices, so that nobody waits behind them: members are waited for after a load, offsets expire, and what was
-//! committed of deleted topics goes. Each walk takes the groups in the order of their names and goes on where it stopped.
+//! Each task walks the groups in id order, one slice per turn, so that it does not delay requests.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -16,38 +16,38 @@ use crate::offsets::Retention;
 use crate::topics::Topic;
 use crate::{events, share};
 
-/// What a group costs a walk, in offsets.
+/// The cost of visiting a group, in offsets.
 const GROUP_AS_OFFSETS_COUNT: usize = 20;
 
-/// The walks that are to be made.
+/// The queued walks.
 #[derive(Default, Debug)]
 pub struct Maintenance {
     walks: VecDeque<Walk>,
-    /// When offsets are looked through next; never, before the groups are loaded.
+    /// The next check for expired offsets; `None` during loading.
     expiry: Option<Mono>,
 }
 
 #[derive(Debug)]
 struct Walk {
     kind: WalkKind,
-    /// The last group that it has been to.
+    /// The last group visited.
     last: Option<Arc<str>>,
 }
 
 #[derive(Debug)]
 enum WalkKind {
-    /// Groups have come out of the log: members are waited for.
+    /// Starts the timers of loaded groups.
     Wake,
-    /// Offsets that nobody needs any more go, and groups with nothing left.
+    /// Deletes expired offsets, and empty groups without offsets.
     Expire,
-    /// Topics were deleted: by name, which ids had it until when.
+    /// Removes the offsets of deleted topics. Each name maps to its deleted ids and their deletion times.
     Forget(DeletedTopics),
 }
 
 type DeletedTopics = BTreeMap<String, Vec<(Uuid, Timestamp)>>;
 
 impl Maintenance {
-    /// When there is something to do: at once, while a walk is under way.
+    /// When maintenance is due: at once while a walk is in progress.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         if self.walks.is_empty() { self.expiry.unwrap_or(Mono::NEVER) } else { Mono(0) }
@@ -64,16 +64,16 @@ impl Maintenance {
 }
 
 impl Groups {
-    /// Begins with upkeep: the groups are loaded.
+    /// Schedules maintenance after loading.
     pub(crate) fn start_maintenance(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         self.maintenance.expiry = Some(world.now.mono.after_ms(world.settings.offsets_check_interval_ms));
         self.maintenance.walks.push_back(Walk { kind: WalkKind::Wake, last: None });
         self.run_maintenance(world, out);
     }
 
-    /// What was committed of these topics goes, the first slice of it at once.
+    /// Schedules the removal of these topics' offsets, and runs one slice at once.
     pub(crate) fn forget_topics(&mut self, world: &World<'_>, topics: &[Topic], out: &mut Vec<Output>) {
-        // One walk that has not begun takes in all that comes.
+        // Deletions are merged into a walk that has not started yet.
         if !matches!(self.maintenance.walks.back(), Some(Walk { kind: WalkKind::Forget(_), last: None })) {
             self.maintenance.walks.push_back(Walk { kind: WalkKind::Forget(BTreeMap::new()), last: None });
         }
@@ -85,7 +85,7 @@ impl Groups {
         self.run_maintenance(world, out);
     }
 
-    /// Goes one slice further.
+    /// Runs one slice.
     pub(crate) fn run_maintenance(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         if self.maintenance.expiry.is_some_and(|at| at <= world.now.mono) {
             self.maintenance.expiry = Some(world.now.mono.after_ms(world.settings.offsets_check_interval_ms));
@@ -113,11 +113,12 @@ impl Groups {
         self.maintenance.walks.push_front(walk);
     }
 
-    /// Takes away the offsets of a group whose time is over, and the group if nothing is left of it.
+    /// Deletes a group's expired offsets, and the group too if it has no members or offsets left.
     fn expire(&mut self, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
         let Some(held) = self.held.get(name) else { return };
         if let Some(Group::Share(_)) = held.group {
-            // A share group never expires. Its topics may have been deleted while no broker led this partition.
+            // A share group never expires. Its topics may have been deleted while no broker led this
+            // partition.
             return share::state::forget_topics(self, name, |id, _| world.topics.with_id(id).is_none(), out);
         }
         let now = world.retention_time.0;
@@ -149,7 +150,7 @@ impl Groups {
         out.extend(logged.into_iter().map(Output::Log));
     }
 
-    /// Takes away what a group has committed of topics that are no more, but not of newer ones with their names.
+    /// Deletes a group's offsets for deleted topics, but not for recreated topics of the same name.
     fn forget(&mut self, world: &World<'_>, name: &str, deleted: &DeletedTopics, out: &mut Vec<Output>) {
         let is_deleted =
             |id, topic: &str| deleted.get(topic).into_iter().flatten().any(|(other, _)| *other == id);
@@ -164,7 +165,8 @@ impl Groups {
     }
 }
 
-/// The commit time decides where the topic id cannot: old records have none, and an undeleted topic keeps its id.
+/// The commit time decides where the topic id cannot: old records have none, and an undeleted topic keeps its
+/// id.
 fn is_of_deleted_topic(
     world: &World<'_>,
     deleted: &DeletedTopics,

@@ -1,14 +1,15 @@
-//! What a coordinator is asked and what it answers; the whole vocabulary between it and its host.
+//! The requests, responses and outputs that pass between a coordinator and its host.
 //!
-//! The host's promises:
+//! The host guarantees that:
 //! - every request is about one group that belongs to this partition, or about all of its groups (`List`);
-//! - topics stand in requests by name, and by id where the client gave one; the host has looked whether they exist and whether
-//!   the client may use them, and puts what it refuses into the answer itself;
-//! - records of one [`Write`] are appended together, as one batch, and writes in the order in which they came out;
-//! - an answer leaves when everything that came out before it, and with it, is committed. If that is taken back, whoever waits is
-//!   told so by the host, in the shape of the answer that was owed. The exceptions are those of [`Request::reads_committed`].
+//! - requests identify topics by name, and also by id if the client sent one. The host checks existence and
+//!   authorization, and adds the rejected topics to the response itself;
+//! - the records of one [`Write`] are appended in one batch, and writes are appended in output order;
+//! - a response is sent once all writes up to it are committed, except for [`Request::reads_committed`]. If
+//!   they are rolled back, the host sends an error response instead.
 //!
-//! The coordinator's promise: each request is answered once, some long after they came (a join waits for others).
+//! The coordinator responds to each request exactly once, possibly much later: a JoinGroup waits for the
+//! other members.
 
 use std::sync::Arc;
 
@@ -46,18 +47,18 @@ use crate::streams::HeartbeatResult;
 use crate::topics::TopicFilter;
 use crate::work::Work;
 
-/// Whom an answer is for. The host's own number; the coordinator only keeps it.
+/// Matches a response to its request. The host assigns it; it is opaque to the coordinator.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
 pub struct RequestId(pub u64);
 
-/// What the coordinator has to know of whoever asks.
+/// The sender of a request.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Client {
-    /// The version of the request: what is answered differs by it.
+    /// The API version of the request.
     pub version: i16,
-    /// As the client calls itself.
+    /// `client.id`
     pub id: String,
-    /// Its address, as Kafka writes it: `/127.0.0.1`.
+    /// The client's address in Kafka's format: `/127.0.0.1`.
     pub host: String,
     /// Limits what a subscription by regular expression matches; `None` without an authorizer.
     pub describable: Option<TopicFilter>,
@@ -71,7 +72,8 @@ pub enum Request {
     Heartbeat(HeartbeatRequest<'static>),
     Leave(LeaveGroupRequest<'static>),
     Commit(OffsetCommitRequest<'static>),
-    /// One group of an OffsetFetch of any version. `require_stable` refuses partitions that a transaction still writes to.
+    /// One group of an OffsetFetch of any version. `require_stable` rejects partitions with pending
+    /// transactional offsets.
     Fetch {
         group: OffsetFetchRequestGroup<'static>,
         require_stable: bool,
@@ -99,9 +101,10 @@ pub enum Request {
         group: String,
         wants_topology_description: bool,
     },
-    /// TxnOffsetCommit: offsets that hold when their transaction is committed. The host has had the transaction verified.
+    /// TxnOffsetCommit. The host has already verified the transaction.
     CommitInTransaction(TxnOffsetCommitRequest<'static>),
-    /// A transaction has ended that has written to this partition: its marker is to be written, and its offsets hold or go. Of all groups.
+    /// Writes a transaction marker, which applies or discards the transaction's offsets in all groups of the
+    /// partition.
     WriteMarker(Marker),
 }
 
@@ -127,7 +130,7 @@ impl Request {
             || matches!(self, Self::Delete(_) | Self::AlterShareOffsets(_) | Self::DeleteShareOffsets(_))
     }
 
-    /// The group that it is about; none where it is about all of a partition.
+    /// The group id; `None` for a request about the whole partition.
     #[must_use]
     pub fn group(&self) -> Option<&str> {
         match self {
@@ -153,7 +156,7 @@ impl Request {
     }
 }
 
-/// The answer to the request of the same name.
+/// The response to the request of the same name.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Response {
     Join(JoinGroupResponse<'static>),
@@ -179,29 +182,30 @@ pub enum Response {
     WriteMarker(ErrorCode),
 }
 
-/// A transaction as a partition has it that it has written to.
+/// A transaction that is open in a partition's log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OpenTransaction {
     pub producer_id: ProducerId,
-    /// Of its batches.
+    /// The epoch of the transaction's batches.
     pub producer_epoch: ProducerEpoch,
     pub topic: Arc<str>,
     pub partition: i32,
 }
 
-/// What a coordinator knows of such a transaction.
+/// The coordinator's decision on an [`OpenTransaction`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Resolution {
     /// The partition will get its marker.
     Open,
     Committed,
-    /// Or nothing is known for certain.
+    /// Also used if the outcome is uncertain.
     Aborted,
-    /// What it has written there is to be aborted, and its producer, who may be about to commit the rest, must not go on there.
+    /// Abort the records in this partition and fence the producer there, since it may be about to commit the
+    /// rest of the transaction.
     Fenced,
 }
 
-/// The end of a transaction, as it stands in the log of a partition that the transaction has written to.
+/// A transaction's commit or abort marker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Marker {
     pub producer_id: ProducerId,
@@ -209,23 +213,23 @@ pub struct Marker {
     /// The leader epoch of the transaction's own partition of `__transaction_state`.
     pub coordinator_epoch: i32,
     pub is_committed: bool,
-    /// `transaction.version` of the transaction: from 2 on the marker's epoch is above that of every batch (KIP-890, KIP-1228).
+    /// `transaction.version` of the transaction: from 2 on the marker's epoch is above that of every batch
+    /// (KIP-890, KIP-1228).
     pub transaction_version: i8,
 }
 
-/// What a batch says of its producer.
+/// How a batch relates to a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum Kind {
-    /// It has none.
+    /// The batch has no producer.
     #[default]
     Plain,
-    /// Part of a transaction.
     Transactional(ProducerId, ProducerEpoch),
-    /// The end of one. Such a write has no records of its own, and is a batch by itself.
+    /// A marker's write has no records, and gets a batch of its own.
     Marker(Marker),
 }
 
-/// Names what was written together. Counts up by one, from 1.
+/// The sequence number of a write, starting at 1.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Debug)]
 pub struct WriteId(pub u64);
 
@@ -234,7 +238,7 @@ pub trait LogRecord {
     /// Appends the key to one buffer and the value to the other. Returns whether there is a value.
     fn encode_to(&self, key: &mut Vec<u8>, value: &mut Vec<u8>) -> Result<bool, EncodeError>;
 
-    /// The group or the transactional id that it is about.
+    /// The record's group id or transactional id.
     fn subject(&self) -> &str;
 }
 
@@ -248,7 +252,7 @@ impl LogRecord for Record {
     }
 }
 
-/// Records that stand or fall together.
+/// Records that are appended atomically.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Write<R = Record> {
     pub id: WriteId,
@@ -256,37 +260,37 @@ pub struct Write<R = Record> {
     pub records: Vec<R>,
 }
 
-/// What comes out of a coordinator, in order. `R` and `A` are the records and the responses of its kind.
+/// One of a coordinator's ordered outputs. `R` and `A` are its record and response types.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Output<R = Record, A = Response> {
     Write(Write<R>),
     Response(RequestId, A),
-    /// To be run beside the core; [`Groups::computed`](crate::groups::Groups::computed) takes what comes of it.
+    /// A job for a worker thread. Its result goes to [`Groups::computed`](crate::groups::Groups::computed).
     Compute(Box<Work>),
-    /// A partition is owed the end of a transaction. Leaves as an answer does, when all that came out before it is committed. The host
-    /// tries until the marker is committed there, or the topic is gone, and says so by
-    /// [`Transactions::on_marker_written`](crate::transactions::Transactions::marked).
+    /// A marker to send once all earlier writes are committed. The host retries until the marker is committed
+    /// or the topic is deleted, and then calls [`crate::Transactions::on_marker_written`].
     WriteMarker(PendingMarker),
-    /// A request to the share coordinator, with the sender's own number for it. Leaves as a marker does. The host delivers one
-    /// response, unless the coordinator is unloaded first.
+    /// A numbered request to the share coordinator, sent once all earlier writes are committed. The host
+    /// delivers one response, unless the coordinator is unloaded first.
     ShareState(u64, crate::share_state::Request),
-    /// The records of the coordinator's log before this offset can be deleted. Leaves as a marker does.
+    /// Deletes the coordinator's log before this offset, once all earlier writes are committed.
     Prune(protocol::Offset),
     /// A log message. It does not wait for a commit.
     Log(LogEvent),
 }
 
-/// A marker that a partition is owed.
+/// A marker that must be written to a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PendingMarker {
-    /// The coordinator's own number for it.
+    /// Identifies the marker when the host reports it as written.
     pub number: u64,
     pub topic: String,
     pub partition: i32,
     pub decision: Decision,
 }
 
-/// How a transaction ends: all of its [`Marker`] but the coordinator's epoch, which may rise while the decision is being written.
+/// How a transaction ends: all of its [`Marker`] but the coordinator's epoch, which may rise while the
+/// decision is being written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Decision {
     pub producer_id: ProducerId,
@@ -296,7 +300,7 @@ pub struct Decision {
 }
 
 impl Decision {
-    /// As a coordinator sends it whose partition leads in that epoch.
+    /// `epoch` is the leader epoch of the coordinator's partition.
     #[must_use]
     pub fn marker(self, epoch: LeaderEpoch) -> Marker {
         let Self { producer_id, producer_epoch, is_committed, transaction_version } = self;

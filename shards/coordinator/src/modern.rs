@@ -1,7 +1,7 @@
-//! What consumer, share and streams groups have in common: members that heartbeat, a group epoch, and a target assignment that the
-//! coordinator computes (Kafka's *modern* groups).
+//! The common parts of consumer, share and streams groups (Kafka's *modern* groups): heartbeating members, a
+//! group epoch, and a target assignment that the coordinator computes.
 //!
-//! Knows neither what is assigned nor how a member reaches its target.
+//! Assignment and reconciliation are left to each group type.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,9 +35,9 @@ pub struct Rejection {
 pub enum Due {
     /// A member has sent no heartbeat.
     Session(String),
-    /// A member has not revoked what it was told to revoke.
+    /// A member has not completed its revocation.
     Revocation(String),
-    /// A classic member was told to join again.
+    /// A classic member must rejoin.
     Join(String),
     /// A classic member has joined and has to fetch its assignment.
     Sync(String),
@@ -61,7 +61,8 @@ pub struct Roster<A, C, T> {
     pub(crate) infos: BTreeMap<String, Arc<A>>,
     pub(crate) currents: BTreeMap<String, Arc<C>>,
     pub(crate) targets: BTreeMap<String, Arc<T>>,
-    /// The epoch of the target, and when it was computed in milliseconds since 1970; 0 if the next may follow at once.
+    /// The epoch of the target, and when it was computed in milliseconds since 1970; 0 if the next may follow
+    /// at once.
     pub(crate) assignment: Option<(i32, i64)>,
     /// From instance ids to member ids.
     static_members: BTreeMap<String, String>,
@@ -104,7 +105,8 @@ impl Rejection {
         Self::new(ErrorCode::GroupIdNotFound, format!("Group {name} {why}."))
     }
 
-    /// The same for the heartbeat of a member that has joined before; Kafka words it differently.
+    /// GROUP_ID_NOT_FOUND for the heartbeat of a member that has joined before, which Kafka words
+    /// differently.
     pub(crate) fn group_lost(kind: &str, name: &str, is_of_other_type: bool) -> Self {
         if is_of_other_type {
             return Self::no_group(kind, name, true);
@@ -169,11 +171,11 @@ impl<A, C, T> Roster<A, C, T> {
     #[must_use]
     pub fn may_assign(&self, interval_ms: i32, now: Timestamp) -> bool {
         let made = self.assignment.map_or(0, |(_, timestamp)| timestamp);
-        // One from the future was made before the clock was set back.
+        // A timestamp in the future means that the clock was set back.
         made == 0 || !(made..made.saturating_add(i64::from(interval_ms))).contains(&now.0)
     }
 
-    /// Every id that has a record: the members, and what a log may have left of others.
+    /// Every id that has a record, including orphaned records of former members.
     #[must_use]
     pub fn ids(&self) -> BTreeSet<String> {
         self.infos.keys().chain(self.currents.keys()).chain(self.targets.keys()).cloned().collect()
@@ -250,7 +252,8 @@ impl<A, C, T> Roster<A, C, T> {
         self.member(id).is_some() || instance.is_some_and(|instance| self.static_member(instance).is_some())
     }
 
-    /// The member that gets a target which a job has computed for `id`: that one, or the static member that has replaced it.
+    /// The member that gets a target which a job has computed for `id`: that one, or the static member that
+    /// has replaced it.
     pub(crate) fn successor(&self, id: String, instance: Option<&str>) -> Option<String> {
         if self.member(&id).is_some() { Some(id) } else { self.static_member(instance?).map(str::to_owned) }
     }
@@ -267,14 +270,15 @@ impl<A, C, T> Roster<A, C, T> {
     pub(crate) fn roll_back(&mut self, from: WriteId) {
         // The epoch that was to follow from newer topics may be gone.
         self.seen_topics = None;
-        // The next epoch may have the number of the one that a target is being computed for, and other members.
+        // The next epoch may have the number of the one that a target is being computed for, and other
+        // members.
         if let Some(assigning) = &mut self.assigning {
             assigning.depends_on.take_if(|write| *write >= from);
         }
     }
 
-    /// Starts the timers that are missing after a load or a rollback. `revocation_ms` gives the rebalance timeout of a member that is
-    /// revoking.
+    /// Starts the timers that are missing after a load or a rollback. `revocation_ms` gives the rebalance
+    /// timeout of a member that is revoking.
     pub(crate) fn resume(
         &mut self,
         now: Mono,
@@ -327,7 +331,7 @@ impl Groups {
         G::of(self.group(name)?)
     }
 
-    /// For changes to what is in no record.
+    /// Mutable access to a group, only for state that is not stored in records.
     pub(crate) fn find_mut<G: Recorded>(&mut self, name: &str) -> Option<&mut G> {
         G::of_mut(self.group_mut(name)?)
     }
@@ -347,8 +351,8 @@ impl Groups {
     }
 }
 
-/// Applies a record to what is held under its group's name, and returns the previous one. The first value creates the group, in the place
-/// of one of another type whose tombstones compaction has removed; a tombstone leaves another type alone.
+/// Applies a record and returns the previous one. The first value creates the group, replacing a group of
+/// another type whose tombstones were compacted away. A tombstone does not affect a group of another type.
 pub fn apply<G: Recorded>(held: &mut Option<Group>, record: Record) -> Record {
     if let Some(group) = held.as_mut().and_then(G::of_mut) {
         let before = group.apply(record);
@@ -373,7 +377,7 @@ pub fn replace<V>(entries: &mut BTreeMap<String, Arc<V>>, id: &str, value: Optio
     }
 }
 
-/// Whether a group of that type has room for the member.
+/// Enforces the maximum size of a group of that type.
 pub fn check_capacity(kind: &str, members_count: usize, is_known: bool, max: i32) -> Result<(), Rejection> {
     if is_known || members_count < usize::try_from(max).unwrap_or(0) {
         return Ok(());

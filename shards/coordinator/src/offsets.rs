@@ -1,10 +1,10 @@
-//! What groups have committed, whatever protocol their members speak.
+//! The committed offsets of all group types.
 //!
-//! A commit is checked as a whole: by the group, and for a member of KIP-848 by each partition. What is left is written as one batch, without a
-//! check that its topics exist: that is the host's.
+//! A commit is validated as a whole: against the group and, for a KIP-848 member, against each partition. The
+//! accepted offsets are written as one batch. The host checks that their topics exist.
 //!
-//! OffsetFetch shows no offset with the id of a deleted topic, even if a rollback, a restart or a leader change cut its removal short.
-//! Such an offset stays in the log until it expires or is replaced.
+//! OffsetFetch shows no offset with the id of a deleted topic, even if a rollback, a restart or a leader
+//! change cut its removal short. Such an offset stays in the log until it expires or is replaced.
 
 use std::collections::BTreeMap;
 
@@ -27,18 +27,19 @@ use crate::messages::{Client, Output, RequestId, Response};
 use crate::open_offsets::{OpenOffsets, Undo};
 use crate::record::Record;
 
-/// What the names in the records of one request may take: eight times Kafka's largest batch by default.
+/// The limit on the group and topic names in one request's records: eight times Kafka's default maximum batch
+/// size.
 const KEYS_SIZE_MAX: usize = 8 << 20;
 /// No application gives its group a longer id.
 const LONG_ID_LEN: usize = 1024;
 
-/// What somebody wants to do with a group's offsets. Each kind of group says whether he may.
+/// An operation on a group's offsets. Each group type validates it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Access<'a> {
     Commit {
         member: &'a str,
         instance: Option<&'a str>,
-        /// The generation of a classic member, the epoch of one of KIP-848; negative where nobody is a member.
+        /// The generation or member epoch; negative if the client is not a member.
         epoch: i32,
         /// TxnOffsetCommit.
         is_transactional: bool,
@@ -48,7 +49,7 @@ pub enum Access<'a> {
         member: Option<&'a str>,
         epoch: i32,
     },
-    /// OffsetDelete; which topics are in use is asked by `subscribes_to`.
+    /// OffsetDelete. `subscribes_to` decides which topics are in use.
     Delete,
     /// DeleteGroups.
     DeleteGroup,
@@ -63,17 +64,17 @@ impl Access<'_> {
     }
 }
 
-/// From when on the retention of a group's offsets counts.
+/// When the retention period of a group's offsets starts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Retention {
-    /// The group is in use, and which topics it wants is not known.
+    /// The group is active and its subscriptions are unknown.
     Never,
     SinceCommit,
-    /// Nobody is in the group since then.
+    /// The group has been empty since this time.
     Since(Timestamp),
 }
 
-/// What held of a partition before something was written of it.
+/// A partition's offsets before a write, for rollback.
 #[derive(Debug)]
 pub struct Before {
     pub key: OffsetCommitKey<'static>,
@@ -84,7 +85,7 @@ pub struct Before {
 /// An offset that is to be written, under its key.
 pub type Planned = (OffsetCommitKey<'static>, OffsetCommitValue<'static>);
 
-/// What one group has committed.
+/// The offsets of one group.
 #[derive(Default, Debug)]
 pub struct Offsets {
     pub(crate) topics: BTreeMap<String, BTreeMap<i32, OffsetCommitValue<'static>>>,
@@ -92,7 +93,7 @@ pub struct Offsets {
 }
 
 impl Offsets {
-    /// Whether nothing is committed, nor about to be.
+    /// Whether there are neither committed nor pending transactional offsets.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.topics.is_empty() && self.open.is_empty()
@@ -104,7 +105,7 @@ impl Offsets {
         self.topics.values().map(BTreeMap::len).sum()
     }
 
-    /// Lets a record hold; gives back what held before.
+    /// Applies a record and returns the previous state of its key.
     pub fn apply(
         &mut self,
         key: OffsetCommitKey<'static>,
@@ -141,7 +142,7 @@ impl Offsets {
         }
     }
 
-    /// Lets that hold again. Gives back whose transactions are open there.
+    /// Rolls back one change. Returns the producers whose pending offsets it restores.
     pub(crate) fn restore(&mut self, before: Before) -> impl Iterator<Item = ProducerId> + use<> {
         let Before { key, committed, open } = before;
         let producers: Vec<ProducerId> = open.producers().collect();
@@ -158,7 +159,7 @@ impl Offsets {
         self.topics.get(topic)?.get(&partition)
     }
 
-    /// Takes in what a transaction has written; gives back what held before.
+    /// Adds a pending transactional offset and returns the previous state.
     pub(crate) fn apply_open(
         &mut self,
         producer: ProducerId,
@@ -170,7 +171,7 @@ impl Offsets {
         Before { key, committed, open }
     }
 
-    /// A transaction has ended. Gives back what held before.
+    /// Applies or discards a transaction's offsets, and returns the previous state.
     pub(crate) fn end_transaction(
         &mut self,
         group: &str,
@@ -200,7 +201,7 @@ impl Offsets {
         self.has(topic, partition) && values.all(matches)
     }
 
-    /// What OffsetFetch answers for one partition.
+    /// One partition's entry in an OffsetFetch response.
     fn fetch(
         &self,
         topic: &FetchedTopic<'_>,
@@ -213,8 +214,8 @@ impl Offsets {
         OffsetFetchResponsePartitions { error_code: error.code(), ..fetched(topic, partition_index, value) }
     }
 
-    /// Tombstones for the partitions whose offsets all fit: a tombstone removes the offsets of open transactions too. `fits` is told
-    /// whether the partition has such an offset.
+    /// Tombstones for the partitions whose offsets all satisfy `fits`, since a tombstone also removes pending
+    /// transactional offsets. The last argument of `fits` is whether the partition has any.
     pub(crate) fn tombstones(
         &self,
         group: &str,
@@ -268,7 +269,8 @@ pub fn commit(
     out.push(Output::Response(request_id, Response::Commit(response)));
 }
 
-/// What a commit writes, and what is answered when that is committed. One partition of somebody who may not have it refuses them all.
+/// Validates a commit and returns its offsets and response entries. A stale epoch for one partition rejects
+/// the whole request.
 pub(crate) fn plan_commit(
     groups: &mut Groups,
     world: &World<'_>,
@@ -295,7 +297,7 @@ pub(crate) fn plan_commit(
     }
     let rows = request.topics.iter().map(|topic| (&*topic.name, topic.partitions.len()));
     check_keys_size(&request.group_id, rows)?;
-    // One day all of them are deleted together.
+    // Bound the group's total too, since all its offsets are eventually deleted together.
     if request.group_id.len() > LONG_ID_LEN
         && let Some(held) = &held
     {
@@ -312,7 +314,8 @@ pub(crate) fn plan_commit(
     let mut offsets = Vec::new();
     let mut responses = Vec::new();
     for topic in &request.topics {
-        // The topic can be re-created while a commit waits. The late commit must not replace an offset of the new topic.
+        // The topic can be re-created while a commit waits. The late commit must not replace an offset of the
+        // new topic.
         let is_replaced = !topic.topic_id.is_zero()
             && world.topics.named(&topic.name).is_some_and(|current| current.id != topic.topic_id);
         let mut partitions = Vec::new();
@@ -367,7 +370,8 @@ pub(crate) fn plan_commit(
     Ok((offsets, responses))
 }
 
-/// Every record repeats the names of group and topic. What no batch could hold is refused as the log would, before it is made.
+/// Every record repeats the group and topic names. An oversized write gets the log's error before its records
+/// are built.
 fn check_keys_size<'a>(group: &str, rows: impl Iterator<Item = (&'a str, usize)>) -> Result<(), ErrorCode> {
     let size: usize = rows.map(|(topic, count)| (group.len() + topic.len()) * count).sum();
     if size > KEYS_SIZE_MAX { Err(ErrorCode::UnknownServerError) } else { Ok(()) }
@@ -379,7 +383,7 @@ fn is_longer(text: &str, max: i32) -> bool {
     text.len() > max && text.encode_utf16().count() > max
 }
 
-/// The answer to a commit that is refused as a whole.
+/// The response to an OffsetCommit that is rejected as a whole.
 #[must_use]
 pub fn error_response(
     request: &OffsetCommitRequest<'static>,
@@ -412,7 +416,8 @@ impl<'a> FetchedTopic<'a> {
         Self { name, id }
     }
 
-    /// Whether the offset is of this topic, and not of a deleted one with its name. An old record without a topic id is shown, as in Kafka.
+    /// Whether the offset is of this topic, and not of a deleted one with its name. An old record without a
+    /// topic id is shown, as in Kafka.
     fn owns(&self, value: &OffsetCommitValue<'_>) -> bool {
         value.topic_id.is_zero() || self.id == Some(value.topic_id)
     }
@@ -487,7 +492,7 @@ pub fn fetch_committed(
     out.push(Output::Response(request_id, Response::Fetch(response)));
 }
 
-/// OffsetFetch, of one group. One that is not there has committed nothing.
+/// OffsetFetch for one group. An unknown group has no offsets.
 pub fn fetch(
     groups: &Groups,
     world: &World<'_>,
@@ -530,7 +535,8 @@ pub fn fetch(
     out.push(Output::Response(request_id, Response::Fetch(response)));
 }
 
-/// One topic in the response to an OffsetFetch of all topics; none if all of its offsets belong to a deleted topic.
+/// One topic in the response to an OffsetFetch of all topics; none if all of its offsets belong to a deleted
+/// topic.
 fn whole_topic<'a>(
     world: &World<'_>,
     name: &str,
@@ -544,7 +550,7 @@ fn whole_topic<'a>(
     (!partitions.is_empty()).then_some(OffsetFetchResponseTopics { name, topic_id: Uuid::ZERO, partitions })
 }
 
-/// OffsetDelete. Offsets of topics that members want stay.
+/// OffsetDelete. Offsets of subscribed topics are kept.
 pub fn delete(
     groups: &mut Groups,
     request_id: RequestId,

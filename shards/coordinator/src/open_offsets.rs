@@ -1,7 +1,8 @@
 //! Offsets that open transactions have written for one group.
 //!
-//! An offset takes effect when its transaction commits, unless a later record of the log has taken effect for the partition: the newest in
-//! the log wins, however transactions overlap. Until the transaction ends, an OffsetFetch that requires stable offsets has to retry.
+//! An offset takes effect when its transaction commits, unless a later record of the log has taken effect for
+//! the partition: the newest in the log wins, however transactions overlap. Until the transaction ends, an
+//! OffsetFetch that requires stable offsets has to retry.
 //!
 //! Only the removal of a whole partition depends on how many producers have offsets open.
 //!
@@ -14,7 +15,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::ProducerId;
 use protocol::group::offset_commit::OffsetCommitValue;
 
-/// See the module's comment.
 #[derive(Default, Debug)]
 pub struct OpenOffsets {
     partitions: BTreeMap<String, BTreeMap<i32, Partition>>,
@@ -190,7 +190,8 @@ mod tests {
         assert!(offsets.supersede("t", 0).open.is_empty());
     }
 
-    /// The model lists the open offsets in log order, each with whether it is superseded, and rolls back by a copy.
+    /// The model lists the open offsets in log order, each with whether it is superseded, and rolls back by a
+    /// copy.
     #[test]
     fn random_changes_and_rollbacks_agree_with_a_list_in_log_order() {
         let mut rng = Rng::new(1);

@@ -1,12 +1,12 @@
-//! The order in which Kafka's coordinator tells of groups and members: that in which its hash tables are walked.
+//! The order in which Kafka lists groups and members, which is the iteration order of its hash tables.
 //!
-//! A table has twice the places once it holds more than four thirds of them, and never fewer again. Of one place the last to come
-//! is told first; who that was is not known here, so the greater name passes for it.
+//! A table doubles when its load factor exceeds 4/3, and never shrinks. Within a slot Kafka lists the newest
+//! entry first. Insertion order is unknown here, so the greater name comes first.
 
 /// Fibonacci hashing, by the golden ratio of 64 bits.
 const MULTIPLIER: i64 = -7_046_029_254_386_353_131;
 
-/// Sorts things that lie in a table of `count`; they come in the order of their names.
+/// Sorts into the iteration order of a table with `count` entries. The input must be sorted by name.
 pub fn sort_as_table<T>(things: &mut [T], count: usize, name: impl Fn(&T) -> &str) {
     things.reverse();
     things.sort_by_cached_key(|thing| slot(name(thing), count));

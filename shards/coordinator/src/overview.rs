@@ -1,4 +1,4 @@
-//! DescribeGroups, DeleteGroups and ListGroups: a group as a whole, whatever protocol its members speak.
+//! DescribeGroups, DeleteGroups and ListGroups, for all group types.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -18,18 +18,18 @@ use crate::offsets::Access;
 use crate::order::slot;
 use crate::uncommitted::Committed;
 
-/// How much [`Groups::count`] looks at at once: each offset, and each group as some more.
+/// The budget of one [`Groups::count`] slice, in offsets. Each group adds a fixed cost.
 pub const GROUPS_SLICE: usize = 4_000;
 const GROUP_AS_OFFSETS_COUNT: usize = 20;
 
-/// All that [`GroupEntry::state`](crate::groups::Held::state) names.
+/// The types and states that `GroupEntry::state` can return.
 const TYPES: [&str; 4] = [CLASSIC, CONSUMER, SHARE, STREAMS];
 const STATES: [&str; 7] =
     ["Empty", "PreparingRebalance", "CompletingRebalance", "NotReady", "Assigning", "Reconciling", "Stable"];
 
-/// Which groups a ListGroups wants: those in one of the states and of one of the types that it names, where it names any.
+/// The state and type filters of a ListGroups. An empty filter matches all groups.
 ///
-/// A request has room for millions of names and every partition is asked, so that only names are kept that a group can have.
+/// A request can hold millions of names and is sent to every partition, so only known names are kept.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupFilter {
     states: Option<Vec<&'static str>>,
@@ -58,7 +58,7 @@ fn state_name(name: &str) -> &str {
     if name.eq_ignore_ascii_case("not_ready") { "NotReady" } else { name }
 }
 
-/// Those of all that are named, each once; `None` where there are no names.
+/// The entries of `all` that occur in `names`, without duplicates; `None` if `names` is empty.
 fn named<'a>(
     all: &[&'static str],
     names: impl ExactSizeIterator<Item = &'a str>,
@@ -75,8 +75,8 @@ fn named<'a>(
 }
 
 impl Groups {
-    /// Shows every group behind one, in the order of their names: its kind, its state, and how many offsets it has committed. Stops when
-    /// `capacity` is used up, and says then how far it has come.
+    /// Visits the groups after `after` in id order, passing each group's type, state and offset count.
+    /// Returns the last id visited if `capacity` runs out.
     pub fn count(
         &self,
         after: Option<Arc<str>>,
@@ -96,7 +96,8 @@ impl Groups {
         None
     }
 
-    /// DescribeGroups, of one group. It knows only classic groups; clients learn that from version 6 on (KIP-1043).
+    /// DescribeGroups, of one group. It knows only classic groups; clients learn that from version 6 on
+    /// (KIP-1043).
     pub(crate) fn describe(&self, request_id: RequestId, client: &Client, name: &str, out: &mut Vec<Output>) {
         let held = self.committed_group(name);
         let mut group = match &held {
@@ -136,7 +137,7 @@ impl Groups {
         out.push(Output::Response(request_id, Response::Delete(result)));
     }
 
-    /// How many groups a list goes over.
+    /// The number of groups that ListGroups scans.
     #[must_use]
     pub fn held_count(&self) -> usize {
         self.held.len()
@@ -149,8 +150,8 @@ impl Groups {
         out.push(Output::Response(request_id, Response::List(listing.into_response())));
     }
 
-    /// Adds the next groups to a ListGroups response, as of the high watermark. Returns how many it has looked at: fewer than
-    /// `count_max` once the listing is complete.
+    /// Adds the next groups to a ListGroups response, as of the high watermark. Returns how many it has
+    /// looked at: fewer than `count_max` once the listing is complete.
     pub fn list_slice(&self, filter: &GroupFilter, listing: &mut Listing, count_max: usize) -> usize {
         let table_count = *listing.table_count.get_or_insert(self.held.len());
         let after = listing.after.clone();
@@ -206,7 +207,7 @@ impl Listing {
 mod tests {
     use super::*;
 
-    /// Every partition gets it.
+    /// The filter is copied to every partition.
     #[test]
     fn list_groups_filter_keeps_only_known_states_and_types() {
         let states = ["", " stable ", "STABLE", "no such"].repeat(250_000);

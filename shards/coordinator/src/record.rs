@@ -1,7 +1,7 @@
 //! The records of `__consumer_offsets`, as Apache Kafka 4.4 writes them.
 //!
-//! Every record says what now holds under its key; without a value, nothing does. So a record can be taken back by the one that
-//! held before, and a log that compaction has thinned out gives the same state. Records of unknown types read as `None`.
+//! Every record replaces the value of its key, and a tombstone deletes it. So applying the previous record
+//! rolls a change back, and a compacted log gives the same state. Unknown record types decode as `None`.
 
 use protocol::group::Key;
 use protocol::group::consumer_group_current_member_assignment::{
@@ -58,17 +58,17 @@ use protocol::group::streams_group_target_assignment_metadata::{
 use protocol::group::streams_group_topology::{StreamsGroupTopologyKey, StreamsGroupTopologyValue};
 use protocol::wire::{DecodeError, EncodeError, Reader};
 
-/// Declares the record types that belong to groups of consumers: `Name(Key, Value: its decoder, and how it stops to borrow) in version`.
+/// Declares the group record types: `Name(Key, Value: decoder [conversion to owned]) in version`.
 macro_rules! records {
     ($($(#[$doc:meta])* $name:ident($key:ty, $type:ty: $value:ident $($owned:ident)?) in $version:literal;)*) => {
-        /// One record: what holds under a key from now on.
+        /// A key and its new value, or `None` for a tombstone.
         #[derive(Clone, PartialEq, Debug)]
         pub enum Record {
             $($(#[$doc])* $name($key, Option<$type>),)*
         }
 
         impl Record {
-            /// Reads a record; `None` where it is not about a group of consumers.
+            /// Returns `None` for a record of an unknown type.
             pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, DecodeError> {
                 if !matches!(key, [0, kind, ..] if KINDS.contains(&i16::from(*kind))) {
                     return Ok(None);
@@ -93,7 +93,7 @@ macro_rules! records {
                 }
             }
 
-            /// Appends the key to one, the value to the other. Returns whether there is a value.
+            /// Appends the key and value to their buffers. Returns whether there is a value.
             pub fn encode(&self, key: &mut Vec<u8>, value: &mut Vec<u8>) -> Result<bool, EncodeError> {
                 match self {
                     $(Self::$name(k, v) => {
@@ -108,7 +108,6 @@ macro_rules! records {
                 }
             }
 
-            /// Whether nothing holds under the key any more.
             #[must_use]
             pub fn is_tombstone(&self) -> bool {
                 match self {
@@ -116,7 +115,6 @@ macro_rules! records {
                 }
             }
 
-            /// The group that it is about.
             #[must_use]
             pub fn group(&self) -> &str {
                 match self {
@@ -140,7 +138,7 @@ macro_rules! group_of {
     };
 }
 
-/// An offset that says itself when it expires, as clients before Kafka 2.1 may want it, can do so in version 1 only.
+/// Only version 1 can store an expiry timestamp, which clients before Kafka 2.1 may request.
 macro_rules! version_of {
     (OffsetCommit, $value:ident, $version:literal) => {
         if $value.expire_timestamp == -1 { $version } else { 1 }
@@ -150,25 +148,26 @@ macro_rules! version_of {
     };
 }
 
-/// The types of `__consumer_offsets` that [`Record`] knows. Type 0 is the offset commit of Kafka 0.8, whose value is read as the same.
+/// The types of `__consumer_offsets` that [`Record`] knows. Type 0 is the offset commit of Kafka 0.8, whose
+/// value is read as the same.
 const KINDS: [i16; 22] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 10, 11, 12, 13, 14, 15, 16, 17, 19, 20, 21, 22, 23];
 
 records! {
-    /// What a group has committed of one partition.
+    /// A group's committed offset for one partition.
     OffsetCommit(OffsetCommitKey<'static>, OffsetCommitValue<'static>: OffsetCommitValue into_owned) in 4;
-    /// A classic group: its generation, its members and what they own.
+    /// A classic group's generation, members and assignments.
     GroupMetadata(GroupMetadataKey<'static>, GroupMetadataValue<'static>: GroupMetadataValue into_owned) in 3;
     /// A group of KIP-848: its epoch.
     ConsumerGroupMetadata(ConsumerGroupMetadataKey<'static>, ConsumerGroupMetadataValue: ConsumerGroupMetadataValue) in 0;
-    /// What Kafka before 4.0 kept of the topics that a group subscribes to; only ever taken away now.
+    /// The topic metadata that Kafka stored before 4.0. Only its tombstone is written now.
     ConsumerGroupPartitionMetadata(ConsumerGroupPartitionMetadataKey<'static>, ConsumerGroupPartitionMetadataValue<'static>: ConsumerGroupPartitionMetadataValue into_owned) in 0;
-    /// A member: what it subscribes to, and how it speaks.
+    /// A member's subscription and protocol.
     ConsumerGroupMemberMetadata(ConsumerGroupMemberMetadataKey<'static>, ConsumerGroupMemberMetadataValue<'static>: ConsumerGroupMemberMetadataValue into_owned) in 0;
-    /// The epoch of the target assignment. Written behind the members' parts of it.
+    /// The epoch of the target assignment, written after the members' targets.
     ConsumerGroupTargetAssignmentMetadata(ConsumerGroupTargetAssignmentMetadataKey<'static>, ConsumerGroupTargetAssignmentMetadataValue: ConsumerGroupTargetAssignmentMetadataValue) in 0;
-    /// What a member is to own.
+    /// A member's target assignment.
     ConsumerGroupTargetAssignmentMember(ConsumerGroupTargetAssignmentMemberKey<'static>, ConsumerGroupTargetAssignmentMemberValue: ConsumerGroupTargetAssignmentMemberValue) in 0;
-    /// What a member owns, and how far it is with that.
+    /// A member's current assignment, epoch and reconciliation state.
     ConsumerGroupCurrentMemberAssignment(ConsumerGroupCurrentMemberAssignmentKey<'static>, ConsumerGroupCurrentMemberAssignmentValue: ConsumerGroupCurrentMemberAssignmentValue) in 0;
     /// The topics that a regular expression of a group has matched.
     ConsumerGroupRegularExpression(ConsumerGroupRegularExpressionKey<'static>, ConsumerGroupRegularExpressionValue<'static>: ConsumerGroupRegularExpressionValue into_owned) in 0;

@@ -1,21 +1,21 @@
-//! The settings that groups live by. One field a key of Kafka's; the host fills them in and hands over new ones when they change.
+//! The group settings, one field per Kafka config key. The host supplies them and replaces them when they
+//! change.
 
 use std::sync::Arc;
 
-/// Which assignor makes a group's target assignment, or which way groups may change their protocol.
+/// The values of `group.consumer.migration.policy`.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum Migration {
-    /// Neither way.
     Disabled,
     /// Classic groups become groups of KIP-848.
     Upgrade,
-    /// The other way only.
+    /// KIP-848 groups become classic groups.
     Downgrade,
     #[default]
     Both,
 }
 
-/// What holds for all groups of a broker.
+/// The broker-wide group settings.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Settings {
     /// `group.min.session.timeout.ms`
@@ -32,7 +32,8 @@ pub struct Settings {
     pub offsets_retention_ms: i64,
     /// `offsets.retention.check.interval.ms`
     pub offsets_check_interval_ms: i64,
-    /// Whether `group.coordinator.rebalance.protocols` has `consumer`, and the cluster's `group.version` is at least 1.
+    /// Whether `group.coordinator.rebalance.protocols` has `consumer`, and the cluster's `group.version` is
+    /// at least 1.
     pub is_consumer_protocol_on: bool,
     /// `group.consumer.max.size`
     pub consumer_members_count_max: i32,
@@ -49,8 +50,8 @@ pub struct Settings {
     pub slices: Slices,
 }
 
-/// How much work is done in one turn of a shard before the rest is left to a later turn or to a job. No config key sets these; the
-/// simulator makes them small, so that a few groups reach the same paths as many.
+/// How much work is done in one turn of a shard before the rest is left to a later turn or to a job. No
+/// config key sets these; the simulator makes them small, so that a few groups reach the same paths as many.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Slices {
     /// Partitions, members and subscribed topics of a target assignment that is computed inline.
@@ -91,7 +92,7 @@ impl Slices {
     };
 }
 
-/// What may be set for one group (`kafka-configs.sh --entity-type groups`); the broker's defaults are in it already.
+/// One group's config (`kafka-configs.sh --entity-type groups`), merged with the broker defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupSettings {
     pub consumer: Timing,

@@ -1,12 +1,11 @@
-//! What is due when, for one group.
+//! A set of keyed timers.
 //!
-//! Each thing is due at most once. `K` says what: a member's session, the end of a rebalance.
+//! Each key, such as a member's session or a rebalance phase, has at most one deadline.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::Mono;
 
-/// See the module's comment.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timers<K> {
     at: BTreeMap<K, Mono>,
@@ -14,7 +13,7 @@ pub struct Timers<K> {
 }
 
 impl<K: Ord + Clone> Timers<K> {
-    /// Lets it be due at that time, and no longer at another.
+    /// Sets or replaces the key's deadline.
     pub fn set(&mut self, key: K, at: Mono) {
         if let Some(before) = self.at.insert(key.clone(), at) {
             if before == at {
@@ -25,26 +24,24 @@ impl<K: Ord + Clone> Timers<K> {
         self.order.insert((at, key));
     }
 
-    /// It is no longer due.
     pub fn cancel(&mut self, key: &K) {
         if let Some(at) = self.at.remove(key) {
             self.order.remove(&(at, key.clone()));
         }
     }
 
-    /// When it is due.
     #[must_use]
     pub fn get(&self, key: &K) -> Option<Mono> {
         self.at.get(key).copied()
     }
 
-    /// When the first of them is due; never, if there is none.
+    /// The earliest deadline, or `Mono::NEVER`.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.order.first().map_or(Mono::NEVER, |(at, _)| *at)
     }
 
-    /// Takes out the first that is due.
+    /// Removes and returns the earliest expired timer.
     pub fn pop(&mut self, now: Mono) -> Option<K> {
         if self.deadline() > now {
             return None;

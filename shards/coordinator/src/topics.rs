@@ -1,4 +1,4 @@
-//! What a coordinator may know of the cluster's topics.
+//! A coordinator's view of the cluster's topics.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -17,16 +17,14 @@ pub struct Topic {
 
 /// The topics of the cluster, as the newest published metadata has them.
 pub trait Topics {
-    /// The topic of that name.
     fn named(&self, name: &str) -> Option<Topic>;
-    /// The topic with that id.
     fn with_id(&self, id: Uuid) -> Option<Topic>;
     /// All names, internal topics included.
     fn names(&self) -> Names;
-    /// The racks that the replicas of a partition stand in; none where brokers have no rack.
+    /// The racks of a partition's replicas, skipping brokers without a rack.
     fn racks(&self, id: Uuid, partition: i32) -> Vec<String>;
-    /// The offset in the metadata log at which topics, partitions or racks have changed last. It stands in records, so it says the same
-    /// after a start.
+    /// The metadata log offset of the last change to topics, partitions or racks. It is stored in records, so
+    /// it must be stable across restarts.
     fn version(&self) -> u64;
     /// False only if every topic that the caller uses has the id, partitions and racks of that version.
     fn may_have_changed(&self, version: u64, _is_used: &dyn Fn(&str) -> bool) -> bool {
@@ -68,12 +66,12 @@ impl TopicChanges {
     }
 }
 
-/// The names of all topics, read by whoever needs them: there may be too many to be read on a core.
+/// A lazy list of all topic names, since there may be too many to collect on a shard.
 #[derive(Clone)]
 pub struct Names(Arc<dyn Fn() -> Vec<String> + Send + Sync>);
 
 impl Names {
-    /// `read` is to give what the metadata of this moment says, whenever it is called.
+    /// `read` must return the names as of now, even if it is called later.
     #[must_use]
     pub fn new(read: impl Fn() -> Vec<String> + Send + Sync + 'static) -> Self {
         Self(Arc::new(read))

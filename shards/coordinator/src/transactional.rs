@@ -1,7 +1,7 @@
-//! Offsets that are committed in a transaction: TxnOffsetCommit, and what becomes of them when the transaction ends.
+//! Transactional offsets: TxnOffsetCommit and the markers that end their transactions.
 //!
-//! They are written at once, in a batch that says whose transaction it is, and hold when that is committed. The host has had the transaction
-//! verified, and brings its end when the markers come.
+//! The offsets are written at once in a transactional batch, and take effect on commit. The host verifies the
+//! transaction and delivers its marker.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::messages::{Client, Kind, Marker, Output, RequestId, Response};
 use crate::offsets;
 use crate::record::Record;
 
-/// TxnOffsetCommit: what is committed holds when the transaction is. Before version 6 nobody is told of stale epochs or missing groups.
+/// TxnOffsetCommit. Before v6, a stale member epoch or unknown group is reported as ILLEGAL_GENERATION.
 pub fn commit(
     groups: &mut Groups,
     world: &World<'_>,
@@ -41,7 +41,7 @@ pub fn commit(
     out.push(Output::Response(request_id, Response::CommitInTransaction(of_transaction(topics))));
 }
 
-/// What a commit is answered, in the shape of one that belongs to a transaction.
+/// Converts OffsetCommit results to a TxnOffsetCommit response.
 fn of_transaction(topics: Vec<OffsetCommitResponseTopic<'static>>) -> TxnOffsetCommitResponse<'static> {
     let topics = topics.into_iter().map(|topic| TxnOffsetCommitResponseTopic {
         name: topic.name,
@@ -56,7 +56,7 @@ fn of_transaction(topics: Vec<OffsetCommitResponseTopic<'static>>) -> TxnOffsetC
     TxnOffsetCommitResponse { topics: topics.collect(), ..TxnOffsetCommitResponse::default() }
 }
 
-/// The same commit outside of a transaction.
+/// Converts a TxnOffsetCommit to the equivalent OffsetCommit.
 fn as_commit(request: TxnOffsetCommitRequest<'static>) -> OffsetCommitRequest<'static> {
     let topics = request.topics.into_iter().map(|topic| OffsetCommitRequestTopic {
         name: topic.name,
@@ -81,12 +81,12 @@ fn as_commit(request: TxnOffsetCommitRequest<'static>) -> OffsetCommitRequest<'s
 }
 
 impl Groups {
-    /// The log says that a transaction has ended.
+    /// Replays a transaction marker.
     pub fn end_transaction(&mut self, producer: ProducerId, is_committed: bool) {
         self.apply_end(producer, is_committed);
     }
 
-    /// Takes in what a transaction commits, and has it written as one batch.
+    /// Adds pending transactional offsets and writes them as one batch.
     fn write_in_transaction(
         &mut self,
         world: &World<'_>,
@@ -97,8 +97,8 @@ impl Groups {
         if offsets.is_empty() {
             return;
         }
-        // An offset of an earlier topic with this name is deleted first. Later, its tombstone would remove the transaction's offset
-        // too; without a tombstone it would outlive an abort.
+        // An offset of an earlier topic with this name is deleted first. Later, its tombstone would remove
+        // the transaction's offset too; without a tombstone it would outlive an abort.
         let replaced = offsets.iter().filter(|(key, value)| self.has_only_deleted_offsets(world, key, value));
         let tombstones = replaced.map(|(key, _)| Record::OffsetCommit(key.clone(), None)).collect();
         self.write_in_chunks(tombstones, out);
@@ -110,7 +110,8 @@ impl Groups {
         self.emit_write(Kind::Transactional(producer, epoch), records, undo, out);
     }
 
-    /// Whether a partition has offsets, and all of them belong to deleted topics. `new` is an offset of the current topic.
+    /// Whether a partition has offsets, and all of them belong to deleted topics. `new` is an offset of the
+    /// current topic.
     fn has_only_deleted_offsets(
         &self,
         world: &World<'_>,
@@ -126,7 +127,7 @@ impl Groups {
         held.is_some_and(|held| held.offsets.has_only(&key.topic, key.partition, is_deleted))
     }
 
-    /// A transaction has ended: what it has committed holds, or goes.
+    /// Writes a marker, and applies or discards the transaction's offsets.
     pub(crate) fn mark(&mut self, request_id: RequestId, marker: Marker, out: &mut Vec<Output>) {
         self.write(Vec::new(), out);
         let before = self.apply_end(marker.producer_id, marker.is_committed);
@@ -163,7 +164,7 @@ impl Groups {
         before
     }
 
-    /// Lets hold again what held of an offset. The group may have gone since then.
+    /// Rolls back an offset change, recreating the group if it was removed since.
     pub(crate) fn restore_offset(&mut self, before: offsets::Before) {
         let name = Arc::<str>::from(&*before.key.group);
         let held = self.held.entry(name.clone()).or_default();

@@ -1,7 +1,8 @@
-//! The writes that the log has not committed yet, with the state before each: for rollbacks, and for reads as of the high watermark.
+//! The writes that the log has not committed yet, with the state before each: for rollbacks, and for reads as
+//! of the high watermark.
 //!
-//! Reads that use this never wait for a write. As in Kafka, the members of a classic group are shown as they are in memory: its record
-//! is written only once per generation.
+//! Reads that use this never wait for a write. As in Kafka, the members of a classic group are shown as they
+//! are in memory: its record is written only once per generation.
 //!
 //! Invariant: `by_group` lists exactly the writes in `writes` that touch each group, oldest first.
 
@@ -25,7 +26,7 @@ pub struct Uncommitted {
 
 /// A group as of the high watermark.
 pub enum Committed<'a> {
-    /// It only has offsets.
+    /// The group only has offsets.
     Simple,
     Classic(&'a classic::Group),
     Consumer(Cow<'a, consumer::Group>),

@@ -1,7 +1,7 @@
-//! Computations of a group that may take longer than a turn: a large target assignment, a regular expression over
-//! all topics.
+//! Computations of a group that may take longer than a turn: a large target assignment, a regular expression
+//! over all topics.
 //!
-//! They own their inputs, run beside the core, and come back to the coordinator that sent them, who looks whether the answer still fits.
+//! A job owns its inputs and runs on a worker thread. The coordinator checks that the result is still valid.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -15,43 +15,39 @@ use crate::streams::tasks::Tasks;
 use crate::topics::Names;
 use crate::{share, streams};
 
-/// What an expression matches, as it is written.
+/// The topics that an expression matches, as a record value.
 pub type Matched = ConsumerGroupRegularExpressionValue<'static>;
 
-/// Something to be computed.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Work {
-    /// The group that it is for.
     pub group: String,
     pub task: Task,
-    /// Who is answered when it is done.
+    /// The heartbeat that waits for the result.
     pub waiting: Option<RequestId>,
 }
 
-/// What is to be computed.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Task {
     /// Which of these topics each of these regular expressions matches.
     Match {
         expressions: Vec<String>,
         topics: Names,
-        /// Of the topics.
+        /// The version of the topic metadata.
         version: i64,
         /// When this began, in milliseconds since 1970.
         timestamp: i64,
     },
-    /// What each member is to own in that epoch.
+    /// Computes a consumer group's target assignment for that epoch.
     Assign { assignor: Assignor, spec: Spec, epoch: i32, job: u64 },
-    /// The same for a share group.
+    /// Computes a share group's target assignment.
     AssignShare { spec: share::assignor::Spec, epoch: i32, job: u64 },
-    /// The same for a streams group.
+    /// Computes a streams group's target assignment.
     AssignStreams { spec: streams::assignor::Spec, epoch: i32, job: u64 },
 }
 
-/// What came of it.
+/// The result of a [`Work`].
 #[derive(Clone, PartialEq, Debug)]
 pub struct Computed {
-    /// The group that it is for.
     pub group: String,
     pub outcome: Outcome,
     pub waiting: Option<RequestId>,
@@ -60,7 +56,7 @@ pub struct Computed {
 /// The outcome of the task of the same name.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Outcome {
-    /// What each expression matches.
+    /// The topics that each expression matches.
     Match(Vec<(String, Matched)>),
     /// The target of each member.
     Assign {
@@ -81,7 +77,6 @@ pub enum Outcome {
 }
 
 impl Work {
-    /// Computes it.
     #[must_use]
     pub fn run(self) -> Computed {
         let outcome = match self.task {
@@ -89,7 +84,8 @@ impl Work {
                 let mut topics = topics.read();
                 topics.sort();
                 let matched = |text: String| {
-                    // Written by a broker that reads expressions in another way: it matches nothing here.
+                    // An expression stored by a broker with another regex syntax may not compile, and then
+                    // matches nothing.
                     let expression = Expression::new(&text).ok();
                     let matches = |topic: &&String| expression.as_ref().is_some_and(|it| it.matches(topic));
                     let topics =

@@ -18,14 +18,13 @@ use crate::node::Node;
 
 const MISROUTED: &str = "a request goes to a partition of its own kind's topic";
 
-/// See the module's comment.
 pub enum AnyCoordinator {
     Groups(Box<Groups>),
     Transactions(Box<Transactions>),
     Share(Box<ShareStates>),
 }
 
-/// What has come out of a coordinator. Only the list of its own kind is filled.
+/// A coordinator fills only the list of its own kind.
 #[derive(Default)]
 pub struct Outputs {
     pub groups: Vec<Output>,
@@ -94,7 +93,7 @@ impl From<AnyResponse> for ShardResponse {
     }
 }
 
-/// What a coordinator looks at while it acts.
+/// The broker state that a coordinator borrows while it handles an event.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
     pub now: Now,
@@ -102,7 +101,6 @@ pub struct Context<'a> {
 }
 
 impl AnyCoordinator {
-    /// One that has read nothing yet.
     #[must_use]
     pub fn new(kind: CoordinatorKind, rng: Rng) -> Self {
         match kind {
@@ -121,7 +119,7 @@ impl AnyCoordinator {
         }
     }
 
-    /// How the records of its log are read.
+    /// The decoder for the records of the coordinator's topic.
     #[must_use]
     pub fn decoder(&self) -> Decode {
         match self {
@@ -136,7 +134,7 @@ impl AnyCoordinator {
         }
     }
 
-    /// How many groups, transactional ids or share-partitions it has.
+    /// The number of groups, transactional ids or share-partitions.
     #[must_use]
     pub fn held_count(&self) -> usize {
         match self {
@@ -146,7 +144,7 @@ impl AnyCoordinator {
         }
     }
 
-    /// While it is loaded.
+    /// Applies a log record during loading, without producing output.
     pub fn replay(&mut self, entry: ReplayEntry) {
         use ReplayEntry::{EndTransaction, Record, Transactional};
         match self {
@@ -235,7 +233,7 @@ impl AnyCoordinator {
         }
     }
 
-    /// What groups have committed of them goes. Of transactions nobody is owed a marker any more; the host sees to that.
+    /// Removes the offsets and share state of these topics. The host drops their pending markers.
     pub fn on_topics_deleted(&mut self, context: Context<'_>, topics: &[Topic], out: &mut Outputs) {
         match self {
             Self::Groups(groups) => {
@@ -271,7 +269,7 @@ impl AnyCoordinator {
         }
     }
 
-    /// A partition has got the marker of that number, or is gone.
+    /// Called when a marker is committed in its partition, or the partition no longer exists.
     pub fn on_marker_written(&mut self, context: Context<'_>, number: u64, out: &mut Outputs) {
         match self {
             Self::Transactions(transactions) => context.of_transactions(|world| {
@@ -281,7 +279,7 @@ impl AnyCoordinator {
         }
     }
 
-    /// Carries out a part of what is due. Returns whether more of it may follow in this turn.
+    /// Runs a slice of the work that is due. Returns whether another slice may run in this turn.
     pub fn tick(&mut self, context: Context<'_>, out: &mut Outputs) -> bool {
         match self {
             Self::Groups(groups) => context.of_groups(|world| groups.tick(world, &mut out.groups)),

@@ -1,8 +1,8 @@
-//! Offsets that a group commits in a transaction: they wait until the transaction's coordinator has said that the group's partition belongs to it, or
-//! has added it (KIP-890).
+//! Holds a TxnOffsetCommit until the transaction coordinator has verified or added the group's partition
+//! (KIP-890).
 //!
-//! Without that a commit that was late on its way would begin a transaction that nobody ends, and whoever wants stable offsets would come back for
-//! ever. Where the transaction is open in the partition already, nothing waits.
+//! Otherwise a delayed commit could start a hanging transaction, and an OffsetFetch with `require_stable`
+//! would retry forever. A commit is not held if its transaction is already open in the partition.
 
 use coordinator::log::LogEvent;
 use coordinator::messages::Marker;
@@ -18,16 +18,14 @@ use crate::messages::timer::Timer;
 use crate::turn::Turn;
 use crate::txn_verification::{Decided, ProducerPartition, partition_error};
 
-/// Somebody who commits, and what.
 pub type Commit = (Requester, Box<CoordinatorRequest>);
 
-/// From this version on TxnOffsetCommit has the group's partition added.
+/// From this version on, TxnOffsetCommit adds the group's partition to the transaction.
 const ADDING_VERSION: i16 = 5;
 /// From this version on a client knows TRANSACTION_ABORTABLE.
 const ABORTABLE_VERSION: i16 = 4;
 
 impl Coordinators {
-    /// Whether a question has to wait until its transaction's coordinator was asked.
     pub(super) fn needs_verification(
         &self,
         turn: &mut Turn<'_>,
@@ -35,14 +33,14 @@ impl Coordinators {
         incoming: &CoordinatorRequest,
     ) -> bool {
         let AnyRequest::Group(Request::CommitInTransaction(commit)) = &incoming.request else { return false };
-        // The group's coordinator refuses a group without a name.
+        // The group coordinator rejects an empty group id.
         if commit.group_id.is_empty() {
             return false;
         }
         let (producer, epoch) = (ProducerId(commit.producer_id), ProducerEpoch(commit.producer_epoch));
         let is_required = incoming.client.version >= ADDING_VERSION
             || turn.node.layers.settings.read::<bool>("transaction.partition.verification.enable");
-        // The log does not know yet of an end that is about to be written.
+        // The log does not reflect a marker that is still in the journal.
         let is_ending = match self.hosts.get(&key).map(|host| &host.state) {
             Some(State::Serving(served)) => served.journal.ends(producer),
             _ => false,
@@ -50,7 +48,8 @@ impl Coordinators {
         is_required && (is_ending || !turn.partitions.has_transaction(key, producer, epoch))
     }
 
-    /// Logs a TxnOffsetCommit that the group's partition rejects for its epoch. The transaction coordinator never sees such a request.
+    /// Logs a TxnOffsetCommit that the group's partition rejects for its epoch. The transaction coordinator
+    /// never sees such a request.
     pub(super) fn log_if_fenced(
         &mut self,
         turn: &mut Turn<'_>,
@@ -77,7 +76,7 @@ impl Coordinators {
         }
     }
 
-    /// A commit comes whose transaction is not open in the group's partition.
+    /// Queues a commit whose transaction is not open in the group's partition.
     pub(super) fn start_verification(
         &mut self,
         turn: &mut Turn<'_>,
@@ -126,7 +125,7 @@ impl Coordinators {
         self.verifier.on_opened(queue_key);
     }
 
-    /// Coordinators that were ending the transaction before may be done with it.
+    /// Sends the verification retries and in-doubt requests that are due.
     pub fn retry_verifications(&mut self, turn: &mut Turn<'_>) {
         self.advance_in_doubt(turn);
         while let Some((queue_key, transaction)) = self.verifier.due(turn.now.mono) {
@@ -134,7 +133,7 @@ impl Coordinators {
         }
     }
 
-    /// A transaction ends in a partition: what waits to become part of it comes too late.
+    /// Rejects the queued commits of the transaction that the marker ends.
     pub(super) fn on_transaction_end(&mut self, turn: &mut Turn<'_>, key: PartitionKey, marker: &Marker) {
         let mut decided = Vec::new();
         self.verifier.on_marker_written(
@@ -145,14 +144,14 @@ impl Coordinators {
         self.decide(turn, key, decided);
     }
 
-    /// A partition does not lead here any more: nothing waits for it.
+    /// Rejects the queued commits of a partition that this broker no longer leads.
     pub(super) fn fail_unverified(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let mut decided = Vec::new();
         self.verifier.on_resigned(key, ErrorCode::NotCoordinator, &mut decided);
         self.decide(turn, key, decided);
     }
 
-    /// Lets the group's coordinator have what may go on, and answers the rest.
+    /// Passes verified commits to the group coordinator and rejects the others.
     fn decide(&mut self, turn: &mut Turn<'_>, key: PartitionKey, decided: Decided<Commit>) {
         for ((requester, incoming), code) in decided {
             match code {
@@ -166,7 +165,7 @@ impl Coordinators {
     }
 }
 
-/// What a client is told where its transaction's coordinator has refused.
+/// Maps an AddPartitionsToTxn error to the TxnOffsetCommit error.
 fn verification_error(code: ErrorCode, version: i16) -> ErrorCode {
     match code {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,

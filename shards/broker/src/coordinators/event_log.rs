@@ -1,7 +1,8 @@
 //! Writes the log events of one coordinator, rate-limited: clients can trigger nearly all of them.
 //!
-//! The limit is counted per message and per group or transactional id, so a group that rebalances without end hides no other group's
-//! events. A second limit bounds the whole coordinator. When the window ends, one message says how many were suppressed.
+//! The limit is counted per message and per group or transactional id, so a group that rebalances without end
+//! hides no other group's events. A second limit bounds the whole coordinator. When the window ends, one
+//! message says how many were suppressed.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What whoever asked a coordinator is told when it cannot answer: Kafka's codes, in the shape of the answer that was owed.
+//! Error responses on behalf of a group coordinator, with Kafka's error codes.
 
 pub use coordinator::errors::{replace_with_error, to_request, uncommitted, unfetched};
 use coordinator::{Request, Response, checks};
@@ -7,7 +7,7 @@ use protocol::ErrorCode;
 use super::world;
 use crate::node::Node;
 
-/// What a coordinator's client is told where the log has refused a write. It looks for its coordinator again, or asks again.
+/// Maps an append error to the error for the client, which then rediscovers its coordinator or retries.
 #[must_use]
 pub fn from_append_error(code: ErrorCode) -> ErrorCode {
     match code {
@@ -20,7 +20,7 @@ pub fn from_append_error(code: ErrorCode) -> ErrorCode {
     }
 }
 
-/// Whether a write was refused for its producer's sake, and not for the log's.
+/// Whether an append failed because of its producer's state rather than the log's.
 #[must_use]
 pub fn is_producer_error(code: ErrorCode) -> bool {
     matches!(
@@ -32,18 +32,19 @@ pub fn is_producer_error(code: ErrorCode) -> bool {
     )
 }
 
-/// What those are told whose writes came behind one that was refused: what is wrong with its producer is nothing of theirs.
+/// The error for writes that are rolled back after a rejected one. Its producer's error does not apply to
+/// them.
 #[must_use]
 pub fn for_later_writes(code: ErrorCode) -> ErrorCode {
     if is_producer_error(code) { ErrorCode::NotCoordinator } else { code }
 }
 
-/// The answer where the coordinator is not here, or not loaded. What is wrong whoever is asked is refused for that, as by any broker of
-/// Kafka's: its client is not sent to look for the coordinator first.
+/// The response if the coordinator is not here, or not loaded. As in Kafka, an invalid request gets its
+/// validation error instead.
 #[must_use]
 pub fn without_coordinator(node: &Node, request: &Request, version: i16, code: ErrorCode) -> Response {
     let code = if checks::lacks_name(request) { ErrorCode::InvalidGroupId } else { code };
-    // The settings of groups take a while to read, and a request has at most one of these.
+    // Reading the group settings is slow, but these APIs name only one group per request.
     let needs_settings = matches!(
         request,
         Request::Join(_)

@@ -1,12 +1,12 @@
-//! What a coordinator has written and the log has not committed yet, and the answers and actions that wait for it.
+//! A coordinator's uncommitted writes, and the responses and actions that wait for them.
 //!
-//! Packs writes of one kind into as few batches as the topic allows, each write whole in one. Knows no log and no group: its owner
-//! appends the batches and says what became of them.
+//! Packs writes of one kind into as few batches as the topic allows, and never splits a write. The caller
+//! appends the batches and reports the results.
 //!
 //! Invariants:
-//! - answers leave in the order in which they came out, each when everything that came out before it is committed; so do deferred
-//!   actions, such as markers for other partitions;
-//! - writes are numbered upwards, and so are the batches that hold them; a number that was taken back does not come again.
+//! - responses and deferred actions, such as markers, are released in order, each once all earlier writes are
+//!   committed;
+//! - write ids increase, within and across batches; a rolled-back id is never reused.
 
 use std::collections::VecDeque;
 
@@ -20,7 +20,7 @@ use protocol::{ErrorCode, Mono, Offset, ProducerId, Timestamp};
 use super::any::AnyResponse;
 use super::markers::PendingMarker;
 
-/// More than a record needs beside its key and its value.
+/// An upper bound on a record's size without its key and value.
 const RECORD_OVERHEAD: usize = 40;
 /// Most records are encoded within these sizes, and so without a reallocation.
 const KEY_SIZE_USUAL: usize = 64;
@@ -34,17 +34,15 @@ struct Batch<B> {
     body: B,
 }
 
-/// An answer that waits.
+/// A response that waits until `depends_on` is committed, or until its deadline.
 struct Parked {
-    /// Until this write is committed.
     depends_on: WriteId,
-    /// And no longer than this.
     deadline: Mono,
     request_id: RequestId,
     response: AnyResponse,
 }
 
-/// What a coordinator wants done once its earlier writes are committed. The numbers are the coordinator's own.
+/// An action to perform once all earlier writes are committed. The coordinator assigns the numbers.
 pub enum Deferred {
     Marker(u64, PendingMarker),
     ShareState(u64, coordinator::share_state::Request),
@@ -52,7 +50,6 @@ pub enum Deferred {
     Prune(Offset),
 }
 
-/// What batches may take.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// Writes are packed into batches of this size at most.
@@ -61,23 +58,21 @@ pub struct Limits {
     pub write_size_max: usize,
 }
 
-/// See the module's comment.
 pub struct Journal {
     compression: Compression,
     pub limits: Limits,
     growing: Option<Batch<BatchBuilder>>,
     ready: VecDeque<Batch<Vec<u8>>>,
-    /// In the log; each with its end.
+    /// Appended but uncommitted batches, with their end offsets.
     appended: VecDeque<Batch<Offset>>,
-    /// The newest write that stands.
+    /// The newest accepted write.
     newest: WriteId,
     parked: VecDeque<Parked>,
-    /// Each with the write that it waits for.
+    /// Each action has the id of the write that it waits for.
     deferred: VecDeque<(WriteId, Deferred)>,
 }
 
 impl Journal {
-    /// Of a coordinator that has written nothing.
     #[must_use]
     pub fn new(compression: Compression, limits: Limits) -> Self {
         Self {
@@ -92,7 +87,7 @@ impl Journal {
         }
     }
 
-    /// Takes a write in. One that no batch can hold is refused; nothing of it is kept.
+    /// Adds a write. A write that is too large for a batch is rejected entirely.
     pub fn write(&mut self, now: Timestamp, write: &Write<impl LogRecord>) -> Result<(), ErrorCode> {
         let (mut records, mut size) = (Vec::with_capacity(write.records.len()), 0);
         for record in &write.records {
@@ -140,7 +135,7 @@ impl Journal {
         }
         batch.last = id;
         if is_alone && batch.body.size() > self.limits.batch_size_max {
-            // Compressed it may fit all the same.
+            // The batch may still fit after compression.
             let batch = Batch { first: id, last: id, kind, body: batch.body.finish() };
             if batch.body.len() > self.limits.write_size_max {
                 return Err(ErrorCode::MessageTooLarge);
@@ -159,7 +154,7 @@ impl Journal {
         }
     }
 
-    /// Gives an answer back that can leave at once, and keeps one that has to wait.
+    /// Holds a response until all earlier writes are committed. Returns it if they already are.
     pub fn park(
         &mut self,
         request_id: RequestId,
@@ -173,7 +168,7 @@ impl Journal {
         None
     }
 
-    /// The same for a deferred action.
+    /// Holds an action until all earlier writes are committed. Returns it if they already are.
     pub fn defer(&mut self, action: Deferred) -> Option<Deferred> {
         if self.is_committed() {
             return Some(action);
@@ -182,26 +177,25 @@ impl Journal {
         None
     }
 
-    /// Whether everything that was written is committed.
     #[must_use]
     pub fn is_committed(&self) -> bool {
         !self.has_ready() && self.appended.is_empty()
     }
 
-    /// Whether something is to be appended.
+    /// Whether a batch is waiting to be appended.
     #[must_use]
     pub fn has_ready(&self) -> bool {
         self.growing.is_some() || !self.ready.is_empty()
     }
 
-    /// Whether the end of a producer's transaction waits to be appended.
+    /// Whether a marker for this producer is waiting to be appended.
     #[must_use]
     pub fn ends(&self, producer: ProducerId) -> bool {
         let is_end = |kind| matches!(kind, Kind::Marker(marker) if marker.producer_id == producer);
         self.ready.iter().any(|batch| is_end(batch.kind))
     }
 
-    /// The next batch to be appended; [`Journal::appended`] or [`Journal::first_ready`] has to follow.
+    /// The next batch to append. The caller must then call [`Self::appended`] or [`Self::roll_back`].
     pub fn next(&mut self) -> Option<(BytesMut, Kind)> {
         if self.ready.is_empty() {
             self.close();
@@ -210,20 +204,20 @@ impl Journal {
         Some((BytesMut::from(Bytes::from(std::mem::take(&mut batch.body))), batch.kind))
     }
 
-    /// The batch that [`Journal::next`] gave is in the log, which ends there behind it.
+    /// Records the end offset of the batch from [`Self::next`].
     pub fn appended(&mut self, end: Offset) {
-        let Batch { first, last, kind, .. } = self.ready.pop_front().expect("it was given out");
+        let Batch { first, last, kind, .. } = self.ready.pop_front().expect("`next` returned a batch");
         self.appended.push_back(Batch { first, last, kind, body: end });
     }
 
-    /// The log does not take that batch. Says which write it begins with.
+    /// The first write of the batch from [`Self::next`], for the rollback after a failed append.
     #[must_use]
     pub fn first_ready(&self) -> WriteId {
-        self.ready.front().expect("it was given out").first
+        self.ready.front().expect("`next` returned a batch").first
     }
 
-    /// Everything before `upto` is committed. Says which write is the last of it; [`Journal::due`] has the answers, [`Journal::due_action`]
-    /// the deferred actions.
+    /// Advances the high watermark and returns the last write that this commits. The caller then drains
+    /// [`Self::due`] and [`Self::due_action`].
     pub fn committed(&mut self, upto: Offset) -> Option<WriteId> {
         let mut last = None;
         while let Some(batch) = self.appended.pop_front_if(|batch| batch.body <= upto) {
@@ -232,14 +226,14 @@ impl Journal {
         last
     }
 
-    /// An answer whose time to leave has come.
+    /// The next response whose writes are committed.
     pub fn due(&mut self) -> Option<(RequestId, AnyResponse)> {
         let first = self.first_open();
         let parked = self.parked.pop_front_if(|parked| parked.depends_on < first)?;
         Some((parked.request_id, parked.response))
     }
 
-    /// A deferred action whose time to leave has come.
+    /// The next deferred action whose writes are committed.
     pub fn due_action(&mut self) -> Option<Deferred> {
         let first = self.first_open();
         self.deferred.pop_front_if(|(depends_on, _)| *depends_on < first).map(|(_, action)| action)
@@ -252,14 +246,14 @@ impl Journal {
         first.or(self.growing.as_ref().map(|batch| batch.first)).unwrap_or(WriteId(u64::MAX))
     }
 
-    /// Nothing of the log from `from` on is there any more. Says which write was the first there.
+    /// The first write that is lost when the log is truncated to `from`.
     #[must_use]
     pub fn lost(&self, from: Offset) -> Option<WriteId> {
         self.appended.iter().find(|batch| batch.body > from).map(|batch| batch.first)
     }
 
-    /// Rolls back a write and all later ones. [`Journal::pop_rolled_back`] has the responses that waited for them; their deferred
-    /// actions are dropped.
+    /// Rolls back a write and all later ones. [`Journal::pop_rolled_back`] has the responses that waited for
+    /// them; their deferred actions are dropped.
     pub fn roll_back(&mut self, from: WriteId) {
         self.deferred.retain(|(depends_on, _)| *depends_on < from);
         self.growing.take_if(|batch| batch.first >= from);
@@ -268,35 +262,38 @@ impl Journal {
         let is_whole = self.growing.iter().all(|batch| batch.last < from)
             && self.ready.iter().all(|batch| batch.last < from)
             && self.appended.iter().all(|batch| batch.last < from);
-        assert!(is_whole, "batches are taken back whole");
+        assert!(is_whole, "a rollback never splits a batch");
     }
 
-    /// An answer that has waited for `from` or for what came behind it, and for which write.
+    /// Removes a response that depends on `from` or a later write, and returns it with that write's id.
     pub fn pop_rolled_back(&mut self, from: WriteId) -> Option<(WriteId, RequestId, AnyResponse)> {
         self.parked
             .pop_back_if(|parked| parked.depends_on >= from)
             .map(|parked| (parked.depends_on, parked.request_id, parked.response))
     }
 
-    /// An answer that has waited too long. What it waits for stays in the log.
+    /// Removes a response that has timed out. Its write stays in the log.
     pub fn pop_timed_out(&mut self, now: Mono) -> Option<(RequestId, AnyResponse)> {
         self.parked
             .pop_front_if(|parked| parked.deadline <= now)
             .map(|parked| (parked.request_id, parked.response))
     }
 
-    /// When an answer will have waited too long.
+    /// When the oldest response times out.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.parked.front().map_or(Mono::NEVER, |parked| parked.deadline)
     }
 
-    /// Panics where something does not hold that must between two turns.
+    /// Asserts the invariants that hold between turns.
     pub fn check(&self) {
-        assert!(!self.is_committed() || self.parked.is_empty(), "answers wait for nothing");
-        assert!(!self.is_committed() || self.deferred.is_empty(), "actions wait for nothing");
-        assert!(self.parked.iter().is_sorted_by_key(|parked| parked.depends_on), "answers out of order");
-        assert!(self.appended.iter().is_sorted_by_key(|batch| (batch.first, batch.body)), "batches too");
+        assert!(!self.is_committed() || self.parked.is_empty(), "responses wait without a write");
+        assert!(!self.is_committed() || self.deferred.is_empty(), "actions wait without a write");
+        assert!(self.parked.iter().is_sorted_by_key(|parked| parked.depends_on), "responses out of order");
+        assert!(
+            self.appended.iter().is_sorted_by_key(|batch| (batch.first, batch.body)),
+            "batches out of order"
+        );
     }
 }
 
@@ -326,7 +323,8 @@ mod tests {
         Write { id: WriteId(id), kind: Kind::Plain, records: (0..records as i32).map(record).collect() }
     }
 
-    /// Runs a script: `w N` writes N records, `a` answers, `n` appends a batch, `c OFFSET` commits, `l OFFSET` loses.
+    /// Runs a script: `w N` writes N records, `a` adds a response, `n` appends a batch, `c OFFSET` commits,
+    /// `l OFFSET` truncates.
     fn run(script: &str) -> String {
         let limits = Limits { batch_size_max: 400, write_size_max: 800 };
         let (mut journal, mut log, mut end) = (Journal::new(Compression::NONE, limits), String::new(), 0);
@@ -338,36 +336,36 @@ mod tests {
                 "w" => {
                     writes += 1;
                     if let Err(code) = journal.write(Timestamp(1), &write(writes, number)) {
-                        write!(log, "{code:?} ").expect("a string takes all");
+                        write!(log, "{code:?} ").expect("writing to a String cannot fail");
                     }
                 }
                 "a" => {
                     requests += 1;
                     let response = Response::Heartbeat(HeartbeatResponse::default());
                     if journal.park(RequestId(requests), response.into(), Mono::NEVER).is_some() {
-                        write!(log, "{requests}! ").expect("a string takes all");
+                        write!(log, "{requests}! ").expect("writing to a String cannot fail");
                     }
                 }
                 "n" => {
                     let (batch, _) = journal.next().expect("a batch is ready");
-                    end += i64::from(BatchView::parse(&batch).expect("a sound batch").record_count());
+                    end += i64::from(BatchView::parse(&batch).expect("a valid batch").record_count());
                     journal.appended(Offset(end));
-                    write!(log, "@{end} ").expect("a string takes all");
+                    write!(log, "@{end} ").expect("writing to a String cannot fail");
                 }
                 "c" => {
                     let last = journal.committed(Offset(number as i64));
-                    write!(log, "{:?} ", last.map(|id| id.0)).expect("a string takes all");
+                    write!(log, "{:?} ", last.map(|id| id.0)).expect("writing to a String cannot fail");
                 }
                 _ => {
                     let first = journal.lost(Offset(number as i64)).expect("something is lost");
                     journal.roll_back(first);
                     while let Some((_, request_id, _)) = journal.pop_rolled_back(first) {
-                        write!(log, "-{} ", request_id.0).expect("a string takes all");
+                        write!(log, "-{} ", request_id.0).expect("writing to a String cannot fail");
                     }
                 }
             }
             while let Some((request_id, _)) = journal.due() {
-                write!(log, "{} ", request_id.0).expect("a string takes all");
+                write!(log, "{} ", request_id.0).expect("writing to a String cannot fail");
             }
             journal.check();
         }

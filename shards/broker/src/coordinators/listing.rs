@@ -1,7 +1,8 @@
-//! ListGroups and ListTransactions ask all coordinators of a core at once, and each goes over all that it holds. Where that is much,
-//! the rest waits for the next millisecond. Groups are listed in slices, as of the high watermark; transactions one coordinator at a time.
+//! Spreads ListGroups and ListTransactions over time, since they scan every coordinator of a shard. Work
+//! beyond one slice waits for the next millisecond. Groups are listed in slices, as of the high watermark;
+//! transactions one coordinator at a time.
 //!
-//! Invariant: while a question waits, the timer runs.
+//! Invariant: the timer is set while a request is queued.
 
 use std::collections::VecDeque;
 
@@ -17,22 +18,21 @@ use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
 use crate::turn::Turn;
 
-/// Whoever comes behind so many questions is told to come again.
+/// Further requests are rejected with COORDINATOR_LOAD_IN_PROGRESS.
 const WAITING_COUNT_MAX: usize = 10_000;
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct Listings {
     waiting: VecDeque<(Requester, PartitionKey, CoordinatorRequest)>,
     /// The groups found so far for the first of `waiting`.
     partial: Listing,
     scanned_count: usize,
-    /// When `scanned_count` begins anew.
+    /// When `scanned_count` is reset.
     next_slice: Mono,
 }
 
 impl Coordinators {
-    /// Somebody asks for all that a coordinator holds.
+    /// Queues a ListGroups or ListTransactions for one coordinator.
     pub(super) fn list(
         &mut self,
         turn: &mut Turn<'_>,
@@ -51,7 +51,7 @@ impl Coordinators {
         }
     }
 
-    /// Asks as many as may be asked now.
+    /// Serves queued requests until the slice is used up.
     pub fn continue_listings(&mut self, turn: &mut Turn<'_>) {
         if self.listings.next_slice <= turn.now.mono {
             (self.listings.scanned_count, self.listings.next_slice) = (0, turn.now.mono.after_ms(1));

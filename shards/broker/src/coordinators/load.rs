@@ -1,6 +1,7 @@
-//! Reading a coordinator from its partition: a piece of the log at a time, taken apart in a job while the one before is taken in.
+//! Loads a coordinator from its partition in chunks. A job decodes the next chunk while the previous one is
+//! replayed.
 //!
-//! What cannot be read is passed over, and counted.
+//! Unreadable batches and records are skipped and counted.
 
 use std::collections::VecDeque;
 use std::io;
@@ -16,36 +17,32 @@ use storage::{Disk, ReadRange};
 use super::any::AnyCoordinator;
 use crate::messages::coordinator::{Decode, DecodedChunk, ReplayEntry};
 
-/// How much of the log is taken apart at once.
+/// The log bytes that one job decodes.
 pub const CHUNK_BYTES_MAX: i32 = 128 << 10;
-/// What one batch may unpack to.
+/// The maximum decompressed size of a batch.
 const UNPACKED_BYTES_MAX: u64 = 1 << 30;
 
-/// A coordinator that is being read.
+/// A coordinator that is loading.
 pub struct Load {
-    /// When its partition began to lead.
+    /// When this broker became the partition's leader.
     pub begun: Mono,
-    /// In which its partition leads.
     pub epoch: LeaderEpoch,
-    /// Where the next piece begins.
+    /// The start offset of the next chunk.
     pub next: Offset,
-    /// Where the log ended when the partition began to lead: everything before is to be read.
+    /// The log end offset when this broker became the leader. Loading stops there.
     pub end: Offset,
-    /// A piece is on its way.
+    /// A chunk is in flight.
     pub is_busy: bool,
-    /// What has been read so far.
     pub coordinator: AnyCoordinator,
     /// Topics that were deleted meanwhile.
     pub deleted: Vec<Topic>,
     /// How many batches and records could not be read.
     pub unread: u64,
-    /// How many records it has taken in.
     pub replayed_count: u64,
     entries: VecDeque<ReplayEntry>,
 }
 
 impl Load {
-    /// Begins with nothing.
     #[must_use]
     pub fn new(begun: Mono, epoch: LeaderEpoch, end: Offset, coordinator: AnyCoordinator) -> Self {
         Self {
@@ -62,32 +59,32 @@ impl Load {
         }
     }
 
-    /// What a job needs to take the next piece apart.
+    /// The input of the job that decodes the next chunk.
     pub fn chunk(&mut self, range: ReadRange) -> Chunk {
         self.is_busy = true;
         Chunk { range, from: self.next, decode: self.coordinator.decoder() }
     }
 
-    /// A piece is taken apart.
+    /// Queues a decoded chunk for replay.
     pub fn read(&mut self, read: DecodedChunk) {
         self.next = self.next.max(read.next);
         self.unread += read.unread;
         self.entries.extend(read.entries);
     }
 
-    /// Whether the next piece is to be read: none is on its way, and what is at hand will be taken in soon.
+    /// Whether to read the next chunk: none is in flight, and at most one slice is left to replay.
     #[must_use]
     pub fn wants_more(&self, slice_count: usize) -> bool {
         !self.is_busy && self.next < self.end && self.entries.len() <= slice_count
     }
 
-    /// Whether everything is read and taken in.
+    /// Whether the whole log is replayed.
     #[must_use]
     pub fn is_done(&self) -> bool {
         !self.is_busy && self.next >= self.end && self.entries.is_empty()
     }
 
-    /// Takes in the next records. Returns whether more are at hand.
+    /// Returns whether more decoded records are queued.
     pub fn replay_slice(&mut self, slice_count: usize) -> bool {
         let count = slice_count.min(self.entries.len());
         self.replayed_count += count as u64;
@@ -98,7 +95,7 @@ impl Load {
     }
 }
 
-/// A piece of the log that is to be taken apart.
+/// A range of the log to read and decode.
 pub struct Chunk {
     range: ReadRange,
     from: Offset,
@@ -106,10 +103,9 @@ pub struct Chunk {
 }
 
 impl Chunk {
-    /// Reads it and takes it apart.
     pub fn run(self, disk: &dyn Disk) -> io::Result<DecodedChunk> {
         let Self { range, from, decode } = self;
-        // The header behind a batch confirms its offsets.
+        // The next batch's header confirms a batch's offsets.
         let mut bytes = vec![0; range.len as usize + HEADER_BYTES];
         let len = read_full(range.file.get(disk)?, &mut bytes, range.position)?;
         let mut read = DecodedChunk { entries: Vec::new(), next: from, unread: 0, damage: None, decode };
@@ -121,7 +117,7 @@ impl Chunk {
                 header_at(at + header.size as usize).is_some_and(|next| header.is_raised(read.next, &next))
             });
             let Some(batch) = batch.ok().filter(|batch| !is_raised && batch.check_crc().is_ok()) else {
-                // A later one may only be cut short: the next piece begins with it.
+                // A later batch may just be incomplete in this chunk; the next chunk starts with it.
                 read.damage = (position == range.position).then_some((range.segment, range.position as u32));
                 break;
             };
@@ -191,7 +187,7 @@ impl DecodedChunk {
     }
 }
 
-/// What comes out before an error is kept: the records behind it are missing, and that is noticed.
+/// Keeps the bytes decompressed before an error. The caller detects the missing records.
 fn unpack(batch: &BatchView<'_>, codec: Codec, scratch: &mut Scratch, unpacked: &mut Vec<u8>) {
     let _ = decompress(codec, batch.magic(), batch.payload(), UNPACKED_BYTES_MAX, scratch, unpacked);
 }

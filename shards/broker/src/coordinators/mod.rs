@@ -1,13 +1,14 @@
-//! The host of coordinators: one for each partition of `__consumer_offsets`, `__transaction_state` and `__share_group_state` that this
-//! broker leads, on the core that owns it.
+//! The host of coordinators: one for each partition of `__consumer_offsets`, `__transaction_state` and
+//! `__share_group_state` that this broker leads, on the core that owns it.
 //!
-//! A coordinator follows its partition: it is read from the log when that begins to lead (`load`), asked while it does (`served`,
-//! `journal`), and forgotten when it stops. Whoever asks is another guest's or a client's row, on any core; this room knows no
-//! connection. What groups and transactions are is the crate `coordinator`'s business.
+//! A coordinator is loaded when this broker becomes its partition's leader (`load`), then serves requests
+//! (`served`, `journal`), and is dropped when the broker resigns. Requests come from clients or internal
+//! callers on any shard; this module knows no connections. The group and transaction logic is in the
+//! `coordinator` crate.
 //!
 //! Invariants:
-//! - every question is answered once;
-//! - nothing of a coordinator outlives a [`PartitionChange::Resigned`]; from one leader epoch to a later one without that, it goes on as it is.
+//! - every request gets exactly one response;
+//! - no coordinator state survives a [`PartitionChange::Resigned`]; a leader epoch bump alone keeps it.
 
 pub mod any;
 mod commit_verification;
@@ -59,41 +60,40 @@ use served::Served;
 use world::View;
 pub use world::{has_consumer_protocol, has_share_groups, has_streams_groups};
 
-/// The topic that groups live in.
+/// The group coordinator's topic.
 pub const TOPIC: &str = "__consumer_offsets";
-/// The topic that transactional ids live in.
 pub const TRANSACTION_TOPIC: &str = "__transaction_state";
-/// The topic that the state of share-partitions lives in.
 pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
-/// The version of AddPartitionsToTxn that brokers speak among themselves.
+/// The inter-broker version of AddPartitionsToTxn.
 const ADD_PARTITIONS_VERSION: i16 = 5;
-/// How long to wait before the log is read again where it could not be.
+/// The back-off after a failed log read.
 const RETRY_MS: i64 = 100;
 
 const GROWN: &str = "partitions were added to a coordinator topic; they stay unused until this broker restarts, and then most \
                      groups or transactional ids map to a partition that does not hold their state";
 
-/// The partition that a group or a transactional id belongs to, of so many.
+/// Maps a group id or transactional id to one of `count` partitions.
 #[must_use]
 pub fn partition_of(group: &str, count: i32) -> PartitionIndex {
     let hash = (java::hash_code(group) as i32).checked_abs().unwrap_or(0);
     PartitionIndex(hash % count.max(1))
 }
 
-/// The partition that the coordinator of a transactional id lives in, if the topic is there.
+/// The coordinator partition of a transactional id, if the topic exists.
 #[must_use]
 pub fn transactions_of(node: &Node, id: &str) -> Option<PartitionKey> {
     coordinator_partition(node, TRANSACTION_TOPIC, id)
 }
 
-/// The partition of the group that a request is about, if it is about one and the topic is there.
+/// The coordinator partition of the request's group, if it has one and the topic exists.
 #[must_use]
 pub fn of_request(node: &Node, request: &Request) -> Option<PartitionKey> {
     coordinator_partition(node, TOPIC, request.group()?)
 }
 
-/// The partition of a coordinators' topic that a name belongs to, if the topic is there. As in Kafka, partitions that are added to the
-/// topic count only from the next start: the running coordinators hold the state.
+/// The partition of a coordinators' topic that a name belongs to, if the topic is there. As in Kafka,
+/// partitions that are added to the topic count only from the next start: the running coordinators hold the
+/// state.
 #[must_use]
 pub fn coordinator_partition(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
     let topic = node.topic_named(topic)?;
@@ -116,7 +116,8 @@ pub fn led_here(node: &Node, topic: &str) -> Vec<PartitionKey> {
     keys.filter(|key| leader(key) == Some(node.identity.id)).collect()
 }
 
-/// Asks the coordinator of a transaction whether partitions belong to it, or has them added (KIP-890). A [`ShardResponse::Transaction`] comes for it.
+/// Sends AddPartitionsToTxn to a transaction's coordinator to verify or add partitions (KIP-890). The
+/// requester gets a [`ShardResponse::Transaction`].
 pub fn verify_transaction(
     node: &mut Node,
     requester: Requester,
@@ -142,7 +143,8 @@ pub fn verify_transaction(
     );
 }
 
-/// Sends a request to the coordinator of a partition on this broker. The partition must be of the topic of the request's kind.
+/// Sends a request to the coordinator of a partition on this broker. The partition must be of the topic of
+/// the request's kind.
 pub fn send_request(
     node: &mut Node,
     requester: Requester,
@@ -154,49 +156,46 @@ pub fn send_request(
     node.send(node.identity.owner(key), Mesh::CoordinatorRequest { requester, key, request });
 }
 
-/// See the module's comment.
 pub struct Coordinators {
     core: CoreId,
     hosts: Map<PartitionKey, Host>,
     subscriptions: Map<Token, PartitionKey>,
-    /// Those with something to append at the end of the pass.
+    /// The coordinators with batches to append at the end of the pass.
     dirty: Vec<PartitionKey>,
-    /// Commits that wait for the coordinators of their transactions.
+    /// TxnOffsetCommit requests that await verification.
     verifier: TxnVerifier<commit_verification::Commit>,
     /// Transactions that may have lost their coordinators.
     in_doubt: InDoubt,
-    /// What is asked of other brokers.
+    /// Requests to other brokers.
     pub remote: Remote,
     pub persister: Persister,
     listings: Listings,
     view: View,
     rng: Rng,
-    /// What transactional producers ask who need an id, while the next block is on its way.
+    /// Requests that wait for the next block of producer ids.
     awaiting_ids: Vec<(Requester, PartitionKey, CoordinatorRequest)>,
 }
 
-/// The place of a partition's coordinator, whether it is there or not.
+/// The slot for a partition's coordinator, loaded or not.
 struct Host {
     kind: CoordinatorKind,
-    /// Under which the partition is followed and read.
+    /// Identifies the subscription to the partition and the reads of its log.
     token: Token,
-    /// Counts coordinators: what was begun for an earlier one is of no use to the next.
+    /// Incremented on each load, so that results for an earlier coordinator are ignored.
     generation: u32,
     state: State,
-    /// When the timer runs out that runs for it.
+    /// The deadline of the coordinator's timer.
     timer: Mono,
 }
 
 enum State {
-    /// Its partition does not lead here.
+    /// This broker does not lead the partition.
     Unloaded,
-    /// It is being read from the log.
     Loading(Box<Load>),
     Serving(Box<Served>),
 }
 
 impl Coordinators {
-    /// Of a core that has seen no metadata.
     #[must_use]
     pub fn new(node: &Node, rng: Rng) -> Self {
         Self {
@@ -215,7 +214,7 @@ impl Coordinators {
         }
     }
 
-    /// Panics where something does not hold that must between two turns.
+    /// Asserts the invariants that hold between turns.
     pub fn check(&self) {
         assert!(self.dirty.is_empty(), "a pass ends with its writes");
         self.verifier.check();
@@ -226,7 +225,7 @@ impl Coordinators {
         }
     }
 
-    /// Newer metadata, which node and partitions have taken in.
+    /// Applies a metadata update, after the node and the partitions have applied it.
     pub fn publish(&mut self, turn: &mut Turn<'_>, published: &MetadataUpdate) {
         self.view.publish(turn.node, published);
         let mut deleted = Vec::new();
@@ -274,7 +273,7 @@ impl Coordinators {
         }
     }
 
-    /// What groups have committed of these topics goes.
+    /// Removes the committed offsets of deleted topics.
     fn on_topics_deleted(&mut self, turn: &mut Turn<'_>, topics: &[Topic]) {
         let mut keys: Vec<PartitionKey> = self.hosts.keys().copied().collect();
         keys.sort_unstable();
@@ -320,7 +319,6 @@ impl Coordinators {
         }
     }
 
-    /// Somebody asks the coordinator of a partition.
     pub fn handle_request(
         &mut self,
         turn: &mut Turn<'_>,
@@ -330,7 +328,8 @@ impl Coordinators {
     ) {
         match &incoming.request {
             AnyRequest::Group(_) => self.handle_group_request(turn, requester, key, incoming),
-            // Nothing is committed, and a broker that waited for this row would ask for no other.
+            // Fail fast: no write can commit, and the sending broker's other verifications would queue behind
+            // this one.
             AnyRequest::Transaction(transactions::Request::AddPartitions(_))
                 if self.is_serving(key) && turn.partitions.is_under_min_isr(key) =>
             {
@@ -359,7 +358,7 @@ impl Coordinators {
         incoming: CoordinatorRequest,
     ) {
         let AnyRequest::Group(request) = &incoming.request else { return };
-        // What the log refuses takes along what was written behind it, which is mostly of others.
+        // Validate before writing: a rejected append also rolls back the later writes of other clients.
         let validation_error = match request {
             Request::WriteMarker(marker) => turn.partitions.objects_to(key, Kind::Marker(*marker)),
             Request::CommitInTransaction(commit) => {
@@ -373,7 +372,7 @@ impl Coordinators {
             return Self::reject(turn, requester, &incoming, code);
         }
         match request {
-            // It comes again, and finds it decided.
+            // The client retries until the transaction is resolved.
             Request::CommitInTransaction(commit)
                 if turn.partitions.is_in_doubt(key, ProducerId(commit.producer_id)) =>
             {
@@ -422,7 +421,7 @@ impl Coordinators {
         Self::reject(turn, requester, &incoming, code);
     }
 
-    /// Producer ids have come, or could not: who has waited for one is heard.
+    /// Retries the requests that waited for a block of producer ids, whether or not it was allocated.
     pub fn on_producer_ids(&mut self, turn: &mut Turn<'_>) {
         for (requester, key, incoming) in std::mem::take(&mut self.awaiting_ids) {
             self.dispatch(turn, requester, key, incoming);
@@ -456,7 +455,7 @@ impl Coordinators {
         }
     }
 
-    /// A partition says what became of a marker that a coordinator owes it.
+    /// Handles a partition's response to a marker.
     fn on_marker_response(&mut self, turn: &mut Turn<'_>, key: PartitionKey, row: u32, code: ErrorCode) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         if let State::Serving(served) = &mut host.state {
@@ -478,7 +477,8 @@ impl Coordinators {
                 (load.epoch, load.end) = (epoch, end)
             }
             (State::Loading(load), PartitionChange::RolledBack(from)) => load.end = load.end.min(from),
-            // It has followed nobody in between, so its log holds nothing but what it knows.
+            // This broker was not a follower in between, so the log has no records that the coordinator
+            // lacks.
             (State::Serving(served), PartitionChange::BecameLeader { epoch, .. }) => served.epoch = epoch,
             (State::Serving(served), PartitionChange::Committed(upto)) => served.committed(turn, upto),
             (State::Serving(served), PartitionChange::RolledBack(from)) => {
@@ -490,7 +490,7 @@ impl Coordinators {
         self.settle(turn, key);
     }
 
-    /// A partition does not lead here any more.
+    /// Unloads the coordinator of a partition that this broker no longer leads.
     fn stop(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         if let State::Serving(served) = std::mem::replace(&mut host.state, State::Unloaded) {
@@ -501,12 +501,12 @@ impl Coordinators {
         self.arm(turn, key, Mono::NEVER);
     }
 
-    /// Goes on reading a coordinator from its log, or lets it begin to serve.
+    /// Continues loading a coordinator, and activates it when done.
     fn load(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
         if !load.is_busy {
-            // Where its log is not open any more, the partition says so.
+            // If the log has been closed, a notification follows.
             let Some(next) = turn.partitions.readable_from(key, load.next) else { return };
             load.next = next;
         }
@@ -525,7 +525,7 @@ impl Coordinators {
         }
     }
 
-    /// Asks where a piece of the log lies.
+    /// Asks the partition for the file range of the next chunk.
     fn read(&mut self, turn: &mut Turn<'_>, key: PartitionKey, request: PartitionRequest) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
@@ -552,19 +552,18 @@ impl Coordinators {
                     }))
                 });
             }
-            // All there was behind is compacted away.
+            // Compaction has removed all remaining records.
             None if fetched.error.is_none() && fetched.hw >= load.end => {
                 load.next = load.end;
                 self.load(turn, key);
             }
-            // The rest is not committed yet: the next change says so.
+            // The remaining records are uncommitted. The next notification resumes the load.
             None if fetched.error.is_none() => {}
-            // Damage that was met is known by now, and passed over.
+            // The partition has recorded any corruption by now, so the retry skips it.
             None => self.arm(turn, key, turn.now.mono.after_ms(RETRY_MS)),
         }
     }
 
-    /// A piece of a log is taken apart.
     pub fn on_chunk_loaded(&mut self, turn: &mut Turn<'_>, loaded: LoadedChunk) {
         let LoadedChunk { key, generation, result } = loaded;
         let Some(host) = self.hosts.get_mut(&key).filter(|host| host.generation == generation) else {
@@ -591,7 +590,7 @@ impl Coordinators {
         }
     }
 
-    /// Everything is read.
+    /// Activates a fully loaded coordinator.
     fn serve(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = std::mem::replace(&mut host.state, State::Unloaded) else { return };
@@ -625,7 +624,7 @@ impl Coordinators {
         self.settle(turn, key);
     }
 
-    /// What a coordinator wanted to be computed is.
+    /// Handles the result of an assignment or regex job.
     pub fn on_computed(&mut self, turn: &mut Turn<'_>, computed: ComputedWork) {
         let ComputedWork { key, generation, computed } = computed;
         let Some(host) = self.hosts.get_mut(&key).filter(|host| host.generation == generation) else {
@@ -639,7 +638,6 @@ impl Coordinators {
         }
     }
 
-    /// A timer has run out.
     pub fn on_timer(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(host) = self.hosts.get_mut(&key).filter(|host| host.timer <= turn.now.mono) else { return };
         host.timer = Mono::NEVER;
@@ -650,13 +648,13 @@ impl Coordinators {
         self.settle(turn, key);
     }
 
-    /// Whether a pass cannot end yet.
+    /// Whether [`Self::finish`] has work to do in this pass.
     #[must_use]
     pub fn has_writes(&self) -> bool {
         !self.dirty.is_empty() || self.remote.has_ready() || self.persister.has_ready()
     }
 
-    /// Ends a pass: what coordinators have written in it goes to their logs, and errands to other brokers.
+    /// Ends a pass: sends the queued inter-broker requests and appends the coordinators' batches.
     pub fn finish(&mut self, turn: &mut Turn<'_>) {
         self.remote.finish(turn.node, turn.effects);
         self.persister.finish(turn.now.mono, turn.node, turn.effects);
@@ -671,7 +669,7 @@ impl Coordinators {
         }
     }
 
-    /// A coordinator has acted: the markers that it owes leave, what it wrote is appended at the end of the pass, and its timer is set.
+    /// Runs after each coordinator event: sends pending markers, schedules the append, and sets the timer.
     fn settle(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(Host { state: State::Serving(served), .. }) = self.hosts.get_mut(&key) else { return };
         served.send_markers(turn, &self.view, &mut self.remote);
@@ -695,12 +693,12 @@ impl Coordinators {
     }
 }
 
-/// The coordinator that is known by a token; the row says in which of its lives it asks.
+/// `row` distinguishes the requests that share a token.
 fn internal_requester(core: CoreId, token: Token, row: u32) -> Requester {
     Requester { kind: RequesterKind::Internal(token), row, core }
 }
 
-/// What is asked of a log that is read as a whole.
+/// The fetch parameters for loading a coordinator.
 fn fetch(offset: Offset, leader_epoch: LeaderEpoch) -> FetchParams {
     FetchParams {
         offset,

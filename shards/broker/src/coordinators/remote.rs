@@ -1,12 +1,13 @@
-//! What transactions need of other brokers: markers for the partitions they lead, and their coordinators' word that a partition belongs to a
-//! transaction (KIP-890).
+//! Inter-broker requests for transactions: markers for remote leaders, and verifications by remote
+//! coordinators (KIP-890).
 //!
-//! For each broker one WriteTxnMarkers and one AddPartitionsToTxn are in flight; what comes meanwhile goes together in the next. Whoever asks hears
-//! what it would hear from a core of this node, and tries again in the same way.
+//! At most one WriteTxnMarkers and one AddPartitionsToTxn are in flight per broker; later requests are
+//! batched into the next. A requester gets the same responses as from a local shard, and retries in the same
+//! way.
 //!
 //! Invariants:
-//! - every errand is answered once;
-//! - a request names a producer or a transactional id once, since its answer goes by these.
+//! - every request gets exactly one response;
+//! - a wire request names each producer or transactional id once, since the response is keyed by them.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -30,9 +31,9 @@ use crate::messages::peer::{Peer, PeerError};
 use crate::node::Node;
 use crate::peers;
 
-/// Errands that are looked at for one request.
+/// How many queued requests are considered for one wire request.
 const BATCH_COUNT_MAX: usize = 1_000;
-/// Errands of one kind that wait for one broker.
+/// The queue limit per broker and API.
 const QUEUED_COUNT_MAX: usize = 65_536;
 
 /// The leader of a partition, where that is another broker.
@@ -42,7 +43,6 @@ pub fn leader_elsewhere(node: &Node, key: PartitionKey) -> Option<BrokerId> {
     (leader != node.identity.id && leader != BrokerId::NONE).then_some(leader)
 }
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct Remote {
     markers: Queues<PendingMarker>,
@@ -61,7 +61,7 @@ impl Remote {
         self.markers.push(node, requester, broker, marker);
     }
 
-    /// The same for a verification.
+    /// Queues a verification until the end of the pass at least. A `Mesh::Response` comes for it.
     pub fn push_verification(
         &mut self,
         node: &mut Node,
@@ -72,7 +72,7 @@ impl Remote {
         self.verifications.push(node, requester, broker, transaction);
     }
 
-    /// Whether a request can leave.
+    /// Whether a request is ready to be sent.
     #[must_use]
     pub fn has_ready(&self) -> bool {
         !self.markers.ready.is_empty() || !self.verifications.ready.is_empty()
@@ -84,21 +84,21 @@ impl Remote {
         self.verifications.finish(node, effects);
     }
 
-    /// A broker has answered, or has not.
+    /// Handles another broker's response, or the failure of the request.
     pub fn on_peer_response(&mut self, node: &mut Node, token: Token, result: &Result<Bytes, PeerError>) {
         self.markers.on_peer_response(node, token, result.as_deref().ok());
         self.verifications.on_peer_response(node, token, result.as_deref().ok());
     }
 }
 
-/// A kind of errand: a row of a request.
+/// A marker or verification that is batched into a wire request.
 trait InterBrokerRequest: Sized {
-    /// By what the answer names its transaction.
+    /// The key of a transaction in the response.
     type Name: Ord;
 
     fn name(&self) -> Self::Name;
     fn partitions(&self) -> impl Iterator<Item = (&str, i32)>;
-    /// Whether two of one name differ in their partitions alone.
+    /// Whether two entries with the same name differ only in their partitions.
     fn is_like(&self, other: &Self) -> bool;
     fn send(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token>;
     fn read(body: &[u8]) -> Option<Codes<Self::Name>>;
@@ -106,7 +106,7 @@ trait InterBrokerRequest: Sized {
     fn into_response(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse;
 }
 
-/// The rows of a request; no name is without one.
+/// The entries of one wire request. No list is empty.
 type Batch<T> = BTreeMap<<T as InterBrokerRequest>::Name, Vec<(Requester, T)>>;
 type Codes<Name> = BTreeMap<Name, BTreeMap<(String, i32), i16>>;
 
@@ -171,7 +171,7 @@ impl<T: InterBrokerRequest> Queues<T> {
         codes: Option<Codes<T::Name>>,
     ) {
         let mut entries: Vec<(Requester, T)> = batch.into_values().flatten().collect();
-        // What waits for a broker that is not reached may be for another one by now.
+        // Requests queued for an unreachable broker may have another destination by now.
         if codes.is_none() || self.waiting.get(&broker).is_none_or(VecDeque::is_empty) {
             entries.extend(self.waiting.remove(&broker).into_iter().flatten());
         } else {
@@ -187,7 +187,7 @@ impl<T: InterBrokerRequest> Queues<T> {
     }
 }
 
-/// Each partition once.
+/// Groups the partitions by topic, without duplicates.
 fn by_topic<T: InterBrokerRequest>(entries: &[(Requester, T)]) -> impl Iterator<Item = (&str, Vec<i32>)> {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for (topic, partition) in entries.iter().flat_map(|(_, entry)| entry.partitions()) {
@@ -301,7 +301,7 @@ impl InterBrokerRequest for AddPartitionsToTxnTransaction<'static> {
 
     fn into_response(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse {
         let code_of = |topic: &str, partition| match code_of(topic, partition) {
-            // The coordinator's broker may not have heard of a new topic yet.
+            // The coordinator's metadata may not have a new topic yet.
             None | Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::OperationNotAttempted) => {
                 ErrorCode::CoordinatorNotAvailable
             }

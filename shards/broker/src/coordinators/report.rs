@@ -45,7 +45,7 @@ impl Coordinators {
         Report::Positions { slice, next: None }
     }
 
-    /// Counts the groups behind one, as far as a slice goes.
+    /// Counts one slice of groups, starting after `from`.
     #[must_use]
     pub fn count_groups(&self, from: &GroupsFrom) -> Report {
         let (first, mut after) = match from {

@@ -1,9 +1,9 @@
-//! A coordinator that is loaded: it is asked, what it writes is appended, and its answers leave when that is committed.
+//! An active coordinator: handles requests, appends their records, and responds once those are committed.
 //!
-//! What it owes other partitions leaves in the same way (`markers`).
+//! Transaction markers wait for the commit in the same way (`markers`).
 //!
-//! What the log does not take, or loses, the coordinator takes back, and those who have waited for it are refused. Then nothing
-//! is appended for a moment, so that a full disk is not asked again and again; where one producer alone was refused, all others go on.
+//! If an append fails or is lost, the coordinator rolls back and the dependent requests are rejected. Appends
+//! then back off, so that a full disk is not retried in a loop. A producer error causes no back-off.
 
 use coordinator::log::LogEvent;
 use coordinator::messages::{Kind, LogRecord};
@@ -28,58 +28,50 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::turn::Turn;
 
-/// How long nothing is appended after a write has failed.
+/// The back-off after a failed write.
 const RETRY_MS: i64 = 100;
 
-/// Somebody who waits for an answer.
 struct PendingRequest {
     requester: Requester,
-    /// Of the request.
     version: i16,
-    /// What they are told if the coordinator goes while it lets them wait: only members that join or wait for what they
-    /// are to own are let wait, in either protocol, and who ends a transaction.
+    /// The error response if the coordinator is unloaded first. Only set for requests that it may delay, such
+    /// as JoinGroup and EndTxn.
     rejection: Option<AnyResponse>,
     /// The response waits for no write: see [`Request::reads_committed`].
     reads_committed: bool,
-    /// Of a WriteShareGroupState, for its metrics: when it arrived.
+    /// The arrival time of a WriteShareGroupState, for its metrics.
     write_since: Option<Mono>,
 }
 
-/// See the module's comment.
 pub struct Served {
-    /// Of which partition.
     key: PartitionKey,
-    /// Which of the coordinators that the partition has had.
+    /// The `Host::generation` of this coordinator.
     generation: u32,
-    /// In which the partition leads.
     pub epoch: LeaderEpoch,
-    /// What it has written.
     pub journal: Journal,
-    /// Whether it is in the list of those that have something to append at the end of the pass.
+    /// Whether the coordinator is in `Coordinators::dirty`.
     pub is_dirty: bool,
     coordinator: AnyCoordinator,
-    /// Names it in its requests to others.
+    /// Identifies the coordinator in its outgoing requests.
     token: Token,
     markers: MarkerQueue,
-    /// The coordinator's numbers for its requests to the persister, by their rows.
+    /// The coordinator's numbers for its persister requests, by `Requester::row`.
     share_requests: Map<u32, u64>,
     next_share_row: u32,
     event_log: EventLog,
     requests: Map<RequestId, PendingRequest>,
     next: u64,
-    /// Nothing is appended before.
+    /// Appends back off until this time.
     retry_at: Mono,
     /// How long a response waits for its write.
     commit_timeout_ms: i64,
 }
 
 impl Served {
-    /// The coordinator itself.
     pub fn coordinator(&self) -> &AnyCoordinator {
         &self.coordinator
     }
 
-    /// One that is loaded.
     #[must_use]
     pub fn new(
         (key, generation, token): (PartitionKey, u32, Token),
@@ -107,13 +99,11 @@ impl Served {
         }
     }
 
-    /// Names it in what it asks others.
     #[must_use]
     pub fn token(&self) -> Token {
         self.token
     }
 
-    /// Somebody asks.
     pub fn handle_request(
         &mut self,
         turn: &mut Turn<'_>,
@@ -151,8 +141,8 @@ impl Served {
         });
     }
 
-    /// Has a producer id at hand where a coordinator of transactions may take one for a request, or for what time brings. Returns whether
-    /// one is on its way instead.
+    /// Reserves a producer id if the transaction coordinator may need one for the request or, with `None`,
+    /// for the next timeout. Returns whether the caller must wait for a block of ids.
     pub fn awaits_id(
         &self,
         turn: &mut Turn<'_>,
@@ -168,7 +158,7 @@ impl Served {
         id.is_none() && turn.producer_ids.is_asked()
     }
 
-    /// Lets the coordinator act, and carries out what comes of it.
+    /// Runs an event on the coordinator and applies its outputs.
     pub fn act(
         &mut self,
         turn: &mut Turn<'_>,
@@ -194,7 +184,8 @@ impl Served {
         }
     }
 
-    /// Has the coordinator undo its writes from this one on, and rejects the heartbeats that waited for the assignor after them.
+    /// Has the coordinator undo its writes from this one on, and rejects the heartbeats that waited for the
+    /// assignor after them.
     fn roll_back_coordinator(
         &mut self,
         turn: &mut Turn<'_>,
@@ -218,7 +209,7 @@ impl Served {
         event.with("partition", format_args!("{topic}-{}", self.key.partition.0)).with("error", code.name())
     }
 
-    /// Sends the markers that may leave.
+    /// Sends the markers that are ready.
     pub fn send_markers(&mut self, turn: &mut Turn<'_>, view: &View, remote: &mut Remote) {
         while let Some(number) = self.markers.send(turn.node, remote, turn.now.mono, self.token, self.epoch) {
             self.act(turn, view, |coordinator, context, out| {
@@ -227,7 +218,7 @@ impl Served {
         }
     }
 
-    /// A partition says what became of a marker.
+    /// Handles a partition's response to a marker.
     pub fn on_marker_response(&mut self, turn: &mut Turn<'_>, view: &View, row: u32, code: ErrorCode) {
         if let Some(number) = self.markers.on_response(row, code, turn.now.mono) {
             self.act(turn, view, |coordinator, context, out| {
@@ -251,7 +242,8 @@ impl Served {
         }
     }
 
-    /// Empties `out`. If no batch can hold a write, that and everything behind it is refused; says which it was.
+    /// Drains `out`. If a write is too large for a batch, rejects it and all later outputs, and returns its
+    /// id and error.
     fn apply_outputs<R: LogRecord, A: Into<AnyResponse>>(
         &mut self,
         turn: &mut Turn<'_>,
@@ -338,7 +330,7 @@ impl Served {
                     request,
                 );
             }
-            // If it fails, a later one covers these records too.
+            // If the deletion fails, a later one covers these records too.
             Deferred::Prune(before) => {
                 let deadline = turn.now.mono.after_ms(self.commit_timeout_ms);
                 let request = PartitionRequest::DeleteRecords { before, deadline };
@@ -358,19 +350,19 @@ impl Served {
         turn.node.send(requester.core, Mesh::Response { requester, response: response.into() });
     }
 
-    /// Refuses what the coordinator has granted.
+    /// Replaces the coordinator's response with an error and sends it.
     fn reject(&mut self, turn: &mut Turn<'_>, number: RequestId, response: AnyResponse, code: ErrorCode) {
         let version = self.requests.get(&number).map_or(0, |requests| requests.version);
         self.respond(turn, number, response.into_error(version, code));
     }
 
-    /// Whether something is to be appended now.
+    /// Whether a batch is ready and no back-off is in effect.
     #[must_use]
     pub fn may_append(&self, now: Mono) -> bool {
         self.journal.has_ready() && self.retry_at <= now
     }
 
-    /// Ends a pass: what was written in it goes to the log.
+    /// Appends the batches of this pass to the log.
     pub fn append(&mut self, turn: &mut Turn<'_>, view: &View, requester: Requester) {
         while self.may_append(turn.now.mono)
             && let Some((records, kind)) = self.journal.next()
@@ -386,12 +378,12 @@ impl Served {
                     let first = self.journal.first_ready();
                     self.roll_back(turn, view, first, code);
                 }
-                _ => unreachable!("an append is answered at once"),
+                _ => unreachable!("an append returns its result at once"),
             }
         }
     }
 
-    /// Everything before `upto` is committed.
+    /// Releases the actions and responses whose writes are below the new high watermark.
     pub fn committed(&mut self, turn: &mut Turn<'_>, upto: Offset) {
         if let Some(last) = self.journal.committed(upto) {
             self.coordinator.committed(last, upto);
@@ -404,7 +396,7 @@ impl Served {
         }
     }
 
-    /// A write has failed: what was planned from `from` on is not in the log.
+    /// Rolls back the writes from offset `from` on, after a storage failure.
     pub fn lost(&mut self, turn: &mut Turn<'_>, view: &View, from: Offset) {
         if let Some(first) = self.journal.lost(from) {
             self.roll_back(turn, view, first, ErrorCode::KafkaStorageError);
@@ -431,7 +423,7 @@ impl Served {
         self.apply_all_outputs(turn, context, out);
     }
 
-    /// Something is due.
+    /// Handles the timers that have expired.
     pub fn tick(&mut self, turn: &mut Turn<'_>, view: &View) {
         self.event_log.maybe_end_window(turn.now.mono, turn.effects);
         while let Some((number, response)) = self.journal.pop_timed_out(turn.now.mono) {
@@ -441,7 +433,7 @@ impl Served {
         for _ in 0..turn.node.identity.slices.timer_groups_count {
             let mut has_more = false;
             if self.coordinator.deadline() <= turn.now.mono {
-                // Where there is none yet, the next look finds one.
+                // If no producer id is available yet, the next timeout check gets one.
                 self.awaits_id(turn, view, None);
                 self.act(turn, view, |coordinator, context, out| has_more = coordinator.tick(context, out));
             }
@@ -453,7 +445,7 @@ impl Served {
             u64::from(self.coordinator.deadline() <= turn.now.mono);
     }
 
-    /// When something is due next.
+    /// When the next timer expires.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         let append = if self.journal.has_ready() { self.retry_at } else { Mono::NEVER };
@@ -461,7 +453,7 @@ impl Served {
         self.coordinator.deadline().min(host).min(append)
     }
 
-    /// Another broker leads, or none: whoever waits looks for the coordinator again.
+    /// Rejects all pending requests with NOT_COORDINATOR.
     pub fn stop(mut self, turn: &mut Turn<'_>) {
         self.event_log.end_window(turn.effects);
         while let Some((_, number, response)) = self.journal.pop_rolled_back(WriteId(0)) {

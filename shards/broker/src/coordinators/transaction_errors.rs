@@ -13,7 +13,8 @@ use protocol::client::list_transactions::ListTransactionsResponse;
 use super::world;
 use crate::node::Node;
 
-/// The response if the coordinator is not here, or not loaded. As in Kafka, a request that is invalid in itself gets that error.
+/// The response if the coordinator is not here, or not loaded. As in Kafka, a request that is invalid in
+/// itself gets that error.
 #[must_use]
 pub fn without_coordinator(node: &Node, request: &Request, code: ErrorCode) -> Response {
     to_request(
@@ -50,7 +51,7 @@ pub fn to_request(request: &Request, code: ErrorCode) -> Response {
             transactional_id: id.clone().into(),
             ..Default::default()
         }),
-        // Another broker has these, and tells of them itself.
+        // The broker that leads the partition lists these transactions.
         Request::ListTransactions(..) if code == ErrorCode::NotCoordinator => {
             Response::ListTransactions(ListTransactionsResponse::default())
         }

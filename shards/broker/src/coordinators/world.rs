@@ -1,5 +1,5 @@
-//! What coordinators look at and do not own: the topics of the cluster, the settings that groups and transactions live by, and a producer id
-//! that nobody has had.
+//! The broker state that coordinators borrow: the cluster's topics, the group and transaction settings, and
+//! an unused producer id.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -21,12 +21,12 @@ use crate::messages::mesh::MetadataUpdate;
 use crate::node::Node;
 use crate::node::retention_hold::RetentionHold;
 
-/// What the newest metadata says.
+/// A view of the latest metadata.
 pub struct View {
     image: Arc<Image>,
     layers: Arc<Layers>,
     settings: Settings,
-    /// Of groups that have none of their own.
+    /// The settings of groups without config overrides.
     defaults: GroupSettings,
     transactions: transactions::Settings,
     share_state: share_state::Settings,
@@ -39,7 +39,6 @@ pub struct View {
 }
 
 impl View {
-    /// Before any metadata has come.
     #[must_use]
     pub fn new(node: &Node) -> Self {
         Self {
@@ -56,7 +55,7 @@ impl View {
         }
     }
 
-    /// The node has taken newer metadata over.
+    /// Refreshes the view after the node has applied a metadata update.
     pub fn publish(&mut self, node: &Node, published: &MetadataUpdate) {
         self.image = Arc::clone(&node.image);
         if !published.delta.topics.is_empty() || !published.delta.brokers.is_empty() {
@@ -94,7 +93,6 @@ impl View {
         }
     }
 
-    /// Hands it to a coordinator of transactions.
     pub fn with_transactions_world<R>(&self, now: Now, run: impl FnOnce(&transactions::World<'_>) -> R) -> R {
         run(&transactions::World {
             now,
@@ -104,13 +102,11 @@ impl View {
         })
     }
 
-    /// Hands it to a share coordinator.
     pub fn with_share_world<R>(&self, now: Now, run: impl FnOnce(&share_state::World<'_>) -> R) -> R {
         let partitions_count = |id| self.image.topic(id).map(|topic| topic.partitions.len() as i32);
         run(&share_state::World { now, settings: &self.share_state, partitions_count: &partitions_count })
     }
 
-    /// Hands it to a coordinator of groups.
     pub fn with_groups_world<R>(&self, now: Now, run: impl FnOnce(&World<'_>) -> R) -> R {
         let group_settings = |group: &str| {
             let resource = Resource { kind: ResourceKind::GROUP, name: group.to_owned() };
@@ -164,7 +160,7 @@ pub fn of_topic(topic: &metadata::topics::Topic) -> Topic {
     Topic { id: topic.id, name: topic.name.to_string(), partitions: topic.partitions.len() as i32 }
 }
 
-/// What holds for all groups.
+/// The broker-wide group settings.
 #[must_use]
 pub fn settings(node: &Node) -> Settings {
     let (fixed, dynamic) = (&node.identity.config.fixed, &node.layers.settings);
@@ -205,7 +201,7 @@ fn of_share_state(node: &Node) -> share_state::Settings {
     }
 }
 
-/// What holds for all transactions.
+/// The broker-wide transaction settings.
 #[must_use]
 pub fn of_transactions(node: &Node) -> transactions::Settings {
     let fixed = &node.identity.config.fixed;

@@ -1,7 +1,8 @@
-//! JoinGroup to a classic group: who may come in, under which id, and whether that begins a rebalance.
+//! JoinGroup for a classic group: validates the member, assigns its id, and starts a rebalance if needed.
 //!
-//! From version 4 a member without an id is given one and has to join again with it (KIP-394), so that a client that retries does not fill the
-//! group with members that nobody is. A static member without an id takes the place of the one that had its instance id (KIP-345).
+//! From v4 on, a new member gets MEMBER_ID_REQUIRED and must rejoin with its id (KIP-394), so that retries do
+//! not fill the group with abandoned members. A static member without an id replaces the member with its
+//! instance id (KIP-345).
 
 use protocol::ErrorCode;
 use protocol::client::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember};
@@ -10,10 +11,11 @@ use super::{Due, Group, Member, Replaced, State, Step, error_response, members_c
 use crate::events::{self, Cause};
 use crate::messages::{Client, RequestId, Response};
 
-/// How long a new member is waited for that cannot send heartbeats because its JoinGroup is not answered yet.
+/// The session timeout of a new member, which cannot heartbeat while its JoinGroup is pending.
 const NEW_MEMBER_TIMEOUT_MS: i64 = 5 * 60 * 1000;
 
-/// How many members may have an id and not have joined with it. Kafka has no bound but their session timeouts.
+/// How many members may have an id and not have joined with it. Kafka has no bound but their session
+/// timeouts.
 const PENDING_MEMBERS_COUNT_MAX: usize = 10_000;
 
 impl Group {
@@ -57,7 +59,7 @@ impl Group {
         {
             return step.respond(request_id, reject(&member_id, error));
         }
-        // Kafka never answers who names one protocol twice.
+        // Kafka never responds to a JoinGroup with a duplicate protocol.
         let mut names: Vec<_> = request.protocols.iter().map(|protocol| &protocol.name).collect();
         names.sort_unstable();
         if names.windows(2).any(|pair| pair[0] == pair[1]) {
@@ -66,7 +68,7 @@ impl Group {
 
         let old_id = instance_id.and_then(|id| self.static_members.get(id)).cloned();
         let protocol_type = request.protocol_type.clone();
-        // The first version has one timeout for both.
+        // JoinGroup v0 uses the session timeout as the rebalance timeout.
         let rebalance_timeout_ms =
             if client.version == 0 { request.session_timeout_ms } else { request.rebalance_timeout_ms };
         let member = Member {
@@ -98,7 +100,8 @@ impl Group {
         }
     }
 
-    /// Whether one more would not be too many. While all join, those who have done so count; the last to come have to go.
+    /// Enforces `group.max.size`. During the join phase only members that have rejoined count, so the last to
+    /// arrive are rejected.
     fn has_capacity_for(&self, member_id: &str, step: &Step<'_>) -> bool {
         let max = members_count_max(step.settings);
         let member = self.members.get(member_id);
@@ -115,7 +118,7 @@ impl Group {
         }
     }
 
-    /// A member joins again.
+    /// Handles the JoinGroup of a known member.
     fn rejoin(
         &mut self,
         member_id: &str,
@@ -125,14 +128,15 @@ impl Group {
     ) {
         let is_same = self.members[member_id].protocols == updated.protocols;
         let is_leader = self.leader.as_deref() == Some(member_id);
-        // Who has lost the answer is given it again. A leader who joins a stable group has seen something that asks for another assignment.
+        // A member that lost its response gets it again. A leader that rejoins a stable group wants a new
+        // assignment.
         let responds_at_once = match self.state {
             State::CompletingRebalance => is_same,
             State::Stable => is_same && !is_leader,
             State::PreparingRebalance | State::Empty => false,
         };
         if responds_at_once {
-            let (request_id, _) = updated.waiting_join.expect("it comes with its JoinGroup");
+            let (request_id, _) = updated.waiting_join.expect("a rejoining member has a JoinGroup");
             let response = self.joined(member_id);
             step.respond(request_id, Response::Join(response));
         } else {
@@ -142,7 +146,8 @@ impl Group {
         }
     }
 
-    /// A static member has started anew. Where nothing else changes, it goes on with what it had, and the others notice nothing.
+    /// Handles a restarted static member. If the group's protocol is unchanged, the member keeps its
+    /// assignment without a rebalance.
     fn rejoin_static(
         &mut self,
         old_id: &str,
@@ -163,7 +168,8 @@ impl Group {
                 step.records.push((self.record(step.name), Some(Box::new(replaced))));
                 let Some((request_id, version)) = self.end_wait_for_join(member_id) else { return };
                 let mut response = self.joined(member_id);
-                // Before version 9 a leader cannot be told to leave the assignment as it is, so he is not told that he leads.
+                // Before v9 there is no `skip_assignment`, so the response hides that the member is the
+                // leader.
                 if version >= 9 {
                     response.skip_assignment = response.leader == member_id;
                 } else {
@@ -177,7 +183,7 @@ impl Group {
         }
     }
 
-    /// What a member hears of the current generation. The leader hears who is in it.
+    /// The JoinGroup response for the current generation. Only the leader gets the member list.
     pub(super) fn joined(&self, member_id: &str) -> JoinGroupResponse<'static> {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let mut members = Vec::new();

@@ -1,6 +1,6 @@
-//! Who is in a classic group: members come, go and are replaced, and the counts of what they speak and wait for follow.
+//! Adds, removes and replaces the members of a classic group, and counts their protocols and pending joins.
 //!
-//! Nobody is removed here with a request unanswered.
+//! A removed member always gets a response to its pending request.
 
 use protocol::client::join_group::JoinGroupRequestProtocol;
 use protocol::client::sync_group::SyncGroupResponse;
@@ -11,7 +11,6 @@ use crate::events::{self, Cause, MemberFields};
 use crate::messages::{Output, RequestId, Response};
 
 impl Member {
-    /// What it says in that protocol.
     #[must_use]
     pub fn metadata_for(&self, protocol: &str) -> &[u8] {
         self.protocols
@@ -26,7 +25,7 @@ impl Member {
 }
 
 impl Group {
-    /// Whether somebody could be in it who speaks these protocols: one of them has to be spoken by all.
+    /// Whether the type matches and at least one of the protocols is supported by all members.
     #[must_use]
     pub fn supports_protocols(
         &self,
@@ -41,7 +40,7 @@ impl Group {
             && protocols.iter().any(|protocol| supporters(&protocol.name) == self.members.len())
     }
 
-    /// Whether that is a member; a static one has to be the newest of its instance id.
+    /// Checks that the member exists and, if static, is the current owner of its instance id.
     pub(super) fn check_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), ErrorCode> {
         if let Some(instance_id) = instance_id {
             match self.static_members.get(instance_id) {
@@ -57,7 +56,7 @@ impl Group {
         if generation == self.generation { Ok(()) } else { Err(ErrorCode::IllegalGeneration) }
     }
 
-    /// Takes a member in. The first one says what type of group it is, and leads it.
+    /// The first member sets the group's protocol type and becomes the leader.
     pub(super) fn add(&mut self, member_id: String, protocol_type: &str, member: Member) {
         if let Some(instance_id) = &member.instance_id {
             self.static_members.insert(instance_id.clone(), member_id.clone());
@@ -71,7 +70,7 @@ impl Group {
         self.members.insert(member_id, member);
     }
 
-    /// Removes whoever has that id, pending or a member. What it waits for is refused.
+    /// Removes a member or pending member, and rejects its pending request.
     pub(super) fn remove(&mut self, member_id: &str, step: &mut Step<'_>) {
         self.pending_members.remove(member_id);
         self.pending_syncs.remove(member_id);
@@ -97,7 +96,7 @@ impl Group {
         cause
     }
 
-    /// Of a pending member only the id is known.
+    /// A pending member only has an id.
     pub(super) fn member_fields(&self, member_id: &str) -> MemberFields {
         match self.members.get(member_id) {
             Some(member) => member.fields(member_id),
@@ -105,7 +104,7 @@ impl Group {
         }
     }
 
-    /// A static member has come back under a new id: it takes the place of the old one, who is fenced.
+    /// Moves a static member to a new member id and fences the old id.
     pub(super) fn replace(&mut self, old_id: &str, new_id: &str, step: &mut Step<'_>) {
         self.timers.cancel(&Due::Session(old_id.to_owned()));
         let mut member = self.members.remove(old_id).expect("static members are members");
@@ -128,9 +127,9 @@ impl Group {
         self.extend_session(new_id, step.now.mono.after_ms(timeout_ms.into()));
     }
 
-    /// A member joins again, perhaps with something else to say.
+    /// Updates the protocols and timeouts of a member that rejoins.
     pub(super) fn update(&mut self, member_id: &str, updated: Member, step: &mut Step<'_>) {
-        let mut member = self.members.remove(member_id).expect("whoever calls has found it");
+        let mut member = self.members.remove(member_id).expect("the caller checked the member");
         self.count(&member, false);
         reject(&mut member, member_id, ErrorCode::RebalanceInProgress, &mut step.outputs);
         member.protocols = updated.protocols;
@@ -141,7 +140,7 @@ impl Group {
         self.members.insert(member_id.to_owned(), member);
     }
 
-    /// Counts a member in or out.
+    /// Adds a member to `waiting_joins` and `supporters`, or subtracts it.
     fn count(&mut self, member: &Member, is_in: bool) {
         let change = |count: &mut usize| if is_in { *count += 1 } else { *count -= 1 };
         if member.waiting_join.is_some() {
@@ -156,14 +155,14 @@ impl Group {
         }
     }
 
-    /// Whose JoinGroup that was; it waits no longer.
+    /// Takes the id and version of the member's pending JoinGroup.
     pub(super) fn end_wait_for_join(&mut self, member_id: &str) -> Option<(RequestId, i16)> {
         let request_id = self.members.get_mut(member_id)?.waiting_join.take()?;
         self.waiting_joins -= 1;
         Some(request_id)
     }
 
-    /// Answers everybody who waits for a rebalance with an error: the group changes its protocol, or is no more.
+    /// Rejects all pending JoinGroup and SyncGroup requests, when the group is converted or removed.
     pub fn reject_waiting(&mut self, error: ErrorCode, out: &mut Vec<Output>) {
         for (id, member) in &mut self.members {
             reject(member, id, error, out);
@@ -171,7 +170,7 @@ impl Group {
         self.waiting_joins = 0;
     }
 
-    /// A member is alive: it is given up at that time unless it is heard of again. Timers are touched only where it is earlier.
+    /// Sets the session's expiry time. The timer is only updated if it must fire earlier.
     pub(super) fn extend_session(&mut self, member_id: &str, expires: Mono) {
         let Some(member) = self.members.get_mut(member_id) else { return };
         member.expires = expires;
@@ -181,7 +180,7 @@ impl Group {
         }
     }
 
-    /// Gives every member its session timeout from now on.
+    /// Restarts every member's session timeout.
     pub(super) fn extend_all_sessions(&mut self, step: &Step<'_>) {
         for (id, member) in &mut self.members {
             let expires = step.now.mono.after_ms(member.session_timeout_ms.into());
@@ -191,7 +190,7 @@ impl Group {
         }
     }
 
-    /// A session timeout has passed since somebody looked at the member.
+    /// Handles a session timer: removes the member, unless its session was extended meanwhile.
     pub(super) fn end_session(&mut self, member_id: &str, step: &mut Step<'_>) {
         if self.pending_members.remove(member_id) {
             if self.state == State::PreparingRebalance && self.has_all_joined() {
@@ -215,7 +214,7 @@ impl Group {
     }
 }
 
-/// Answers what a member waits for with an error.
+/// Rejects the member's pending JoinGroup or SyncGroup.
 fn reject(member: &mut Member, member_id: &str, error: ErrorCode, out: &mut Vec<Output>) {
     if let Some((request_id, version)) = member.waiting_join.take() {
         out.push(Output::Response(request_id, Response::Join(error_response(version, member_id, error))));

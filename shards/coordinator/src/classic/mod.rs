@@ -1,17 +1,18 @@
-//! Classic groups: members join, one of them assigns, all synchronise.
+//! Classic groups: members send JoinGroup, the leader assigns, and SyncGroup distributes the assignment.
 //!
-//! The coordinator compares the names of the protocols that members speak, and passes on unread what they say in them; only the topics of `consumer`
-//! members are looked at, to know which offsets are in use. Here is what a group is, and the ways in for `groups.rs`. `members.rs` keeps who
-//! is in it, `join.rs` decides who may come in, `rebalance.rs` leads from one generation to the next, `record.rs` writes and reads it.
+//! The coordinator compares protocol names and treats their metadata as opaque. It only parses `consumer`
+//! subscriptions, to know which offsets are in use. This file has the group state and the entry points for
+//! `groups.rs`. `members.rs` tracks members, `join.rs` admits them, `rebalance.rs` advances the generation,
+//! and `record.rs` stores the group.
 //!
-//! A group is stable as soon as the leader's assignment is on its way to the log. The answers wait until it is there, so nobody can tell the
-//! difference; if it never gets there, all join again. A write that only replaces a static member, or converts the group, is rolled back
-//! without a rebalance.
+//! A group becomes stable as soon as its assignment record is emitted. Members cannot observe that early,
+//! because responses wait for the commit; if the write fails, the group rebalances. A write that only
+//! replaces a static member, or converts the group, is rolled back without a rebalance.
 //!
 //! Invariants:
-//! - who waits for a join does not wait for a sync; nobody waits while the group is empty or stable;
-//! - there is a leader if there is a member, and he is one;
-//! - `waiting_joins` and `supporters` count what the members say.
+//! - no member has both a JoinGroup and a SyncGroup pending, and an empty or stable group has neither;
+//! - a non-empty group has a leader, which is one of its members;
+//! - `waiting_joins` and `supporters` agree with `members`.
 
 mod join;
 mod members;
@@ -38,32 +39,31 @@ use crate::record::Record;
 use crate::settings::Settings;
 use crate::timers::Timers;
 
-/// Where a group stands. The names are Kafka's.
+/// Kafka's classic group states.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum State {
-    /// Nobody is in it. It may have committed offsets.
+    /// The group has no members, but may have committed offsets.
     #[default]
     Empty,
-    /// Members are waited for.
+    /// The group waits for its members to join.
     PreparingRebalance,
-    /// All have joined; the leader's assignment is waited for.
+    /// The group waits for the leader's assignment.
     CompletingRebalance,
-    /// All can have their assignment.
     Stable,
 }
 
-/// What is due in a group.
+/// The timers of a classic group.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Due {
-    /// Members are waited for no longer.
+    /// The join phase times out.
     Join,
-    /// Members that have not asked for their assignment are waited for no longer.
+    /// The sync phase times out.
     Sync,
-    /// A member has not been heard of.
+    /// A member's session may have expired.
     Session(String),
 }
 
-/// A group that was empty waits a while for more members, and longer when more come.
+/// The initial rebalance delay of a previously empty group. New members extend it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Initial {
     delay_ms: i32,
@@ -71,61 +71,60 @@ struct Initial {
     has_new_member: bool,
 }
 
-/// A classic group.
 #[derive(Default, Debug)]
 pub struct Group {
     pub state: State,
-    /// When it came into this state. `NONE` if its record is too old to say so.
+    /// The time of the last state change; `NONE` if the record's version lacks it.
     pub since: Timestamp,
     pub generation: i32,
     /// `consumer`, `connect`, ...; none before the first member.
     pub protocol_type: Option<String>,
-    /// What this generation has agreed on.
+    /// The protocol selected for this generation.
     pub protocol: Option<String>,
     pub leader: Option<String>,
     pub members: BTreeMap<String, Member>,
     /// From instance ids to member ids.
     pub static_members: BTreeMap<String, String>,
-    /// Who was given a member id and has not joined with it yet.
+    /// Member ids that were issued with MEMBER_ID_REQUIRED and have not joined yet.
     pub pending_members: BTreeSet<String>,
-    /// The topics that the members of a `consumer` group want. None if that is not known.
+    /// The subscriptions of a `consumer` group; `None` if unknown.
     pub subscribed_topics: Option<BTreeSet<String>>,
-    /// How many members speak a protocol.
+    /// How many members support each protocol.
     supporters: BTreeMap<String, usize>,
     waiting_joins: usize,
-    /// Who has not asked for his assignment in this generation.
+    /// The members that have not sent SyncGroup in this generation.
     pending_syncs: BTreeSet<String>,
-    /// While the first members are waited for.
+    /// Set during the initial rebalance delay.
     initial: Option<Initial>,
     /// When the group was last empty or stable, while it rebalances.
     rebalance_began: Option<Mono>,
     timers: Timers<Due>,
 }
 
-/// A member of a classic group.
 #[derive(Clone, Default, Debug)]
 pub struct Member {
-    /// What a static member calls itself.
+    /// `group.instance.id`
     pub instance_id: Option<String>,
     pub client_id: String,
     pub client_host: String,
     pub rebalance_timeout_ms: i32,
     pub session_timeout_ms: i32,
-    /// What it speaks, dearest first, and what it says in each.
+    /// The supported protocols and their metadata, in order of preference.
     pub protocols: Vec<JoinGroupRequestProtocol<'static>>,
     pub assignment: Vec<u8>,
-    /// Its JoinGroup, and in which version that came.
+    /// The id and version of the pending JoinGroup.
     waiting_join: Option<(RequestId, i16)>,
     waiting_sync: Option<RequestId>,
-    /// It has not got through its first rebalance: it cannot send heartbeats, so it is not waited for without end.
+    /// The member has not completed its first join. It cannot heartbeat, and expires even while its JoinGroup
+    /// is pending.
     is_new: bool,
-    /// When it is given up unless it is heard of.
+    /// When the session expires.
     expires: Mono,
-    /// When somebody looks at `expires`: never after it.
+    /// When the session timer fires; never later than `expires`.
     timer_at: Option<Mono>,
 }
 
-/// What undoes the replacement of a static member in a stable group.
+/// The state needed to roll back the replacement of a static member in a stable group.
 pub struct Replaced {
     old_id: String,
     new_id: String,
@@ -133,12 +132,13 @@ pub struct Replaced {
     old: Member,
 }
 
-/// One event for a group: what it may look at, and what comes of it. Records are written first, so that the answers wait for them.
+/// The inputs and outputs of one group event. Records are emitted first, so that responses wait for their
+/// commit.
 struct Step<'a> {
     name: &'a str,
     now: Now,
     settings: &'a Settings,
-    /// Each with what undoes it, if that needs no rebalance.
+    /// A record has rollback state if it can be undone without a rebalance.
     records: Vec<(Record, Option<Box<Replaced>>)>,
     /// Responses and log events.
     outputs: Vec<Output>,
@@ -165,7 +165,7 @@ impl Member {
     }
 }
 
-/// Lets a classic group act.
+/// Runs an event on a classic group and emits its outputs. Returns `None` if there is no such group.
 fn act<T>(
     groups: &mut Groups,
     world: &World<'_>,
@@ -186,7 +186,8 @@ fn act<T>(
     Some(result)
 }
 
-/// Lets a record hold; gives back what held before. A group that runs is what its newest record says, or ahead of it.
+/// Applies a record and returns the previous state. A live group is kept, since it is at least as new as its
+/// record.
 pub(crate) fn apply(
     group: &mut Option<groups::Group>,
     key: GroupMetadataKey<'static>,
@@ -206,14 +207,14 @@ pub(crate) fn apply(
     Before::Record(Record::GroupMetadata(key, None))
 }
 
-/// The record of a group that has just come to be.
+/// The record of a new, empty group.
 #[must_use]
 pub fn new_group(name: &str, now: Timestamp) -> Record {
     Group { since: now, ..Group::default() }.record(name)
 }
 
-/// The group has come out of its record: members have their session timeout from now on. `cause` is what made it a classic group, if
-/// the record was not loaded from the log.
+/// Starts the session timers of a group that was built from its record. `cause` is the reason for the
+/// downgrade, if the record was not loaded from the log.
 pub(crate) fn loaded(
     groups: &mut Groups,
     world: &World<'_>,
@@ -244,7 +245,7 @@ pub fn resume(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<
     });
 }
 
-/// What the group has written is taken back: all join again.
+/// Starts a rebalance after the group's record was rolled back.
 pub fn on_rollback(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
     act(groups, world, name, out, |group, step| {
         if matches!(group.state, State::Stable | State::CompletingRebalance) {
@@ -254,8 +255,8 @@ pub fn on_rollback(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut
     });
 }
 
-/// A static member's replacement could not be written: the old member is back, and the others go on. Returns false if the group has
-/// left that generation.
+/// A static member's replacement could not be written: the old member is back, and the others go on. Returns
+/// false if the group has left that generation.
 pub fn revert(
     groups: &mut Groups,
     world: &World<'_>,
@@ -277,7 +278,7 @@ pub fn revert(
     reverted == Some(true)
 }
 
-/// Something is due.
+/// Handles the timers that have expired.
 pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
     while let Some(Some(())) = act(groups, world, name, out, |group, step| {
         let due = group.timers.pop(step.now.mono)?;
@@ -319,7 +320,6 @@ pub fn join(
     act(groups, world, &name, out, |group, step| group.join(request_id, client, request, member_id, step));
 }
 
-/// SyncGroup.
 pub fn sync(
     groups: &mut Groups,
     world: &World<'_>,
@@ -337,7 +337,6 @@ pub fn sync(
     }
 }
 
-/// Heartbeat.
 pub fn heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
@@ -380,7 +379,7 @@ pub fn leave(
     out.push(Output::Response(request_id, Response::Leave(checks::leave_response(client, response))));
 }
 
-/// The answer to who may not join. It names no protocol, which is a null from version 7 on.
+/// A JoinGroup error response. The protocol name is null from v7 on, and empty before.
 #[must_use]
 pub fn error_response(version: i16, member_id: &str, error: ErrorCode) -> JoinGroupResponse<'static> {
     JoinGroupResponse {
@@ -391,7 +390,7 @@ pub fn error_response(version: i16, member_id: &str, error: ErrorCode) -> JoinGr
     }
 }
 
-/// What LeaveGroup answers for one member.
+/// One member's entry in a LeaveGroup response.
 pub fn leave_result(
     member: &protocol::client::leave_group::MemberIdentity<'static>,
     result: Result<(), ErrorCode>,
@@ -403,7 +402,7 @@ pub fn leave_result(
     }
 }
 
-/// An id for a member that has none: what the client or the instance calls itself, and a random UUID.
+/// Generates a member id from the instance id or client id, and a random UUID.
 #[must_use]
 pub fn new_member_id(rng: &mut Rng, client_id: &str, instance_id: Option<&str>) -> String {
     let mut raw = [0; 16];
@@ -418,22 +417,22 @@ pub fn new_member_id(rng: &mut Rng, client_id: &str, instance_id: Option<&str>) 
     format!("{name}-{a:08x}-{b:04x}-{c:04x}-{d:04x}-{e:012x}")
 }
 
-/// How much of a name goes into a member id. A field holds 32,767 bytes, and an id beyond that could be neither told nor written.
+/// The maximum prefix of a member id. An id over 32,767 bytes could not be encoded in a response or record.
 const NAME_SIZE_MAX: usize = 32_000;
 
-/// `group.max.size`, of which Kafka takes no negative value.
+/// `group.max.size`, which Kafka does not allow to be negative.
 fn members_count_max(settings: &Settings) -> usize {
     usize::try_from(settings.members_count_max).unwrap_or(0)
 }
 
 impl Group {
-    /// When something is due in it.
+    /// When the next timer expires.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.timers.deadline()
     }
 
-    /// Its state, as Kafka names it.
+    /// Kafka's name for the state.
     #[must_use]
     pub fn state_name(&self) -> &'static str {
         match self.state {
@@ -444,25 +443,25 @@ impl Group {
         }
     }
 
-    /// Whether its members are consumers, so that the coordinator can read what they want.
+    /// Whether the protocol type is `consumer`, whose subscriptions the coordinator can parse.
     #[must_use]
     pub fn is_of_consumers(&self) -> bool {
         self.protocol_type.as_deref() == Some("consumer")
     }
 
-    /// Whether nobody has ever been in it, nor is about to be: all that there may be is committed offsets.
+    /// Whether the group only stores offsets: it has never had a member and has no pending one.
     #[must_use]
     pub fn is_simple(&self) -> bool {
         self.protocol_type.is_none() && self.is_idle()
     }
 
-    /// Whether nobody is in it, nor about to be.
+    /// Whether the group has neither members nor pending members.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.state == State::Empty && self.pending_members.is_empty()
     }
 
-    /// From when on its offsets grow old: while nobody is in it, from when the last one left.
+    /// When offset retention starts. For an empty group, that is when the last member left.
     #[must_use]
     pub fn retention(&self) -> Retention {
         match self.state {
@@ -476,7 +475,7 @@ impl Group {
         }
     }
 
-    /// Whether members want that topic, so that what is committed of it has to stay.
+    /// Whether the group subscribes to the topic, which protects its offsets from deletion.
     #[must_use]
     pub fn subscribes_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
@@ -485,7 +484,7 @@ impl Group {
         }
     }
 
-    /// Whether somebody may do that with the offsets.
+    /// Validates an operation on the group's offsets.
     pub fn check_offsets(&self, access: &Access<'_>) -> Result<(), ErrorCode> {
         let is_empty = self.state == State::Empty;
         match *access {
@@ -511,7 +510,7 @@ impl Group {
         }
     }
 
-    /// A commit shows that its member is alive, but not while the leader's assignment is waited for.
+    /// An OffsetCommit extends the member's session, except in CompletingRebalance.
     pub fn committed_by(&mut self, member_id: &str, now: Now) {
         if !matches!(self.state, State::Stable | State::PreparingRebalance) {
             return;
@@ -521,7 +520,7 @@ impl Group {
         }
     }
 
-    /// DescribeGroups. What members have said is shown of a stable group only.
+    /// DescribeGroups. Member metadata is only included for a stable group.
     #[must_use]
     pub fn describe(&self) -> DescribedGroup<'static> {
         let protocol = if self.state == State::Stable { self.protocol.as_deref() } else { None };

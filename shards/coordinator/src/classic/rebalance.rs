@@ -1,4 +1,4 @@
-//! From one generation of a classic group to the next: all join, the leader assigns, all synchronise; and who leaves or is lost on the way.
+//! The rebalance of a classic group: the join and sync phases, their timeouts, and LeaveGroup.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::events::{self, CLASSIC, Cause};
 use crate::messages::{RequestId, Response};
 
 impl Group {
-    /// Something has changed that asks for a new assignment. One that is under way takes it in.
+    /// Starts a rebalance, unless the group is already in its join phase.
     pub(super) fn maybe_rebalance(&mut self, cause: &Cause, step: &mut Step<'_>) {
         if self.state == State::PreparingRebalance {
             self.maybe_complete_join(step);
@@ -22,7 +22,7 @@ impl Group {
         }
     }
 
-    /// All have to join again.
+    /// Starts the join phase.
     pub(super) fn prepare_rebalance(&mut self, cause: &Cause, step: &mut Step<'_>) {
         step.log(events::rebalance_started(step.name, CLASSIC, self.generation.wrapping_add(1), cause));
         self.rebalance_began.get_or_insert(step.now.mono);
@@ -48,7 +48,7 @@ impl Group {
         }
     }
 
-    /// Ends the phase of joining if nobody is missing. The first members of a group are given their time in any case.
+    /// Ends the join phase if all members have joined, except during the initial rebalance delay.
     pub(super) fn maybe_complete_join(&mut self, step: &mut Step<'_>) {
         if self.state == State::PreparingRebalance && self.initial.is_none() && self.has_all_joined() {
             self.complete_join(step);
@@ -59,7 +59,7 @@ impl Group {
         self.waiting_joins == self.members.len() && self.pending_members.is_empty()
     }
 
-    /// The time to join is over, or the delay of a new group, which grows with each new member up to the longest rebalance timeout.
+    /// Handles the join timer. New members extend the initial delay, up to the longest rebalance timeout.
     pub(super) fn end_join(&mut self, step: &mut Step<'_>) {
         match &mut self.initial {
             Some(initial) if initial.has_new_member && initial.remaining_ms != 0 => {
@@ -75,7 +75,8 @@ impl Group {
         }
     }
 
-    /// Begins the next generation with those who have joined. Static members stay in it for their session timeout.
+    /// Starts the next generation with the members that have joined. Absent static members stay until their
+    /// session expires.
     pub(super) fn complete_join(&mut self, step: &mut Step<'_>) {
         self.timers.cancel(&Due::Join);
         self.initial = None;
@@ -86,7 +87,8 @@ impl Group {
             self.expire(&member_id, events::JOIN_TIMEOUT, step);
         }
         if !self.has_joined_leader() && !self.members.is_empty() {
-            // Only static members are left, and none of them has come. A timeout of 0 must not have them looked at without end.
+            // Only absent static members remain. The lower bound prevents a busy loop with a rebalance
+            // timeout of 0.
             return self.wait_for_joins(self.rebalance_timeout_ms().max(1_000), step);
         }
 
@@ -115,7 +117,7 @@ impl Group {
         self.timers.set(Due::Sync, step.now.mono.after_ms(self.rebalance_timeout_ms().into()));
     }
 
-    /// Whether a leader is there to assign; somebody else who has joined becomes it if he has not.
+    /// Elects a new leader if the current one has not rejoined. Returns false if no member has.
     fn has_joined_leader(&mut self) -> bool {
         let has_joined =
             |id: &String| self.members.get(id).is_some_and(|leader| leader.waiting_join.is_some());
@@ -130,7 +132,8 @@ impl Group {
         true
     }
 
-    /// The protocol that all speak and most prefer; none where nobody is. Equal votes go as in Kafka: to the first in the order of a Java `HashMap`.
+    /// The common protocol with the most votes; `None` for an empty group. As in Kafka, ties are broken by
+    /// the iteration order of a Java `HashMap`.
     pub(super) fn choose_protocol(&self) -> Option<String> {
         let mut votes: Vec<(&str, usize)> = Vec::new();
         for member in self.members.values() {
@@ -158,7 +161,7 @@ impl Group {
         votes.first().map(|(name, _)| (*name).to_owned())
     }
 
-    /// The topics that consumers say they want. All versions of what they say begin like the first.
+    /// Parses the members' subscriptions as v0, which is a prefix of every later version.
     pub(super) fn read_subscribed_topics(&self) -> Option<BTreeSet<String>> {
         if !self.is_of_consumers() {
             return None;
@@ -176,7 +179,7 @@ impl Group {
         Some(topics)
     }
 
-    /// SyncGroup. The leader's brings the assignment of all.
+    /// SyncGroup. The leader's request carries the assignment of every member.
     pub(super) fn sync(
         &mut self,
         request_id: RequestId,
@@ -208,7 +211,7 @@ impl Group {
         if self.pending_syncs.is_empty() {
             self.timers.cancel(&Due::Sync);
         }
-        let member = self.members.get_mut(&*request.member_id).expect("it was looked for above");
+        let member = self.members.get_mut(&*request.member_id).expect("the member was checked above");
         if let Some(earlier) = member.waiting_sync.replace(request_id) {
             let error_code = ErrorCode::RebalanceInProgress.code();
             step.respond(
@@ -244,7 +247,7 @@ impl Group {
         );
     }
 
-    /// Gives all who wait for it their assignment, or an error.
+    /// Responds to every pending SyncGroup with the assignment or the error.
     fn respond_to_syncs(&mut self, error: ErrorCode, step: &mut Step<'_>) {
         let waiting = self.members.iter().filter(|(_, member)| member.waiting_sync.is_some());
         for member_id in waiting.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
@@ -269,7 +272,7 @@ impl Group {
         self.extend_session(member_id, expires);
     }
 
-    /// Who has not asked for his assignment is gone.
+    /// Removes the members that have not sent SyncGroup.
     pub(super) fn end_sync(&mut self, step: &mut Step<'_>) {
         let mut first = None;
         for member_id in std::mem::take(&mut self.pending_syncs) {
@@ -315,7 +318,7 @@ impl Group {
         outputs
     }
 
-    /// The longest that any member wants to be waited for.
+    /// The longest rebalance timeout of any member.
     pub(super) fn rebalance_timeout_ms(&self) -> i32 {
         self.members.values().map(|member| member.rebalance_timeout_ms).max().unwrap_or(0).max(0)
     }

@@ -1,4 +1,4 @@
-//! A classic group as its record has it, and back.
+//! Converts between a classic group and its GroupMetadata record.
 
 use protocol::Timestamp;
 use protocol::client::join_group::JoinGroupRequestProtocol;
@@ -8,12 +8,11 @@ use super::{Group, Member, State};
 use crate::record::Record;
 
 impl Group {
-    /// The record that says what the group is.
     pub(super) fn record(&self, name: &str) -> Record {
         Record::GroupMetadata(GroupMetadataKey { group: name.to_owned().into() }, Some(self.value()))
     }
 
-    /// Of what members say, only what they say in the chosen protocol is written.
+    /// Only the metadata of the selected protocol is stored.
     fn value(&self) -> GroupMetadataValue<'static> {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let members = self.members.iter().map(|(id, member)| MemberMetadata {
@@ -36,13 +35,14 @@ impl Group {
         }
     }
 
-    /// The group that a record describes: empty, stable, or about to rebalance if nobody leads its members. So a group of KIP-848 is written
-    /// that becomes a classic one; Kafka takes it for a stable one.
+    /// Builds a group from its record. A record with members but no leader comes from a downgrade and loads
+    /// as PreparingRebalance; Kafka loads it as Stable.
     pub(super) fn from_value(mut value: GroupMetadataValue<'static>) -> Self {
         let protocol_type = String::from(value.protocol_type);
         let protocol: Option<String> = value.protocol.map(Into::into);
         if protocol.is_none() {
-            // Taken back from before the first generation: what its members speak is not known, so nobody could join them.
+            // The record predates the first generation. Its members' protocols are unknown, so no new member
+            // could join them.
             value.members.clear();
             value.leader = None;
         }
@@ -64,7 +64,7 @@ impl Group {
                 name: protocol.clone().unwrap_or_default().into(),
                 metadata: member.subscription,
             };
-            // Records of Kafka 0.10 and before have one timeout for both.
+            // Records of Kafka 0.10 and earlier have no rebalance timeout.
             let rebalance_timeout_ms = if member.rebalance_timeout == -1 {
                 member.session_timeout
             } else {

@@ -1,7 +1,7 @@
-//! Members of a KIP-848 group that speak the classic protocol (KIP-848, online migration).
+//! Members of a KIP-848 group that use the classic protocol (online migration).
 //!
-//! To them a member epoch is a generation. They never lead: the coordinator assigns, JoinGroup is their step of the reconciliation, and
-//! SyncGroup hands over what it has come to. A heartbeat tells them to join again when there is a next step.
+//! Their generation is the member epoch, and none is ever the leader. JoinGroup runs one reconciliation step
+//! and SyncGroup returns its result. Heartbeat returns REBALANCE_IN_PROGRESS when another step is due.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -50,7 +50,7 @@ fn try_join(
 ) -> Result<JoinGroupResponse<'static>, Rejection> {
     let name = &*request.group_id;
     let instance = request.group_instance_id.as_deref();
-    // The first version has one timeout for both.
+    // JoinGroup v0 uses the session timeout as the rebalance timeout.
     let rebalance_timeout_ms =
         if client.version == 0 { request.session_timeout_ms } else { request.rebalance_timeout_ms };
     if world.settings.consumer_migration == Migration::Disabled {
@@ -80,7 +80,7 @@ fn try_join(
             Some(TopicPartitions { topic_id, partitions: topic.partitions.clone() })
         })
         .collect();
-    // Taking the place of the last member of KIP-848 ends this kind of group.
+    // Replacing the last KIP-848 member downgrades the group.
     let is_last = |old: &String| {
         let is_classic = group.member(old).is_some_and(|info| info.classic_member_metadata.is_some());
         !is_classic && migration::may_downgrade(group, &BTreeSet::from([old.clone()]), 1, world.settings)
@@ -134,7 +134,7 @@ fn try_join(
     let group = membership::group(groups, name);
     let lacks_target = downgrades && group.assignment_epoch() < group.epoch();
     if !downgrades && let Some(task) = membership::maybe_assign(groups, world, name) {
-        // Its heartbeats will tell it to join again.
+        // A later Heartbeat makes the member rejoin.
         out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: None })));
     }
     let generation = if lacks_target {
@@ -143,7 +143,8 @@ fn try_join(
         membership::reconcile(groups, world, name, &id, is_new, Some(&owned)).epoch
     };
     if downgrades {
-        // Who still waits for partitions of its target would not hear that it has them: a stable classic group tells nobody to join again.
+        // A stable classic group never asks members to rejoin, so an unreconciled member would never get its
+        // remaining partitions.
         let rebalances = lacks_target || !membership::group(groups, name).is_reconciled();
         let cause = rebalances.then(|| cause("static member rejoined"));
         migration::downgrade(groups, world, name, &BTreeSet::new(), epoch_before, cause.as_ref(), out);
@@ -163,7 +164,7 @@ fn try_join(
     })
 }
 
-/// Whether the member knows a protocol that all other classic members know.
+/// Checks that the member shares a protocol with all other classic members.
 fn check_protocols(group: &Group, request: &JoinGroupRequest<'static>) -> Result<(), Rejection> {
     let is_shared = request.protocols.iter().any(|protocol| group.is_common_protocol(&protocol.name));
     if request.protocol_type == "consumer" && is_shared {
@@ -173,7 +174,7 @@ fn check_protocols(group: &Group, request: &JoinGroupRequest<'static>) -> Result
     }
 }
 
-/// The classic member that asks, in the generation that it names.
+/// Looks up a classic member and validates its generation.
 fn find<'a>(
     group: &'a Group,
     name: &str,
@@ -194,7 +195,7 @@ fn find<'a>(
     Ok((info, classic))
 }
 
-/// Tells a member to join again, and gives it the time that it has asked for.
+/// Returns REBALANCE_IN_PROGRESS and starts the member's rebalance timeout.
 fn request_rejoin(group: &mut Group, world: &World<'_>, id: &str, rebalance_timeout_ms: i32) -> Rejection {
     let due = Due::Join(id.to_owned());
     if group.timers.get(&due).is_none() {
@@ -203,7 +204,6 @@ fn request_rejoin(group: &mut Group, world: &World<'_>, id: &str, rebalance_time
     Rejection { error: ErrorCode::RebalanceInProgress, message: None }
 }
 
-/// SyncGroup.
 pub fn sync(
     groups: &mut Groups,
     world: &World<'_>,
@@ -255,7 +255,6 @@ fn try_sync(
     })
 }
 
-/// Heartbeat.
 pub fn heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
@@ -302,7 +301,7 @@ fn try_heartbeat(
     if joins { Err(request_rejoin(group, world, id, rebalance_timeout_ms)) } else { Ok(()) }
 }
 
-/// Whether others still own some of the member's target.
+/// Whether other members still own partitions of this member's target.
 fn waits_for_others(group: &Group, id: &str) -> bool {
     let assigned = &group.current(id).assigned;
     let has =

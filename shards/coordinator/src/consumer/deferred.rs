@@ -1,8 +1,10 @@
 //! Heartbeats that wait for a target assignment that a job computes, and what has happened to them meanwhile.
 //!
 //! Invariants:
-//! - a heartbeat whose records are rolled back is rejected: a member sends its subscription again only after an error;
-//! - a heartbeat does not reconcile its member after a newer request of that member: the partitions it reported as owned are stale.
+//! - a heartbeat whose records are rolled back is rejected: a member sends its subscription again only after
+//!   an error;
+//! - a heartbeat does not reconcile its member after a newer request of that member: the partitions it
+//!   reported as owned are stale.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,17 +14,17 @@ use protocol::client::consumer_group_heartbeat::TopicPartitions;
 use super::member::Current;
 use crate::messages::{RequestId, WriteId};
 
-/// What is needed to respond to a heartbeat.
+/// The state needed to respond to a heartbeat.
 #[derive(Debug)]
 pub struct Waiting {
     pub request_id: RequestId,
     pub member_id: String,
     pub has_new_topics: bool,
-    /// The partitions that it reported as owned.
+    /// The partitions that the heartbeat reported as owned.
     pub owned: Option<Vec<TopicPartitions>>,
     /// The member's state before this heartbeat; none if the response has its assignment in any case.
     pub before: Option<Arc<Current>>,
-    /// The newest write when it was handled.
+    /// The newest write when the heartbeat was handled.
     pub depends_on: WriteId,
     /// The member has sent a newer request.
     pub is_superseded: bool,

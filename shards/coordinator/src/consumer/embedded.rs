@@ -1,4 +1,4 @@
-//! What consumers put into the classic protocol: subscriptions and assignments, each behind its version.
+//! The embedded consumer protocol: subscriptions and assignments, each prefixed with its version.
 
 use std::borrow::Cow;
 
@@ -9,16 +9,15 @@ use protocol::client::consumer_protocol_subscription::ConsumerProtocolSubscripti
 use super::assignor::Partitions;
 use crate::topics::Topics;
 
-/// The newest version of both. A newer one begins with the same fields.
+/// The newest known version of both messages. Later versions begin with the same fields.
 const VERSION_MAX: i16 = 3;
 
-/// The version that something is written in; none for what is not of this protocol.
+/// Reads the version prefix; `None` if it is missing or negative.
 #[must_use]
 pub fn version(bytes: &[u8]) -> Option<i16> {
     Reader::new(bytes).i16().ok().filter(|version| *version >= 0).map(|version| version.min(VERSION_MAX))
 }
 
-/// What a member subscribes to.
 #[must_use]
 pub fn subscription(bytes: &[u8]) -> Option<ConsumerProtocolSubscription<'static>> {
     let version = version(bytes)?;
@@ -26,7 +25,6 @@ pub fn subscription(bytes: &[u8]) -> Option<ConsumerProtocolSubscription<'static
     Some(value.into_owned())
 }
 
-/// What a member was assigned.
 #[must_use]
 pub fn assignment(bytes: &[u8]) -> Option<ConsumerProtocolAssignment<'static>> {
     let version = version(bytes)?;
@@ -34,7 +32,7 @@ pub fn assignment(bytes: &[u8]) -> Option<ConsumerProtocolAssignment<'static>> {
     Some(value.into_owned())
 }
 
-/// An assignment in a member's version, of the topics that exist.
+/// Encodes an assignment in the member's version, without deleted topics.
 #[must_use]
 pub fn write_assignment(version: i16, partitions: &Partitions, topics: &dyn Topics) -> Vec<u8> {
     let topic = |(id, partitions): (&protocol::Uuid, &std::collections::BTreeSet<i32>)| {

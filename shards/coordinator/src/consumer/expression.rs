@@ -1,7 +1,8 @@
-//! Regular expressions over topic names (KIP-848): RE2's syntax, which Kafka's clients were promised, on the crate `regex`.
+//! Regular expressions over topic names (KIP-848): the RE2 syntax that Kafka specifies, implemented on the
+//! `regex` crate.
 //!
-//! Both match in linear time; their syntax differs at the edges (what `[` means within brackets, braces that are no repetition, `\Q`),
-//! so an expression is read here and written anew for the crate. The descriptions of errors are those that Kafka's clients know.
+//! Both match in linear time, but their syntax differs in details (`[` within brackets, literal braces,
+//! `\Q`), so expressions are parsed here and translated. The error messages are Kafka's.
 
 use std::collections::BTreeMap;
 use std::iter::Peekable;
@@ -15,11 +16,11 @@ const SIZE_MAX: usize = 1 << 20;
 /// The highest number in a repetition, as RE2 has it.
 const REPEAT_MAX: u32 = 1000;
 
-/// The last character that a topic's name could have. What an expression says of others matches nothing, and takes seconds to read
-/// where case does not matter: so it is left out.
+/// The highest character possible in a topic name. Higher ones are dropped from expressions: they cannot
+/// match, and case folding them takes seconds.
 const CHARACTER_MAX: char = '\x7f';
 
-/// How many classes of Unicode an expression may name.
+/// The maximum number of Unicode classes in an expression.
 const CLASSES_COUNT_MAX: usize = 16;
 
 const TOO_LARGE: &str = "expression too large";
@@ -29,12 +30,12 @@ const TOO_LARGE: &str = "expression too large";
 pub struct Expression(Regex);
 
 impl Expression {
-    /// Reads an expression; says what is wrong with it otherwise.
+    /// Compiles an expression, or returns the syntax error.
     pub fn new(text: &str) -> Result<Self, &'static str> {
         Self::within(text, SIZE_MAX)
     }
 
-    /// The same, of one that may not become so large, and is read the faster for it.
+    /// Compiles an expression with a size limit, which also bounds the compile time.
     pub fn within(text: &str, size_max: usize) -> Result<Self, &'static str> {
         if text.len() > size_max / 16 {
             return Err(TOO_LARGE);
@@ -56,7 +57,7 @@ impl Expression {
         }
     }
 
-    /// Whether it matches all of the name.
+    /// Whether the expression matches the entire name.
     #[must_use]
     pub fn matches(&self, topic: &str) -> bool {
         self.0.is_match(topic.as_bytes())
@@ -72,11 +73,11 @@ impl PartialEq for Expression {
 struct Translation<'a> {
     rest: Peekable<Chars<'a>>,
     out: String,
-    /// The classes of Unicode that were named so far, as what is between brackets.
+    /// The Unicode classes used so far, translated to the contents of a bracket expression.
     classes: BTreeMap<String, String>,
 }
 
-/// What stands before a repetition.
+/// The token that precedes a repetition operator.
 #[derive(Clone, Copy, PartialEq)]
 enum Before {
     Nothing,
@@ -138,7 +139,7 @@ impl Translation<'_> {
         if depth == 0 { Ok(()) } else { Err("missing closing )") }
     }
 
-    /// A repetition has to follow something, and not another repetition.
+    /// A repetition needs an operand, which must not be another repetition.
     fn repetition(&mut self, before: Before) -> Result<Before, &'static str> {
         match before {
             Before::Nothing => Err("missing argument to repetition operator"),
@@ -153,7 +154,7 @@ impl Translation<'_> {
         }
     }
 
-    /// What follows an opening brace, if it counts repetitions; otherwise the brace means itself.
+    /// Parses the repetition counts after `{`. Returns `None` if the brace is a literal.
     fn counts(&mut self) -> Result<Option<String>, &'static str> {
         let text: String = self.rest.clone().take_while(|c| *c != '}').take(32).collect();
         let (least, most) = match text.split_once(',') {
@@ -175,13 +176,13 @@ impl Translation<'_> {
         Ok(Some(format!("{{{text}}}")))
     }
 
-    /// What follows `(?`. Returns whether the group is over already, as one that only sets flags is.
+    /// Parses the text after `(?`. Returns whether the group is already closed, as when it only sets flags.
     fn group(&mut self) -> Result<bool, &'static str> {
         self.out.push('?');
         if matches!(self.rest.peek(), Some('P' | '<')) {
             self.rest.next_if_eq(&'P');
             self.rest.next_if_eq(&'<').ok_or("invalid named capture")?;
-            // Names are for those who read groups. Nobody does, and the crate would refuse some that RE2 takes.
+            // Capture names are dropped: they are unused, and the crate rejects some that RE2 accepts.
             loop {
                 match self.rest.next() {
                     Some('>') => break,
@@ -207,7 +208,7 @@ impl Translation<'_> {
         }
     }
 
-    /// All up to `\E` means itself.
+    /// Copies the text up to `\E` as literals.
     fn quoted(&mut self) {
         while let Some(next) = self.rest.next() {
             if next == '\\' && self.rest.next_if_eq(&'E').is_some() {
@@ -225,7 +226,7 @@ impl Translation<'_> {
         }
     }
 
-    /// What follows a backslash outside of brackets.
+    /// Parses an escape sequence outside brackets.
     fn escape(&mut self) -> Result<(), &'static str> {
         match self.rest.peek().copied() {
             Some('b') => self.out.push_str(r"(?-u:\b)"),
@@ -244,7 +245,7 @@ impl Translation<'_> {
         Ok(())
     }
 
-    /// `\d` and its like, and `\p`: the same in brackets and outside.
+    /// Parses a Perl class such as `\d`, or `\p`, inside or outside brackets.
     fn maybe_named_class(&mut self) -> Result<bool, &'static str> {
         let class = match self.rest.peek() {
             Some('d') => "[0-9]",
@@ -284,7 +285,7 @@ impl Translation<'_> {
         Ok(true)
     }
 
-    /// What a topic's name could have of a class of Unicode.
+    /// The ASCII subset of a Unicode class.
     fn unicode_class(&mut self, name: String) -> Result<String, &'static str> {
         if let Some(class) = self.classes.get(&name) {
             return Ok(class.clone());
@@ -293,7 +294,7 @@ impl Translation<'_> {
             return Err(TOO_LARGE);
         }
         let all = Regex::new(&format!("\\p{{{name}}}")).map_err(|_| "invalid character class range")?;
-        // Brackets must not be empty: this is in no name.
+        // Brackets must not be empty, and no topic name contains this character.
         let mut class = String::from(r"\x{80}");
         for byte in (0..=CHARACTER_MAX as u8).filter(|byte| all.is_match(&[*byte])) {
             class.push_str(&format!("\\x{byte:02X}"));
@@ -302,7 +303,7 @@ impl Translation<'_> {
         Ok(class)
     }
 
-    /// The one character that follows a backslash, however it is written.
+    /// Parses an escape sequence that denotes one character.
     fn escaped(&mut self) -> Result<char, &'static str> {
         const INVALID: &str = "invalid escape sequence";
         let next = self.rest.next().ok_or("trailing backslash at end of expression")?;
@@ -351,7 +352,7 @@ impl Translation<'_> {
         char::from_u32(code).ok_or(INVALID)
     }
 
-    /// What follows an opening bracket.
+    /// Parses a character class after `[`.
     fn class(&mut self) -> Result<(), &'static str> {
         self.out.push('[');
         if self.rest.next_if_eq(&'^').is_some() {
@@ -391,7 +392,8 @@ impl Translation<'_> {
         Ok(())
     }
 
-    /// `[:alpha:]` and its like, from the colon on. Without its end, the bracket means itself.
+    /// Parses a POSIX class such as `[:alpha:]`, from the colon on. If it is unterminated, the bracket is a
+    /// literal.
     fn posix_class(&mut self) -> Result<(), &'static str> {
         let name: String =
             self.rest.clone().skip(1).take_while(|c| c.is_ascii_lowercase() || *c == '^').take(8).collect();
@@ -417,7 +419,7 @@ impl Translation<'_> {
 mod tests {
     use super::*;
 
-    /// Whoever looks up each character of a range takes minutes here.
+    /// Case folding every character of these ranges would take minutes.
     #[test]
     fn regex_ignores_non_ascii_ranges() {
         for part in [r"[ -\x{10FFFF}]", r"\p{Any}", r"[^\P{Any}]", r"\w", "."] {
@@ -426,7 +428,7 @@ mod tests {
         }
     }
 
-    /// Each line: an expression, then what it matches of a few names, or what is wrong with it.
+    /// Each line has an expression, then the names that it matches or its error.
     #[test]
     fn regex_syntax_matches_re2() {
         let names = ["a", "ab", "abc", "a.b", "a-b", "foo1", "foo-22", "FOO", "bar_x"];

@@ -1,8 +1,9 @@
-//! What is known of a KIP-848 group: the newest record under each of its keys, what follows from them, and the members' timers.
+//! The state of a KIP-848 group: the newest record under each key, derived indexes, and the members' timers.
 //!
 //! Invariants:
-//! - the sums (`owners`, `topics`, `expressions`, `assignors`) say nothing that the records do not say;
-//! - records may come in any order that compaction can leave. A member is whoever has said something of itself.
+//! - the counts (`owners`, `topics`, `expressions`, `assignors`) are derived from the records alone;
+//! - records may arrive in any order that compaction can leave. Only an id with a metadata record is a
+//!   member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
@@ -22,23 +23,22 @@ use crate::modern::{Counts, EPOCH_FIRST, Roster};
 use crate::offsets::Access;
 use crate::record::Record;
 
-/// See the module's comment.
 #[derive(Clone, Default, Debug)]
 pub struct Group {
-    /// The group's epoch, and the hash of the topics that it is for.
+    /// The group epoch and its metadata hash.
     epoch: Option<(i32, i64)>,
     roster: Roster<MemberInfo, Current, Partitions>,
     resolved: BTreeMap<String, ConsumerGroupRegularExpressionValue<'static>>,
-    /// Written by Kafka before 4.0; taken away with the next epoch.
+    /// Written by Kafka before 4.0; deleted with the next epoch.
     partition_metadata: Option<ConsumerGroupPartitionMetadataValue<'static>>,
 
-    /// How many members own a partition: one, but for what a thinned out log says while it is read.
+    /// The number of owners of each partition. It exceeds one only while a compacted log is replayed.
     owners: Map<(Uuid, i32), u32>,
-    /// How many members and expressions want a topic.
+    /// How many members and expressions subscribe to each topic.
     pub(crate) topics: Counts,
     /// How many members have subscribed to an expression.
     expressions: Counts,
-    /// How many members would have an assignor.
+    /// How many members prefer each assignor.
     assignors: Counts,
     classic_members_count: usize,
     /// How many classic members support a protocol.
@@ -46,11 +46,12 @@ pub struct Group {
     /// How many members are stable in each epoch.
     stable_counts: BTreeMap<i32, usize>,
 
-    /// Whether its expressions are being matched beside the core.
+    /// Whether a job is resolving the group's regular expressions.
     pub is_matching: bool,
-    /// When records of it were taken back last, in milliseconds since 1970: perhaps because what an expression matches finds no room in one.
+    /// The time of the last rollback, in milliseconds since 1970. A regex result that is too large for a
+    /// record may have caused it.
     pub rolled_back_at: Option<i64>,
-    /// It was to become a classic group, and that could not be written: a record may have no room for all members.
+    /// A downgrade was rolled back, possibly because the members do not fit in one record.
     pub has_failed_downgrade: bool,
 }
 
@@ -74,32 +75,32 @@ impl Group {
         self.epoch.map_or(EPOCH_FIRST, |(epoch, _)| epoch)
     }
 
-    /// Of the topics that the group's epoch is for.
+    /// The hash of the subscribed topics as of the group epoch.
     #[must_use]
     pub fn metadata_hash(&self) -> i64 {
         self.epoch.map_or(0, |(_, hash)| hash)
     }
 
-    /// What a member owns: nothing, if it has just come.
+    /// The member's current assignment; empty for a new member.
     #[must_use]
     pub fn current(&self, id: &str) -> &Current {
         const JOINING: &Current = &Current::JOINING;
         self.currents.get(id).map_or(JOINING, |current| current)
     }
 
-    /// The same, to be kept.
+    /// A shared handle to the member's current assignment.
     #[must_use]
     pub fn shared_current(&self, id: &str) -> Arc<Current> {
         self.currents.get(id).cloned().unwrap_or_else(|| Arc::new(Current::JOINING))
     }
 
-    /// Whether some member owns it.
+    /// Whether any member owns the partition.
     #[must_use]
     pub fn is_taken(&self, topic: Uuid, partition: i32) -> bool {
         self.owners.contains_key(&(topic, partition))
     }
 
-    /// Every topic that members want by name, or that an expression has matched.
+    /// The topics subscribed to by name or by regular expression.
     pub fn subscribed_topics(&self) -> impl Iterator<Item = &str> {
         self.topics.0.keys().map(String::as_str)
     }
@@ -115,7 +116,7 @@ impl Group {
         self.expressions.get(expression)
     }
 
-    /// What expressions have matched when they were last looked at.
+    /// The topics that each expression matched when it was last resolved.
     #[must_use]
     pub fn resolved(&self) -> &BTreeMap<String, ConsumerGroupRegularExpressionValue<'static>> {
         &self.resolved
@@ -126,7 +127,6 @@ impl Group {
         self.partition_metadata.is_some()
     }
 
-    /// How many members speak the classic protocol.
     #[must_use]
     pub fn classic_members_count(&self) -> usize {
         self.classic_members_count
@@ -148,7 +148,7 @@ impl Group {
         }
     }
 
-    /// The assignor that most members would have; of those that as many would have, the one the broker names first.
+    /// The assignor that most members prefer. Ties go to the first in `group.consumer.assignors`.
     #[must_use]
     pub fn assignor<'a>(&self, names: &'a [String]) -> &'a str {
         let mut best = names.first().map_or("uniform", String::as_str);
@@ -160,11 +160,12 @@ impl Group {
         best
     }
 
-    /// Whether every member owns what the newest target gives it.
+    /// Whether every member has reached the newest target assignment.
     #[must_use]
     pub fn is_reconciled(&self) -> bool {
         let epoch = self.assignment_epoch();
-        // The count spares the walk while the group reconciles. It may include records that a compacted log has left of former members.
+        // The count spares the walk while the group reconciles. It may include records that a compacted log
+        // has left of former members.
         self.stable_counts.get(&epoch).copied().unwrap_or(0) >= self.infos.len()
             && self.infos.keys().all(|id| self.current(id).is_reconciled_to(epoch))
     }
@@ -175,7 +176,7 @@ impl Group {
         !matches!(self.state(), "Empty" | "Stable")
     }
 
-    /// Its state, as Kafka names it.
+    /// Kafka's name for the state.
     #[must_use]
     pub fn state(&self) -> &'static str {
         if self.is_empty() {
@@ -189,7 +190,8 @@ impl Group {
         }
     }
 
-    /// Whether somebody may do that with the offsets. Who commits has to ask for each partition too.
+    /// Validates an operation on the group's offsets. A commit also needs [`Self::check_commit`] for each
+    /// partition.
     pub fn check_offsets(&self, access: &Access<'_>) -> Result<(), ErrorCode> {
         match *access {
             Access::Commit { .. } if access.needs_no_member(self.is_empty()) => Ok(()),
@@ -213,8 +215,8 @@ impl Group {
         }
     }
 
-    /// Whether a commit that may be made at all may be made of that partition (KIP-1251): one of an older epoch only if the member has
-    /// had the partition since then. If not, nothing of the request is committed.
+    /// A commit with an older member epoch is valid only if the member has owned the partition since that
+    /// epoch (KIP-1251). An error fails the whole request.
     pub fn check_commit(&self, access: &Access<'_>, topic: Uuid, partition: i32) -> Result<(), ErrorCode> {
         let Access::Commit { member, epoch, .. } = *access else { return Ok(()) };
         let Some(info) = self.member(member) else { return Ok(()) };
@@ -227,13 +229,13 @@ impl Group {
         }
     }
 
-    /// Whether members want that topic, so that what is committed of it has to stay.
+    /// Whether the group subscribes to the topic, which protects its offsets from deletion.
     #[must_use]
     pub fn subscribes_to(&self, topic: &str) -> bool {
         self.topics.get(topic) > 0
     }
 
-    /// The records that take away everything about it but its offsets, in Kafka's order.
+    /// The tombstones for all of the group's records except its offsets, in Kafka's order.
     #[must_use]
     pub fn tombstones(&self, name: &str) -> Vec<Record> {
         let ids = self.ids();
@@ -248,7 +250,7 @@ impl Group {
         records
     }
 
-    /// Lets a record hold; gives back the one that held before.
+    /// Applies a record and returns the previous state of its key.
     pub fn apply(&mut self, record: Record) -> Record {
         match record {
             Record::ConsumerGroupMetadata(key, value) => {
@@ -315,7 +317,7 @@ impl Group {
                 }
                 Record::ConsumerGroupRegularExpression(key, before)
             }
-            // Not of this kind of group.
+            // The record belongs to another group type.
             record => record,
         }
     }
@@ -329,7 +331,7 @@ impl Group {
             && self.partition_metadata.is_none()
     }
 
-    /// Takes in what a member says of itself.
+    /// Sets or removes a member's metadata, and returns the previous value.
     fn describe(&mut self, id: &str, info: Option<MemberInfo>) -> Option<Arc<MemberInfo>> {
         let before = self.infos.remove(id);
         if let Some(before) = &before {
@@ -366,7 +368,7 @@ fn target(value: ConsumerGroupTargetAssignmentMemberValue) -> Partitions {
     value.topic_partitions.into_iter().map(topic).collect()
 }
 
-/// How a member is told that its epoch is not the group's.
+/// The error for a wrong member epoch, which depends on the member's protocol.
 fn stale(info: &MemberInfo) -> ErrorCode {
     if info.classic_member_metadata.is_some() {
         ErrorCode::IllegalGeneration

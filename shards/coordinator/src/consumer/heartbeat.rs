@@ -1,9 +1,11 @@
-//! ConsumerGroupHeartbeat v0-1 (KIP-848): a member joins, stays, says what it wants and owns, hears what it is to own, and leaves.
+//! ConsumerGroupHeartbeat v0-1 (KIP-848): a member joins, reports its subscription and owned partitions,
+//! receives its assignment, and leaves.
 //!
-//! - v0: the coordinator may make the member's id.
+//! - v0: the coordinator may generate the member id.
 //! - v1: the member brings its own id (KIP-1082), and may subscribe to a regular expression.
 //!
-//! Every check comes before the first record, in Kafka's order; those that need no group come first, from `checks::validation_error`.
+//! Every check comes before the first record, in Kafka's order; those that need no group come first, from
+//! `checks::validation_error`.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -28,7 +30,7 @@ use crate::work::Work;
 type Request = ConsumerGroupHeartbeatRequest<'static>;
 type WireResponse = ConsumerGroupHeartbeatResponse<'static>;
 
-/// See the module's comment. The request has passed [`validation_error`].
+/// The request has passed [`validation_error`].
 pub fn heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
@@ -68,7 +70,7 @@ fn error_response(rejection: Rejection) -> WireResponse {
     }
 }
 
-/// Answers a member whose target was computed beside the core, or could not be.
+/// Responds to a heartbeat that waited for an assignment job, whether or not the result was usable.
 pub(crate) fn proceed(
     groups: &mut Groups,
     world: &World<'_>,
@@ -92,7 +94,7 @@ pub(crate) fn proceed(
     out.push(Output::Response(request_id, Response::ConsumerHeartbeat(result)));
 }
 
-/// The answer where the request is wrong whatever its group is.
+/// The error response for a request that is invalid regardless of the group's state.
 #[must_use]
 pub fn validation_error(settings: &Settings, version: i16, request: &Request) -> Option<WireResponse> {
     check(settings, version, request).err().map(error_response)
@@ -155,7 +157,7 @@ fn leave(
     let event = events::member_left(name, &cause);
     if is_away {
         let mut current = Current { epoch: AWAY, revoking: Assigned::new(), ..group.current(id).clone() };
-        // So that what it commits in its next life is not taken for something old.
+        // Reset the assignment epochs, so that commits after the member rejoins are not rejected as stale.
         current
             .assigned
             .values_mut()
@@ -213,7 +215,7 @@ fn join_or_update(
             check_expression(&Group::default(), &id, request)?;
             was_rebalancing = upgrade.is_rebalancing;
             upgrade.carry_out(groups, world, name, out);
-            // Its static members all speak the classic protocol, and anybody may take the place of one.
+            // All static members of the upgraded group are classic members, which can always be replaced.
             membership::maybe_group(groups, name)
                 .and_then(|group| check_membership(group, &id, request).ok().flatten())
         }
@@ -236,7 +238,8 @@ fn join_or_update(
     let assignor = membership::group(groups, name).assignor(assignors);
     let has_new_assignor = assignor != assignor_before;
     membership::maybe_match(groups, world, client, name, last_match, change, out);
-    // Who takes the place of a static member may want nothing new, but others still wait for what the classic group was about to assign.
+    // A static member may rejoin unchanged, but the classic group's unfinished rebalance still needs a new
+    // epoch.
     let is_wanted =
         change.names || change.expression && change.is_resolved || has_new_assignor || was_rebalancing;
     let reason = if is_joining {
@@ -253,7 +256,7 @@ fn join_or_update(
     let session_end = world.now.mono.after_ms(session_timeout_ms);
     membership::group_mut(groups, name).timers.set(Due::Session(id.clone()), session_end);
 
-    // A member that says everything wants to hear everything: it may have missed an answer.
+    // A full request gets a full response, since the member may have missed one.
     let has_topics = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
     let is_full = request.rebalance_timeout_ms != -1 && has_topics && request.topic_partitions.is_some();
     let waiting = Waiting {
@@ -273,7 +276,7 @@ fn join_or_update(
     Ok(Some(conclude(groups, world, name, waiting)))
 }
 
-/// Takes the member's next step, and tells it where it stands then.
+/// Runs one reconciliation step and builds the response.
 fn conclude(groups: &mut Groups, world: &World<'_>, name: &str, waiting: Waiting) -> WireResponse {
     let Waiting { member_id: id, has_new_topics, owned, before, .. } = waiting;
     let current = membership::reconcile(groups, world, name, &id, has_new_topics, owned.as_deref());
@@ -298,7 +301,7 @@ fn response(
     }
 }
 
-/// What the member says of itself, with what it has said before and does not repeat.
+/// The member's metadata. Fields that the request omits keep their previous values.
 fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> MemberInfo {
     let mut info = before.cloned().unwrap_or_else(member::empty_info);
     let update = |field: &mut Option<Cow<'static, str>>, new: &Option<Cow<'static, str>>| {
@@ -328,8 +331,8 @@ fn existing<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Rejection> 
         .ok_or_else(|| Rejection::no_group(CONSUMER, name, groups.held.contains_key(name)))
 }
 
-/// Whether the member is one, or may become one. Returns the static member whose place it takes: one that has left for a while, or one of
-/// the classic protocol.
+/// Checks that the sender is a member or may join. Returns the static member that it replaces, which has left
+/// temporarily or uses the classic protocol.
 fn check_membership(group: &Group, id: &str, request: &Request) -> Result<Option<String>, Rejection> {
     let epoch = request.member_epoch;
     match request.instance_id.as_deref() {
@@ -350,13 +353,13 @@ fn check_membership(group: &Group, id: &str, request: &Request) -> Result<Option
     Ok(None)
 }
 
-/// Whether one more member has room.
+/// Enforces `group.consumer.max.size`.
 pub fn check_capacity(members_count: usize, is_known: bool, settings: &Settings) -> Result<(), Rejection> {
     modern::check_capacity(CONSUMER, members_count, is_known, settings.consumer_members_count_max)
 }
 
-/// Whether the member is where the group thinks it is. One that has missed the last answer is still in the epoch before, and owns nothing
-/// that it should not.
+/// Validates the member epoch. A member that missed the last response may send its previous epoch, if it owns
+/// only assigned partitions.
 fn check_epoch(current: &Current, epoch: i32, owned: Option<&[TopicPartitions]>) -> Result<(), Rejection> {
     let owns_only_assigned = || {
         owned.is_some_and(|owned| {
@@ -381,7 +384,7 @@ fn check_epoch(current: &Current, epoch: i32, owned: Option<&[TopicPartitions]>)
     Ok(())
 }
 
-/// Whether an expression that is new to the group is one at all.
+/// Validates a regular expression that is new to the group.
 fn check_expression(group: &Group, id: &str, request: &Request) -> Result<(), Rejection> {
     let Some(text) = request.subscribed_topic_regex.as_deref().filter(|text| !text.is_empty()) else {
         return Ok(());

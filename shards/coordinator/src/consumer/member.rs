@@ -1,4 +1,4 @@
-//! A member of a KIP-848 group, as its two records say it, and how they are written.
+//! The metadata and current assignment of a KIP-848 member, and builders for the group's records.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -28,32 +28,32 @@ pub use crate::modern::AWAY;
 use crate::modern::owned;
 use crate::record::Record;
 
-/// What a member says of itself, with the topics in order and each once.
+/// A member's metadata, with its topics sorted and deduplicated.
 pub type MemberInfo = ConsumerGroupMemberMetadataValue<'static>;
 
 /// Partitions by topic, each with the epoch in which the member was given it.
 pub type Assigned = BTreeMap<Uuid, BTreeMap<i32, i32>>;
 
-/// How far a member is with what it is to own. Its names are Kafka's.
+/// Kafka's reconciliation states of a member.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum State {
-    /// It owns what it is to own in its epoch.
+    /// The member owns the target assignment of its epoch.
     #[default]
     Stable,
-    /// It has to give up partitions before it can go to the next epoch.
+    /// The member must revoke partitions before it gets the next epoch.
     UnrevokedPartitions,
-    /// Others have not given up yet what it is to own.
+    /// Other members still own partitions of the member's target.
     UnreleasedPartitions,
     /// Written by a broker that knows more states.
     Unknown,
 }
 
-/// What a member owns, and in which epoch.
+/// A member's current assignment, epoch and reconciliation state.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Current {
-    /// 0 for one that is joining, [`AWAY`] for one that will come back.
+    /// 0 while the member joins; [`AWAY`] for a static member that has left temporarily.
     pub epoch: i32,
-    /// The epoch before; a member whose answer was lost still names it.
+    /// A member whose response was lost still sends this epoch.
     pub previous_epoch: i32,
     pub state: State,
     pub assigned: Assigned,
@@ -61,7 +61,7 @@ pub struct Current {
 }
 
 impl Current {
-    /// What one has who joins.
+    /// The state of a new member.
     pub const JOINING: Self = Self {
         epoch: 0,
         previous_epoch: -1,
@@ -70,7 +70,6 @@ impl Current {
         revoking: BTreeMap::new(),
     };
 
-    /// Whether nothing is left to do before the member is in that epoch.
     #[must_use]
     pub fn is_reconciled_to(&self, epoch: i32) -> bool {
         self.state == State::Stable && self.epoch == epoch
@@ -83,13 +82,12 @@ impl Current {
         find(&self.assigned).or_else(|| find(&self.revoking))
     }
 
-    /// Every partition that nobody else may have: what is being revoked as well.
+    /// The assigned partitions and those pending revocation.
     pub fn owned(&self) -> impl Iterator<Item = (Uuid, i32)> + '_ {
         let all = self.assigned.iter().chain(&self.revoking);
         all.flat_map(|(topic, partitions)| partitions.keys().map(|partition| (*topic, *partition)))
     }
 
-    /// What a record says.
     #[must_use]
     pub fn from_value(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Self {
         let assigned = |topics: &[TopicPartitions]| {
@@ -118,7 +116,6 @@ impl Current {
         }
     }
 
-    /// The record's value.
     #[must_use]
     pub fn to_value(&self) -> ConsumerGroupCurrentMemberAssignmentValue {
         let topics = |assigned: &Assigned| {
@@ -144,7 +141,7 @@ impl Current {
     }
 }
 
-/// What one is who has not said anything yet.
+/// The metadata of a member before its first heartbeat.
 #[must_use]
 pub fn empty_info() -> MemberInfo {
     MemberInfo {
@@ -162,7 +159,7 @@ pub fn expression(info: &MemberInfo) -> Option<&str> {
     info.subscribed_topic_regex.as_deref().filter(|expression| !expression.is_empty())
 }
 
-/// The partitions of a target, as a heartbeat's answer names them.
+/// Converts an assignment to the format of a heartbeat response.
 #[must_use]
 pub fn as_owned(assigned: &Assigned) -> Vec<Owned> {
     let topic = |(topic, partitions): (&Uuid, &BTreeMap<i32, i32>)| Owned {
@@ -172,7 +169,7 @@ pub fn as_owned(assigned: &Assigned) -> Vec<Owned> {
     assigned.iter().map(topic).collect()
 }
 
-/// What a member says of itself, or that it is gone.
+/// A member's metadata record, or its tombstone.
 pub fn info_record(group: &str, member: &str, info: Option<MemberInfo>) -> Record {
     Record::ConsumerGroupMemberMetadata(
         ConsumerGroupMemberMetadataKey { group_id: owned(group), member_id: owned(member) },
@@ -180,7 +177,7 @@ pub fn info_record(group: &str, member: &str, info: Option<MemberInfo>) -> Recor
     )
 }
 
-/// What a member owns.
+/// A member's current assignment record, or its tombstone.
 pub fn current_record(group: &str, member: &str, current: Option<&Current>) -> Record {
     Record::ConsumerGroupCurrentMemberAssignment(
         ConsumerGroupCurrentMemberAssignmentKey { group_id: owned(group), member_id: owned(member) },
@@ -188,7 +185,7 @@ pub fn current_record(group: &str, member: &str, current: Option<&Current>) -> R
     )
 }
 
-/// What a member is to own.
+/// A member's target assignment record, or its tombstone.
 pub fn target_record(group: &str, member: &str, target: Option<&Partitions>) -> Record {
     let topic = |(topic, partitions): (&Uuid, &std::collections::BTreeSet<i32>)| TopicPartition {
         topic_id: *topic,
@@ -202,7 +199,7 @@ pub fn target_record(group: &str, member: &str, target: Option<&Partitions>) -> 
     )
 }
 
-/// The group's epoch, with the hash of the topics that it is for.
+/// The group epoch and its metadata hash.
 pub fn epoch_record(group: &str, epoch: Option<(i32, i64)>) -> Record {
     Record::ConsumerGroupMetadata(
         ConsumerGroupMetadataKey { group_id: owned(group) },
@@ -232,12 +229,11 @@ pub fn expression_record(
     )
 }
 
-/// Takes away what Kafka before 4.0 kept of a group's topics.
+/// Deletes the topic metadata that Kafka stored for a group before 4.0.
 pub fn partition_metadata_tombstone(group: &str) -> Record {
     Record::ConsumerGroupPartitionMetadata(ConsumerGroupPartitionMetadataKey { group_id: owned(group) }, None)
 }
 
-/// The records that take a member away.
 pub fn member_tombstones(group: &str, member: &str) -> [Record; 3] {
     [
         current_record(group, member, None),
@@ -246,7 +242,7 @@ pub fn member_tombstones(group: &str, member: &str) -> [Record; 3] {
     ]
 }
 
-/// Names in order, each once: so they are written.
+/// Sorts and deduplicates names, as the record stores them.
 #[must_use]
 pub fn in_order(mut names: Vec<Cow<'static, str>>) -> Vec<Cow<'static, str>> {
     names.sort();

@@ -1,7 +1,8 @@
-//! The steps that members of both protocols take: say what they want, be given a target, get there, and go.
+//! The steps shared by members of both protocols: subscription, target assignment, reconciliation and
+//! removal.
 //!
-//! Each step lets its records hold at once ([`Groups::put`]), so the next one sees them; what a request makes is written as one batch.
-//! Whatever can refuse a request looks before the first step.
+//! Each step applies its records at once ([`Groups::put`]), so the next step sees them. A request's records
+//! are written as one batch. All validation happens before the first step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,14 +21,12 @@ use crate::messages::Output;
 use crate::modern::Due;
 use crate::work::{Matched, Task, Work};
 
-/// What has changed of what a member wants.
+/// Which parts of a member's subscription have changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Change {
-    /// The topics that it names.
     pub names: bool,
-    /// Its regular expression.
     pub expression: bool,
-    /// Whether it is known what the new expression matches.
+    /// Whether the new expression is already resolved.
     pub is_resolved: bool,
 }
 
@@ -39,12 +38,12 @@ pub fn maybe_group<'a>(groups: &'a Groups, name: &str) -> Option<&'a Group> {
     }
 }
 
-/// The same, where a step before has made or found it.
+/// A group that an earlier step has found or created.
 pub fn group<'a>(groups: &'a Groups, name: &str) -> &'a Group {
     maybe_group(groups, name).expect("a member's record has made it a group of KIP-848")
 }
 
-/// The same, to change what is in no record.
+/// Mutable access to a group, only for state that is not stored in records.
 pub fn group_mut<'a>(groups: &'a mut Groups, name: &str) -> &'a mut Group {
     match groups.group_mut(name) {
         Some(groups::Group::Consumer(group)) => group,
@@ -52,7 +51,7 @@ pub fn group_mut<'a>(groups: &'a mut Groups, name: &str) -> &'a mut Group {
     }
 }
 
-/// Gives all that a static member has to the one that comes back in its place.
+/// Transfers a static member's metadata and assignments to its new member id.
 pub fn replace(groups: &mut Groups, name: &str, old: &str, new: &str) {
     let group = group(groups, name);
     let info = group.member(old).map(|info| (**info).clone());
@@ -66,7 +65,7 @@ pub fn replace(groups: &mut Groups, name: &str, old: &str, new: &str) {
     groups.put(member::current_record(name, new, Some(&current)));
 }
 
-/// Takes in what a member says of itself now.
+/// Updates a member's metadata.
 pub fn describe(groups: &mut Groups, name: &str, id: &str, info: MemberInfo) -> Change {
     let before = maybe_group(groups, name).and_then(|group| group.member(id).cloned());
     let is_new = before.is_none();
@@ -96,7 +95,7 @@ fn metadata_hash(groups: &mut Groups, world: &World<'_>, name: &str) -> i64 {
     hash
 }
 
-/// Begins the group's next epoch if there is a cause, or if its topics are not what they were.
+/// Bumps the group epoch if there is a cause or the metadata hash has changed.
 pub fn maybe_bump(groups: &mut Groups, world: &World<'_>, name: &str, cause: Option<Cause>) {
     let version = world.topics.version();
     let group = group(groups, name);
@@ -135,8 +134,8 @@ fn maybe_complete(groups: &mut Groups, world: &World<'_>, name: &str) {
     groups.log(event.maybe_with("assignor", assignor));
 }
 
-/// Makes a new target if the group's epoch has none yet, but not more often than `consumer.assignment.interval.ms`. Gives back what is to be
-/// computed beside the core, if that is much; [`assigned`] takes what comes of it.
+/// Computes a target if the group epoch has none, at most once per `consumer.assignment.interval.ms`. For a
+/// large group it returns a job, whose result goes to [`assigned`].
 #[must_use]
 pub fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str) -> Option<Task> {
     let group = group_mut(groups, name);
@@ -161,7 +160,7 @@ pub fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str) -> Optio
     None
 }
 
-/// Takes in targets that were computed beside the core. Members may have come and gone meanwhile; the next epoch is for them.
+/// Applies the targets that a job has computed. The next epoch covers members that joined or left meanwhile.
 pub fn assigned(
     groups: &mut Groups,
     world: &World<'_>,
@@ -207,7 +206,7 @@ fn spec(group: &Group, world: &World<'_>) -> Spec {
     let mut last: Option<(&MemberInfo, Arc<BTreeSet<_>>)> = None;
     for (id, info) in group.members() {
         let info: &MemberInfo = info;
-        // Most members want what the one before wants: that is looked up once.
+        // Most members have the same subscription as the previous one, so its lookup is reused.
         let topics = match &last {
             Some((same, topics)) if has_same_subscription(same, info) => topics.clone(),
             _ => {
@@ -231,7 +230,7 @@ fn has_same_subscription(a: &MemberInfo, b: &MemberInfo) -> bool {
     a.subscribed_topic_names == b.subscribed_topic_names && member::expression(a) == member::expression(b)
 }
 
-/// Takes the member's next step towards its target. Returns where it stands then.
+/// Runs one reconciliation step and returns the member's current assignment.
 pub fn reconcile(
     groups: &mut Groups,
     world: &World<'_>,
@@ -274,7 +273,7 @@ pub fn reconcile(
     current
 }
 
-/// Members are gone: the others share what they had.
+/// Removes members and bumps the group epoch.
 pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, ids: &BTreeSet<String>, cause: &Cause) {
     let mut expressions = BTreeSet::new();
     for id in ids {
@@ -296,16 +295,17 @@ pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, ids: &BTreeSet
     let hash = metadata_hash(groups, world, name);
     bump(groups, world, name, (epoch, hash), cause);
     if is_empty {
-        // Whoever comes next has a target at once.
+        // The next member to join gets a target at once.
         groups.put(member::assignment_record(name, Some((epoch, 0))));
         maybe_complete(groups, world, name);
     }
 }
 
-/// How long expressions are left alone after they were matched, whatever happens.
+/// The minimum interval between two resolutions of a group's expressions.
 const MATCH_INTERVAL_MS: i64 = 10_000;
 
-/// When a group's expressions were matched last. To be looked at before a member's news take one away.
+/// The last resolution of a group's expressions. Read it before a member update, which may remove an
+/// expression.
 #[derive(Clone, Copy, Debug)]
 pub struct LastMatch {
     timestamp: i64,
@@ -313,7 +313,6 @@ pub struct LastMatch {
     expressions_count: usize,
 }
 
-/// See [`LastMatch`].
 pub fn last_match(groups: &Groups, name: &str) -> LastMatch {
     let resolved = maybe_group(groups, name).map(Group::resolved);
     let one = resolved.and_then(|resolved| resolved.values().next());
@@ -324,8 +323,9 @@ pub fn last_match(groups: &Groups, name: &str) -> LastMatch {
     }
 }
 
-/// Has the group's expressions matched with all topics, if there is a new one, if topics have changed, or if it was long ago. The members
-/// hear of it by a new epoch ([`matched`]). As in Kafka, the result is the group's, and the ACLs of the member that triggers it apply.
+/// Starts a job to resolve the group's expressions if one is new, topics have changed, or the refresh
+/// interval has passed. A changed result bumps the epoch ([`matched`]). As in Kafka, the result applies to
+/// the whole group, with the ACLs of the member that triggered it.
 pub fn maybe_match(
     groups: &mut Groups,
     world: &World<'_>,
@@ -337,7 +337,7 @@ pub fn maybe_match(
 ) {
     let group = group(groups, name);
     let now = world.now.wall.0;
-    // One from the future was made before the clock was set back.
+    // A timestamp in the future means that the clock was set back.
     let is_early = [Some(last.timestamp), group.rolled_back_at]
         .into_iter()
         .flatten()
@@ -360,15 +360,15 @@ pub fn maybe_match(
     group_mut(groups, name).is_matching = true;
 }
 
-/// Takes in what the group's expressions match now.
+/// Applies the result of a regex job.
 pub fn matched(groups: &mut Groups, world: &World<'_>, name: &str, found: Vec<(String, Matched)>) {
-    // The group may have gone meanwhile.
+    // The group may have been deleted meanwhile.
     let Some(groups::Group::Consumer(group)) = groups.group_mut(name) else { return };
     group.is_matching = false;
     let mut has_changed = false;
     for (expression, value) in found {
         let group = self::group(groups, name);
-        // Its last subscriber may have gone meanwhile.
+        // The expression's last subscriber may have left meanwhile.
         if group.subscribers(&expression) > 0 {
             has_changed |= match group.resolved().get(&expression) {
                 Some(before) => before.topics != value.topics,
@@ -386,8 +386,8 @@ pub fn matched(groups: &mut Groups, world: &World<'_>, name: &str, found: Vec<(S
     maybe_bump(groups, world, name, cause);
 }
 
-/// Whether a subscriber of an expression that matches nothing still has the target of its earlier subscription. No other member would
-/// get those partitions.
+/// Whether a subscriber of an expression that matches nothing still has the target of its earlier
+/// subscription. No other member would get those partitions.
 fn has_unwanted_target(group: &Group, world: &World<'_>, expression: &str) -> bool {
     let mut subscribers =
         group.members().iter().filter(|(_, info)| member::expression(info) == Some(expression));

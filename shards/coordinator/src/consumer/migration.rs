@@ -1,7 +1,7 @@
-//! The ways between the two protocols (KIP-848): a classic group becomes one of KIP-848 when such a member joins it, and the other way
-//! when the last such member is gone, as far as `group.consumer.migration.policy` allows either.
+//! Online migration (KIP-848). A classic group is upgraded when a KIP-848 member joins, and downgraded when
+//! the last one leaves, as far as `group.consumer.migration.policy` allows.
 //!
-//! Members stay who they are, and keep what they own. Those who wait in the old group are told to join again.
+//! Members keep their ids and partitions. Pending requests to the old group get REBALANCE_IN_PROGRESS.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,16 +26,16 @@ use crate::record::Record;
 use crate::settings::{Migration, Settings};
 use crate::topics::{Topic, Topics};
 
-/// What makes room for a KIP-848 group under a name that is not one's.
+/// The changes that convert a classic or simple group to a KIP-848 group.
 pub struct Upgrade {
     records: Vec<Record>,
-    /// With their session timeouts.
+    /// Member ids and session timeouts.
     members: Vec<(String, i32)>,
-    /// Partitions were still to be assigned, which is now for the new group to do.
+    /// The classic group had partitions left to assign, which the new group must do.
     pub is_rebalancing: bool,
 }
 
-/// Looks whether a member of KIP-848 may join what is held under that name, and what that takes.
+/// Checks that a KIP-848 member may join the existing group, and plans the conversion.
 pub fn plan_upgrade(
     groups: &Groups,
     world: &World<'_>,
@@ -46,7 +46,7 @@ pub fn plan_upgrade(
     let tombstone = Record::GroupMetadata(GroupMetadataKey { group: Cow::Owned(name.to_owned()) }, None);
     let group = match groups.group(name) {
         Some(groups::Group::Classic(group)) if !group.members.is_empty() => group,
-        // Kafka takes an empty group away even if it has never been written.
+        // Kafka writes a tombstone for an empty group even if it has no record.
         _ if groups.held.contains_key(name) => {
             return Ok(Upgrade { records: vec![tombstone], members: Vec::new(), is_rebalancing: false });
         }
@@ -98,8 +98,8 @@ pub fn plan_upgrade(
     };
     let assigned: BTreeSet<(Uuid, i32)> = targets.iter().flat_map(partitions).collect();
     for ((_, target), owned) in targets.iter_mut().zip(claims) {
-        // A member still reads what it said when it joined, until it is assigned something; a cooperative one also what it is to give up for
-        // others, who get it in the next generation only.
+        // A member owns the partitions from its JoinGroup until it gets an assignment. A cooperative member
+        // also owns those that it must revoke, which are only reassigned in the next generation.
         for owned in owned {
             let Some(topic) = world.topics.named(&owned.topic) else { continue };
             let is_kept = |index: &i32| !is_stable || !assigned.contains(&(topic.id, *index));
@@ -141,7 +141,6 @@ pub fn plan_upgrade(
 }
 
 impl Upgrade {
-    /// Makes it so.
     pub fn carry_out(self, groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
         if let Some(groups::Group::Classic(group)) = groups.group_mut(name) {
             group.reject_waiting(ErrorCode::RebalanceInProgress, out);
@@ -159,10 +158,10 @@ impl Upgrade {
     }
 }
 
-/// Why an assignment cannot be taken over.
+/// Why a classic assignment cannot be converted.
 enum Unusable {
     Malformed,
-    /// Its assignor keeps something there that nobody would understand any more.
+    /// A custom assignor has stored user data, which no server-side assignor can interpret.
     HasUserData,
 }
 
@@ -181,9 +180,9 @@ fn target(assignment: &[u8], topics: &dyn Topics) -> Result<Partitions, Unusable
     Ok(assignment.assigned_partitions.into_iter().filter_map(topic).collect())
 }
 
-/// What a member has said of itself when it joined, and what it owned then.
+/// A classic member's metadata and owned partitions, from its JoinGroup.
 fn info(member: &classic::Member, protocol: Option<&str>) -> Option<(MemberInfo, Vec<Owned<'static>>)> {
-    // Before its first generation a group has not agreed on one.
+    // A group has no protocol before its first generation.
     let is_selected = |known: &&JoinGroupRequestProtocol<'_>| protocol.is_none_or(|name| known.name == name);
     let subscribed = member.protocols.iter().find(is_selected)?;
     let subscription = embedded::subscription(&subscribed.metadata)?;
@@ -200,7 +199,6 @@ fn info(member: &classic::Member, protocol: Option<&str>) -> Option<(MemberInfo,
     Some((info, subscription.owned_partitions))
 }
 
-/// What is kept of a classic member.
 pub fn classic_metadata(
     session_timeout_ms: i32,
     protocols: &[JoinGroupRequestProtocol<'static>],
@@ -215,8 +213,8 @@ pub fn classic_metadata(
     }
 }
 
-/// Whether a group becomes a classic one when these members are gone and as many classic ones have joined: only classic ones are left, and
-/// they may go that way.
+/// Whether to downgrade after `gone` leave and `joining_count` classic members join: only classic members
+/// remain, and the settings allow it.
 pub fn may_downgrade(
     group: &Group,
     gone: &BTreeSet<String>,
@@ -225,7 +223,7 @@ pub fn may_downgrade(
 ) -> bool {
     let is_classic =
         |id: &&String| group.member(id).is_some_and(|info| info.classic_member_metadata.is_some());
-    // A log may have left something of others than members.
+    // `gone` may include ids that only have orphaned records.
     let staying = group.members().len() - gone.iter().filter(|id| group.member(id).is_some()).count();
     let count = staying + joining_count;
     group.classic_members_count() - gone.iter().filter(is_classic).count() == staying
@@ -235,7 +233,8 @@ pub fn may_downgrade(
         && matches!(settings.consumer_migration, Migration::Downgrade | Migration::Both)
 }
 
-/// Makes it a classic group of those who stay, in that generation. Its members join again if there is a cause for a rebalance.
+/// Converts the remaining members to a classic group in that generation, which rebalances if a cause is
+/// given.
 pub fn downgrade(
     groups: &mut Groups,
     world: &World<'_>,
@@ -267,7 +266,7 @@ fn classic_record(
     let staying = || group.members().iter().filter(|(id, _)| !gone.contains(*id));
     let protocols =
         |info: &'_ MemberInfo| info.classic_member_metadata.clone().unwrap_or_default().supported_protocols;
-    // Everybody votes for the first of his that all know.
+    // Each member votes for its first protocol that all members support.
     let mut known = BTreeMap::<Cow<'static, str>, usize>::new();
     for protocol in staying().flat_map(|(_, info)| protocols(info)) {
         *known.entry(protocol.name).or_default() += 1;
@@ -286,7 +285,7 @@ fn classic_record(
         let subscribed = protocols(info).into_iter().find(|known| Some(&known.name) == protocol.as_ref());
         let subscription = subscribed.map(|protocol| protocol.metadata).unwrap_or_default();
         let version = embedded::version(&subscription).unwrap_or(0);
-        // What it is to own besides, the next generation gives it.
+        // The next generation assigns the rest of the member's target.
         let mut owned = Partitions::new();
         for (topic, index) in group.current(id).owned() {
             owned.entry(topic).or_default().insert(index);
@@ -312,7 +311,7 @@ fn classic_record(
             protocol_type: Cow::Borrowed("consumer"),
             generation,
             protocol,
-            // Nobody has assigned anything yet if they rebalance; so it stays after a restart.
+            // A record without a leader makes the group rebalance, even after a restart.
             leader: members.first().filter(|_| !rebalances).map(|member| member.member_id.clone()),
             current_state_timestamp: world.now.wall.0,
             members,

@@ -1,7 +1,8 @@
 //! Groups of KIP-848: the coordinator assigns, members reconcile by heartbeats.
 //!
-//! What `groups.rs` asks of this kind of group. Functions that change a group take all [`Groups`]: records hold from [`Groups::put`] on and
-//! are written together by [`Groups::write`]; what is in no record is changed by [`Groups::group_mut`].
+//! These are the entry points for `groups.rs`. Functions that change a group take all [`Groups`]:
+//! [`Groups::put`] applies a record, [`Groups::write`] writes the applied records together, and
+//! [`Groups::group_mut`] changes in-memory state.
 //!
 //! | File | What it decides |
 //! |---|---|
@@ -10,9 +11,9 @@
 //! | `membership` | the steps both are made of |
 //! | `reconcile` | how a member gets to its target |
 //! | `assignor/` | what the targets are |
-//! | `subscription` `expression` `embedded` | which topics are wanted |
-//! | `migration` | the ways from and to classic groups |
-//! | `group` `member` | what is known, and how it is written |
+//! | `subscription` `expression` `embedded` | the subscribed topics |
+//! | `migration` | upgrade and downgrade |
+//! | `group` `member` | the state and its records |
 
 pub mod assignor;
 pub mod classic_members;
@@ -48,8 +49,9 @@ use crate::order::sort_as_table;
 use crate::record::Record;
 use crate::uncommitted::Committed;
 
-/// Lets a record hold, makes the group with the first; gives back the record that held before. The group ends with the record of its epoch,
-/// as the last of its tombstones; one that has never had such a record, when [`loaded`] or [`on_rollback`] find it empty.
+/// Applies a record and returns the previous one. The first record creates the group, and the epoch's
+/// tombstone, which comes last, removes it. A group without an epoch record is removed when [`loaded`] or
+/// [`on_rollback`] finds it empty.
 pub fn apply(held: &mut Option<groups::Group>, record: Record) -> Record {
     let is_last = matches!(record, Record::ConsumerGroupMetadata(_, None));
     if let Some(groups::Group::Consumer(group)) = held {
@@ -67,7 +69,7 @@ pub fn apply(held: &mut Option<groups::Group>, record: Record) -> Record {
     before
 }
 
-/// The log is read: members have their session timeout from now on.
+/// Starts the members' timers after a load.
 pub fn loaded(groups: &mut Groups, world: &World<'_>, name: &str) {
     let group = membership::group_mut(groups, name);
     if group.is_gone() {
@@ -81,7 +83,8 @@ pub fn loaded(groups: &mut Groups, world: &World<'_>, name: &str) {
     group.rebalance_began = group.is_rebalancing().then(|| group.rebalance_began.unwrap_or(world.now.mono));
 }
 
-/// The group's records were rolled back, from that write on. Repairs the in-memory state that depended on them.
+/// The group's records were rolled back, from that write on. Repairs the in-memory state that depended on
+/// them.
 pub fn on_rollback(groups: &mut Groups, world: &World<'_>, name: &str, from: WriteId) {
     loaded(groups, world, name);
     let Some(groups::Group::Consumer(group)) = groups.group_mut(name) else { return };
@@ -89,7 +92,7 @@ pub fn on_rollback(groups: &mut Groups, world: &World<'_>, name: &str, from: Wri
     group.roll_back(from);
 }
 
-/// Something is due.
+/// Handles the timers that have expired.
 pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
     while let Some(groups::Group::Consumer(group)) = groups.group_mut(name) {
         let Some(due) = group.timers.pop(world.now.mono) else { return };
@@ -104,7 +107,7 @@ pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Ou
             Due::Session(id) => (id, true),
             Due::FirstAssignment => continue,
             Due::Join(id) | Due::Sync(id) => {
-                // It may speak KIP-848 by now.
+                // The member may have switched to KIP-848 meanwhile.
                 let is_classic = group.member(&id).is_some_and(|info| info.classic_member_metadata.is_some());
                 (id, is_classic)
             }
@@ -123,7 +126,7 @@ pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Ou
     }
 }
 
-/// Ends the membership of some. What it writes is left to be written with the rest.
+/// Removes members, and downgrades the group if possible. The caller writes the remaining records.
 fn fence(
     groups: &mut Groups,
     world: &World<'_>,

@@ -1,4 +1,4 @@
-//! How a member gets from what it owns to what it is to own (KIP-848), one heartbeat at a time.
+//! Reconciles a member's current assignment with its target (KIP-848), one step per heartbeat.
 //!
 //! ```text
 //! Stable --- newer target ---> UnrevokedPartitions --- gave them up --+
@@ -6,7 +6,8 @@
 //!    +---- all are free ---- UnreleasedPartitions <--- others have some of the target
 //! ```
 //!
-//! A member moves to the target's epoch when it owns nothing beyond the target; what others still own it gets later, in that epoch.
+//! A member advances to the target's epoch once it has revoked all partitions outside the target. It gets
+//! unreleased partitions later, in the same epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,23 +17,23 @@ use protocol::client::consumer_group_heartbeat::TopicPartitions;
 use super::assignor::Partitions;
 use super::member::{Assigned, Current, State};
 
-/// What a member is to get to, and what is known on the way.
+/// The inputs of one reconciliation step.
 pub struct Reconciler<'a> {
     /// The epoch of the target.
     pub epoch: i32,
     pub target: &'a Partitions,
-    /// The topics that it wants. The target may be older than its newest wish.
+    /// The subscribed topics. The target may be older than the subscription.
     pub topics: &'a BTreeSet<Uuid>,
-    /// Whether it wants something else since this very heartbeat.
+    /// Whether this heartbeat changed the subscription.
     pub has_new_topics: bool,
-    /// What it says it owns, if it says so.
+    /// The owned partitions, if the heartbeat reports them.
     pub owned: Option<&'a [TopicPartitions]>,
-    /// Whether some member owns a partition.
+    /// Whether any member owns the partition.
     pub is_taken: &'a dyn Fn(Uuid, i32) -> bool,
 }
 
 impl Reconciler<'_> {
-    /// The member's next step, or where it stands if it has to wait.
+    /// The member's next state; unchanged if it has to wait.
     #[must_use]
     pub fn next(&self, current: &Current) -> Current {
         let waits = match current.state {
@@ -47,7 +48,7 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Whether the member still owns some of these. One that does not say what it owns may own anything.
+    /// Whether the member still owns any of the partitions. Without a report it may own all of them.
     fn owns_any(&self, partitions: &Assigned) -> bool {
         self.owned.is_none_or(|owned| {
             owned.iter().any(|topic| {
@@ -58,7 +59,7 @@ impl Reconciler<'_> {
         })
     }
 
-    /// Revokes topics that the member no longer wants, without waiting for a target that knows of that.
+    /// Revokes unsubscribed topics without waiting for a new target.
     fn drop_unwanted(&self, current: &Current) -> Current {
         let (assigned, unwanted): (Assigned, Assigned) =
             current.assigned.clone().into_iter().partition(|(topic, _)| self.topics.contains(topic));
@@ -104,7 +105,7 @@ impl Reconciler<'_> {
                 if assigned.get(topic).is_some_and(|partitions| partitions.contains_key(partition)) {
                     continue;
                 }
-                // Its own partition that it has just given up is free for it.
+                // The member can take back a partition that it has just revoked.
                 let was_its_own = current.revoking.get(topic).is_some_and(|own| own.contains_key(partition));
                 if (self.is_taken)(*topic, *partition) && !was_its_own {
                     state = State::UnreleasedPartitions;

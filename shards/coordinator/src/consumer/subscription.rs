@@ -1,4 +1,4 @@
-//! The topics that a group is for: by name, by regular expression, and as one number that changes when any of them does.
+//! A group's subscribed topics, by name or regular expression, and their metadata hash.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::group::Group;
 use super::member::{self, MemberInfo};
 use crate::topics::{Topic, Topics};
 
-/// The topics that a member wants, as far as `find` knows them and its expression has been looked at.
+/// The ids of a member's topics, without unknown topics and unresolved expressions.
 #[must_use]
 pub fn wanted(group: &Group, info: &MemberInfo, find: impl Fn(&str) -> Option<Uuid>) -> BTreeSet<Uuid> {
     let matched = member::expression(info).and_then(|expression| group.resolved().get(expression));
@@ -17,7 +17,7 @@ pub fn wanted(group: &Group, info: &MemberInfo, find: impl Fn(&str) -> Option<Uu
     names.filter_map(|name| find(name)).collect()
 }
 
-/// Hashes of topics, as long as nothing about topics changes.
+/// A cache of topic hashes for one version of the topic metadata.
 #[derive(Default)]
 pub struct Hashes {
     version: u64,
@@ -25,8 +25,8 @@ pub struct Hashes {
 }
 
 impl Hashes {
-    /// Kafka's hash of all topics that a group is for. It stands in the group's record, so that a broker sees after a start whether topics
-    /// have changed meanwhile.
+    /// Kafka's metadata hash of the subscribed topics. It is stored in the group's record, so that topic
+    /// changes are detected across a restart.
     pub fn of<'a>(&mut self, sorted_names: impl IntoIterator<Item = &'a str>, topics: &dyn Topics) -> i64 {
         if self.version != topics.version() {
             *self = Self { version: topics.version(), topics: Map::default() };
@@ -45,7 +45,7 @@ impl Hashes {
 }
 
 fn topic_hash(topic: &Topic, topics: &dyn Topics) -> i64 {
-    // The first byte is the version of this.
+    // The first byte is the version of the hash format.
     let mut bytes = vec![0];
     for half in topic.id.0.chunks(8) {
         bytes.extend(half.iter().rev());
@@ -64,7 +64,7 @@ fn topic_hash(topic: &Topic, topics: &dyn Topics) -> i64 {
     XxHash3_64::oneshot(&bytes) as i64
 }
 
-/// As Java has text in memory, with its length behind it.
+/// Appends the text in UTF-16, as Java stores it, followed by its length.
 fn put_text(bytes: &mut Vec<u8>, text: &str) {
     let before = bytes.len();
     bytes.extend(text.encode_utf16().flat_map(u16::to_le_bytes));

@@ -1,8 +1,9 @@
 //! The `simple` assignor of share groups.
 //!
-//! Topics with the same subscribers are assigned together. Each of their partitions gets members / partitions members, rounded up.
+//! Topics with the same subscribers are assigned together. Each of their partitions gets members / partitions
+//! members, rounded up.
 //!
-//! Promises:
+//! Guarantees:
 //! - every partition has a member, and every subscriber of a topic with partitions has a partition;
 //! - a member keeps its partitions as far as an even spread allows;
 //! - the same spec gives the same targets.

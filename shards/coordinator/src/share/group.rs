@@ -1,4 +1,5 @@
-//! What is known of a share group: the newest record under each of its keys (types 10 to 15), and how each is written.
+//! The state of a share group: the newest record under each of its keys (types 10 to 15), and builders for
+//! those records.
 //!
 //! Records may come in any order that compaction can leave.
 
@@ -60,7 +61,7 @@ pub struct StatePartitions {
 #[derive(Clone, Default, Debug)]
 pub struct Group {
     roster: Roster<MemberInfo, Current, Partitions>,
-    /// The group epoch, and the hash of the topics that it is for.
+    /// The group epoch and its metadata hash.
     epoch: Option<(i32, i64)>,
     partitions: Option<StatePartitions>,
     /// How many members subscribe to each topic.
@@ -70,7 +71,7 @@ pub struct Group {
     pub(super) is_target_checked: bool,
     /// The version of the cluster's topics at which all subscribed partitions were initialized.
     pub(super) initialized_at: Option<u64>,
-    /// No initialization starts before.
+    /// Initialization backs off until this time.
     pub(super) retry_at: Mono,
 }
 
@@ -212,7 +213,7 @@ impl Recorded for Group {
                 let before = std::mem::replace(&mut self.partitions, value.map(state_partitions));
                 partitions_record(&key.group_id, before.as_ref())
             }
-            // Not of this type of group.
+            // The record belongs to another group type.
             record => record,
         }
     }

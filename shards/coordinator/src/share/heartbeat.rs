@@ -1,7 +1,7 @@
 //! ShareGroupHeartbeat v1 (KIP-932): a member joins, subscribes, learns its partitions, and leaves.
 //!
-//! Every check comes before the first record. A heartbeat waits neither for the share coordinator nor for an assignor's job: a later
-//! heartbeat brings the result.
+//! Every check comes before the first record. A heartbeat waits neither for the share coordinator nor for an
+//! assignor's job: a later heartbeat brings the result.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -95,7 +95,7 @@ pub fn bump(groups: &mut Groups, world: &World<'_>, name: &str, cause: &Cause) -
     epoch
 }
 
-/// Takes the targets that a job has computed. Members may have come and gone meanwhile; the next epoch is for them.
+/// Applies the targets that a job has computed. The next epoch covers members that joined or left meanwhile.
 pub fn assigned(
     groups: &mut Groups,
     world: &World<'_>,
@@ -263,7 +263,8 @@ fn subscribed_ids(info: &MemberInfo, world: &World<'_>) -> BTreeSet<Uuid> {
     info.subscribed_topic_names.iter().filter_map(|name| Some(world.topics.named(name)?.id)).collect()
 }
 
-/// Computes a target if the group epoch has none, at most once in `share.assignment.interval.ms`; in a job if it is large.
+/// Computes a target if the group epoch has none, at most once in `share.assignment.interval.ms`; in a job if
+/// it is large.
 fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str, interval_ms: i32, out: &mut Vec<Output>) {
     let group = groups.known::<Group>(name);
     let epoch = group.epoch();
@@ -297,7 +298,8 @@ fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str, interval_ms:
     put_targets(groups, world, name, (epoch, world.now.wall.0), targets);
 }
 
-/// Puts a target assignment with its epoch and timestamp. That ends a rebalance: members have nothing to revoke.
+/// Puts a target assignment with its epoch and timestamp. That ends a rebalance: members have nothing to
+/// revoke.
 fn put_targets(
     groups: &mut Groups,
     world: &World<'_>,

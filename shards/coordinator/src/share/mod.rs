@@ -1,14 +1,16 @@
-//! Share groups (KIP-932): who is a member, which partitions each member reads, and which partitions have state in the share coordinator.
+//! Share groups (KIP-932): the members, their assignments, and which partitions have state in the share
+//! coordinator.
 //!
-//! Knows no record of a topic and no offset: those belong to the partition's leader and to the share coordinator. Nothing is revoked, since
-//! members share partitions; a share group commits no offsets and never expires.
+//! Knows no record of a topic and no offset: those belong to the partition's leader and to the share
+//! coordinator. Nothing is revoked, since members share partitions; a share group commits no offsets and
+//! never expires.
 //!
 //! | File | What it decides |
 //! |---|---|
 //! | `heartbeat` | joining, leaving, epochs and targets |
 //! | `assignor` | what the targets are |
 //! | `state` | initializing and deleting state, for heartbeats and for administrators |
-//! | `group` | what is known, and how it is written |
+//! | `group` | the state and its records |
 
 pub mod assignor;
 mod group;
@@ -99,7 +101,8 @@ fn describe_members(group: &Group, world: &World<'_>) -> Vec<Member<'static>> {
     members
 }
 
-/// The partitions that have state, as of the high watermark; the host adds their offsets. A group that does not exist has none.
+/// The partitions that have state, as of the high watermark; the host adds their offsets. A group that does
+/// not exist has none.
 pub(crate) fn list_partitions(groups: &Groups, world: &World<'_>, name: &str) -> Response {
     let mut topics = Vec::new();
     if let Some(Committed::Share(group)) = groups.committed_group(name) {

@@ -1,13 +1,16 @@
-//! Initializes and deletes a share group's state in the share coordinator: for heartbeats, AlterShareGroupOffsets,
-//! DeleteShareGroupOffsets and DeleteGroups.
+//! Initializes and deletes a share group's state in the share coordinator: for heartbeats,
+//! AlterShareGroupOffsets, DeleteShareGroupOffsets and DeleteGroups.
 //!
-//! Each is an *operation*: a record notes the intent, one request for each partition leaves when that is committed, and a second record
-//! notes the result.
+//! Each is an *operation*: a record notes the intent, one request per partition is sent once that record is
+//! committed, and a second record notes the result.
 //!
 //! Invariants:
-//! - a group has at most one operation in flight. Administrative requests queue behind it, and joins behind an administrator's;
-//! - a partition that may have state is initializing, initialized or deleting, so that deleting the group finds it;
-//! - a partition is initialized again only in a higher state epoch, which fences the earlier attempt and the partition's leader.
+//! - a group has at most one operation in flight. Administrative requests queue behind it, and joins behind
+//!   an administrator's;
+//! - a partition that may have state is initializing, initialized or deleting, so that deleting the group
+//!   finds it;
+//! - a partition is initialized again only in a higher state epoch, which fences the earlier attempt and the
+//!   partition's leader.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,7 +76,8 @@ enum Purpose {
 }
 
 impl Operations {
-    /// Queues a request that has to wait for its group's operation, or returns it. `Err` returns one for which the queue is full.
+    /// Queues a request that has to wait for its group's operation, or returns it. `Err` returns one for
+    /// which the queue is full.
     pub fn admit(
         &mut self,
         name: &str,
@@ -102,7 +106,8 @@ impl Operations {
         Ok(None)
     }
 
-    /// Drops the operations that depend on this write or on a later one. Returns the requests that waited for them.
+    /// Drops the operations that depend on this write or on a later one. Returns the requests that waited for
+    /// them.
     pub fn roll_back(&mut self, from: WriteId) -> Vec<RequestId> {
         let mut rejected = Vec::new();
         for (_, operation) in self.by_number.extract_if(.., |_, operation| operation.depends_on >= from) {

@@ -1,11 +1,12 @@
 //! Keeps `__share_group_state` short. The topic has neither compaction nor retention.
 //!
-//! A sweep visits all share-partitions, a slice per turn. It writes a tombstone for those of deleted topics, writes a new snapshot
-//! for those whose last one is old, and finds the oldest snapshot that is still needed. The log is pruned up to there one prune
-//! interval later: by then the snapshots that replace the pruned records are on disk, so a power loss does not take both.
+//! A sweep visits all share-partitions, a slice per turn. It writes a tombstone for those of deleted topics,
+//! writes a new snapshot for those whose last one is old, and finds the oldest snapshot that is still needed.
+//! The log is pruned up to there one prune interval later: by then the snapshots that replace the pruned
+//! records are on disk, so a power loss does not take both.
 //!
-//! A topic that the metadata lacks is deleted, not new: its state was written before this broker became the leader, or after this
-//! broker saw the topic.
+//! A topic that the metadata lacks is deleted, not new: its state was written before this broker became the
+//! leader, or after this broker saw the topic.
 
 use std::ops::Bound;
 
@@ -20,9 +21,10 @@ pub(super) struct Maintenance {
     sweep: Option<Sweep>,
     /// A topic was deleted since the last sweep began.
     has_deleted_topics: bool,
-    /// False once every state has a cold snapshot and no request has written since. An idle coordinator then writes nothing.
+    /// False once every state has a cold snapshot and no request has written since. An idle coordinator then
+    /// writes nothing.
     needs_snapshots: bool,
-    /// What the last pruning sweep has found.
+    /// The offset found by the last pruning sweep.
     prunable: Option<Offset>,
     pruned: Offset,
 }

@@ -1,5 +1,6 @@
-//! Kafka's rule for overlapping state batches: the higher delivery count wins, and at equal counts the higher state. The order
-//! of the writes does not matter. Equal neighbours are joined, and offsets below the start offset are dropped.
+//! Kafka's rule for overlapping state batches: the higher delivery count wins, and at equal counts the higher
+//! state. The order of the writes does not matter. Equal neighbours are joined, and offsets below the start
+//! offset are dropped.
 
 use super::StateBatch;
 

@@ -1,7 +1,9 @@
-//! The share coordinator (KIP-932): the stored state of the share-partitions of one partition of `__share_group_state`.
+//! The share coordinator (KIP-932): the stored state of the share-partitions of one partition of
+//! `__share_group_state`.
 //!
-//! A key's state is its last snapshot merged with the updates behind it. As in the other coordinators, a record takes effect when
-//! it comes out, and the previous value is kept until the record is committed. `maintenance.rs` keeps the log short.
+//! A key's state is its last snapshot merged with the later updates. As in the other coordinators, a record
+//! takes effect when it is emitted, and the previous value is kept until it is committed. `maintenance.rs`
+//! keeps the log short.
 //!
 //! Invariants:
 //! - the batches of a state are ascending, free of overlaps, and not below its start offset;
@@ -24,11 +26,10 @@ use merge::{merge, normalize};
 pub use record::{Record, Snapshot};
 pub use request::{Operation, PartitionState, Request, Response, SharePartitionKey, StateBatch};
 
-/// What comes out of a share coordinator.
 pub type Output = crate::messages::Output<Record, Response>;
 
-/// The batches of one write, and of one state. A snapshot of so many fits in the default `max.message.bytes`; a leader's window
-/// has fewer offsets.
+/// The batches of one write, and of one state. A snapshot of so many fits in the default `max.message.bytes`;
+/// a leader's window has fewer offsets.
 pub const BATCHES_COUNT_MAX: usize = 32_768;
 
 /// The `share.coordinator.*` settings.
@@ -41,7 +42,7 @@ pub struct Settings {
     pub slice_count: usize,
 }
 
-/// What the coordinator looks at and does not own.
+/// The broker state that a coordinator borrows while it handles an event.
 pub struct World<'a> {
     pub now: Now,
     pub settings: &'a Settings,
@@ -49,16 +50,15 @@ pub struct World<'a> {
     pub partitions_count: &'a dyn Fn(Uuid) -> Option<i32>,
 }
 
-/// See the module's comment.
 #[derive(Default, Debug)]
 pub struct ShareStates {
-    /// Ordered, so that maintenance can resume behind a key.
+    /// Sorted, so that maintenance can resume after a key.
     entries: BTreeMap<SharePartitionKey, Entry>,
-    /// The newest write that came out.
+    /// The id of the newest write.
     written: WriteId,
-    /// For each write that is not committed, what its key had before. Oldest first.
+    /// The state before each uncommitted write, oldest first.
     undo: VecDeque<(WriteId, SharePartitionKey, Option<Entry>)>,
-    /// No record that comes out from now on gets a lower offset.
+    /// A lower bound on the offset of any future record.
     high_watermark: Offset,
     maintenance: Maintenance,
     deleted: Deleted,
@@ -92,7 +92,7 @@ struct Entry {
     updates_count: u32,
     /// Fences older leaders. Unlike the state's leader epoch, it survives an `Initialize`.
     leader_epoch_max: i32,
-    /// The last snapshot is at this offset or behind it.
+    /// A lower bound on the offset of the last snapshot.
     snapshot_offset: Offset,
 }
 
@@ -108,7 +108,7 @@ impl ShareStates {
         self.entries.len()
     }
 
-    /// Applies a record of the log while loading. The record is at `offset` or behind it.
+    /// Applies a log record during loading. The record is at or after `offset`.
     pub fn replay(&mut self, offset: Offset, mut record: Record) {
         match &mut record {
             Record::Snapshot(_, Snapshot { state, .. }) | Record::Update { change: state, .. } => {
@@ -143,7 +143,7 @@ impl ShareStates {
         self.high_watermark = high_watermark;
     }
 
-    /// This write and all behind it are not in the log.
+    /// Rolls back this write and all later ones.
     pub fn roll_back(&mut self, from: WriteId) {
         while let Some((_, key, before)) = self.undo.pop_back_if(|(id, ..)| *id >= from) {
             self.set(&key, before);
@@ -236,7 +236,7 @@ impl ShareStates {
         Ok(result)
     }
 
-    /// `entry` is what the record makes of its key.
+    /// `entry` is the key's state after the record.
     fn write(&mut self, record: Record, entry: Option<Entry>, out: &mut Vec<Output>) {
         self.written.0 += 1;
         let before = self.set(record.key(), entry);
@@ -259,7 +259,8 @@ impl Entry {
         PartitionState { batches: Vec::new(), ..self.current.state }
     }
 
-    /// What is recorded of a write. Writes may arrive out of order, so the complete count goes with the highest start offset.
+    /// The change to store for a write. Writes may arrive out of order, so the complete count goes with the
+    /// highest start offset.
     fn change(&self, write: &PartitionState) -> PartitionState {
         let state = &self.current.state;
         let (start_offset, delivery_complete_count) = (state.start_offset, state.delivery_complete_count)
@@ -278,7 +279,7 @@ impl Entry {
     }
 }
 
-/// What a record at `offset` makes of its key's entry.
+/// The key's entry after applying a record at `offset`.
 fn applied(before: Option<&Entry>, record: &Record, offset: Offset) -> Option<Entry> {
     let (current, updates_count, snapshot_offset) = match (record, before) {
         (Record::Tombstone(_), _) => return None,

@@ -1,10 +1,12 @@
-//! The `sticky` assignor of streams groups. Its targets need not equal Kafka's: they are stored, and either broker starts from them.
+//! The `sticky` assignor of streams groups. Its targets need not equal Kafka's: they are stored, and either
+//! broker starts from them.
 //!
-//! Promises:
+//! Guarantees:
 //! - every task is active on one member, and members differ by at most one in their active tasks;
-//! - no more active tasks move than that takes, and they go to a process that has their state if it has capacity;
-//! - a stateful task has as many standbys as are configured and as there are other processes, each in another process, and with other
-//!   values of the rack-aware tags where such a member exists;
+//! - no more active tasks move than that takes, and they go to a process that has their state if it has
+//!   capacity;
+//! - a stateful task has as many standbys as are configured and as there are other processes, each in another
+//!   process, and with other values of the rack-aware tags where such a member exists;
 //! - the same spec gives the same targets.
 
 mod active;

@@ -1,4 +1,4 @@
-//! A streams group as others see it: StreamsGroupDescribe v0-1.
+//! StreamsGroupDescribe v0-1.
 //!
 //! No topology description (KIP-1331) is stored: Kafka needs a Java plugin for that.
 

@@ -1,7 +1,7 @@
-//! What is known of a streams group: the newest record under each of its keys, what follows from them, and what members report.
+//! The state of a streams group: the newest record under each key, derived indexes, and the members' reports.
 //!
 //! Invariants:
-//! - `holders`, `readers` and `changelogs` say nothing that the records do not say;
+//! - `holders`, `readers` and `changelogs` are derived from the records alone;
 //! - records may come in any order that compaction can leave.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,7 +35,8 @@ pub struct Group {
     topology: Option<Arc<Topology>>,
     /// The members that may be running each task, and in which role.
     holders: BTreeMap<TaskId, Vec<(Role, Arc<str>)>>,
-    /// The subtopology that reads each source or repartition topic. Kafka Streams allows only one, and Kafka keeps only one.
+    /// The subtopology that reads each source or repartition topic. Kafka Streams allows only one, and Kafka
+    /// keeps only one.
     pub(crate) readers: BTreeMap<String, Arc<str>>,
     changelogs: BTreeSet<String>,
 
@@ -46,7 +47,8 @@ pub struct Group {
     pub(super) out_of_date: BTreeSet<String>,
     /// The first member that asked for the application to shut down, until the group is empty.
     pub(super) shutdown_by: Option<String>,
-    /// Changes with an endpoint, the tasks of its member, or the partitions of those. 0 until the first endpoint; it is in no record.
+    /// Changes with an endpoint, the tasks of its member, or the partitions of those. 0 until the first
+    /// endpoint; it is in no record.
     pub(super) endpoints_epoch: i32,
     /// The members that have an endpoint, with their entries unless those have to be rebuilt.
     pub(super) endpoints: BTreeMap<String, Option<endpoints::Entry>>,
@@ -72,7 +74,7 @@ impl Group {
         self.metadata.as_ref().map_or(EPOCH_FIRST, |metadata| metadata.epoch)
     }
 
-    /// Its state, as Kafka names it.
+    /// Kafka's name for the state.
     #[must_use]
     pub fn state(&self) -> &'static str {
         let validated = self.metadata.as_ref().map(|metadata| metadata.validated_topology_epoch);
@@ -113,8 +115,8 @@ impl Group {
         self.currents.get(id).map_or(&JOINING, |current| current)
     }
 
-    /// Whether another member keeps this one from running the task in that role: a task is active once, and a process has one copy of its
-    /// state.
+    /// Whether another member keeps this one from running the task in that role: a task is active once, and a
+    /// process has one copy of its state.
     pub(super) fn is_blocked(&self, id: &str, (role, task): &(Role, TaskId)) -> bool {
         let process = |id: &str| self.member(id).map(|info| &info.process_id);
         let mut others = self.holders.get(task).into_iter().flatten().filter(|(_, holder)| **holder != *id);
@@ -133,7 +135,7 @@ impl Group {
         }
     }
 
-    /// Whether the client may do that with the offsets. A commit is checked for each partition too.
+    /// Validates an operation on the group's offsets. A commit is checked for each partition too.
     pub(crate) fn check_offsets(&self, access: &Access<'_>) -> Result<(), ErrorCode> {
         let epoch_of = |id| self.member(id).map(|_| self.current(id).epoch).ok_or(ErrorCode::UnknownMemberId);
         match *access {
@@ -153,7 +155,8 @@ impl Group {
         }
     }
 
-    /// A commit in an older member epoch is valid only for a partition whose task the member has held since then (KIP-1251).
+    /// A commit in an older member epoch is valid only for a partition whose task the member has held since
+    /// then (KIP-1251).
     pub(crate) fn check_commit(
         &self,
         access: &Access<'_>,
@@ -308,7 +311,7 @@ impl Recorded for Group {
                 let before = self.set_current(&key.member_id, value.as_ref().map(Current::from_value));
                 records::current(&key.group_id, &key.member_id, before.as_deref())
             }
-            // Not of this type of group.
+            // The record belongs to another group type.
             record => record,
         }
     }

@@ -1,8 +1,10 @@
-//! StreamsGroupHeartbeat v0-1 (KIP-1071): a member joins with its topology, reports its tasks, learns its assignment, and leaves.
+//! StreamsGroupHeartbeat v0-1 (KIP-1071): a member joins with its topology, reports its tasks, learns its
+//! assignment, and leaves.
 //!
 //! - v1: the acceptable recovery lag as 64 bits; the status for missing client tags.
 //!
-//! Every check comes before the first record. A heartbeat does not wait for the assignor's job: a later one brings the result.
+//! Every check comes before the first record. A heartbeat does not wait for the assignor's job: a later one
+//! brings the result.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -29,11 +31,11 @@ use crate::settings::StreamsSettings;
 type Request = StreamsGroupHeartbeatRequest<'static>;
 type WireResponse = StreamsGroupHeartbeatResponse<'static>;
 
-/// How many more tasks than the member holds, and task offsets than the group has tasks, are read from a heartbeat. So its cost follows
-/// the size of the group, not that of the request.
+/// How many more tasks than the member holds, and task offsets than the group has tasks, are read from a
+/// heartbeat. So its cost follows the size of the group, not that of the request.
 const SURPLUS_TASKS_COUNT_MAX: usize = 1_000;
 
-/// What the checks of a heartbeat have found out.
+/// The result of validating a heartbeat.
 struct Accepted {
     /// The static member that it replaces.
     replaced: Option<String>,
@@ -175,7 +177,8 @@ fn check_member(
     }
     check_identity(group, request)?;
     let current = group.current(id);
-    // A member that has missed the last response is still in the previous epoch, and owns nothing that it should not.
+    // A member that has missed the last response is still in the previous epoch, and owns nothing that it
+    // should not.
     let has_missed_response = || {
         epoch < current.epoch
             && epoch == current.previous_epoch
@@ -277,8 +280,9 @@ fn join_or_update(
 
 /// Whether the response has the member's tasks. `before` is its assignment when the heartbeat arrived.
 ///
-/// A member that reports other tasks than it was given may have missed the response that had them. The repetition waits while a target
-/// is pending, since the member could take it for that target; the member does not repeat its report.
+/// A member that reports other tasks than it was given may have missed the response that had them. The
+/// repetition waits while a target is pending, since the member could take it for that target; the member
+/// does not repeat its report.
 fn needs_tasks(
     group: &mut Group,
     request: &Request,
@@ -302,7 +306,8 @@ fn needs_tasks(
     !is_unchanged || is_out_of_date
 }
 
-/// Puts the member's records, after the tombstone of a classic group of that name. Returns why the group needs a new epoch for it.
+/// Puts the member's records, after the tombstone of a classic group of that name. Returns why the group
+/// needs a new epoch for it.
 fn update_member(
     groups: &mut Groups,
     client: &Client,

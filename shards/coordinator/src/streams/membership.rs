@@ -1,6 +1,8 @@
-//! The steps of a streams group's rebalance: a new group epoch, a target for it, each member's way there, and the removal of members.
+//! The steps of a streams group's rebalance: a new group epoch, a target for it, each member's way there, and
+//! the removal of members.
 //!
-//! Each step puts its records ([`Groups::put`]), so that the next one sees them; a request's records are written as one batch.
+//! Each step puts its records ([`Groups::put`]), so that the next one sees them; a request's records are
+//! written as one batch.
 
 use std::sync::Arc;
 
@@ -21,7 +23,8 @@ use crate::work::{Task, Work};
 /// Starts the members' timers after a load or a rollback.
 pub fn resume(groups: &mut Groups, world: &World<'_>, name: &str) {
     let timeout_ms = (world.group_settings)(name).streams.timing.session_timeout_ms;
-    // Members may hold any epoch of the previous coordinator for other endpoints; a random one is unlikely to equal it.
+    // Members may hold any epoch of the previous coordinator for other endpoints; a random one is unlikely to
+    // equal it.
     let endpoints_epoch = 1 + groups.rng.below(1 << 30) as i32;
     let group = groups.known_mut::<Group>(name);
     group.resume(world.now.mono, timeout_ms, |info, current| {
@@ -68,7 +71,7 @@ pub(super) fn bump(groups: &mut Groups, world: &World<'_>, name: &str, metadata:
     groups.known_mut::<Group>(name).rebalance_began.get_or_insert(world.now.mono);
 }
 
-/// The group's metadata record, or what stands for it before the first.
+/// The group's metadata record, or a default if it has none yet.
 pub(super) fn metadata(group: &Group) -> Metadata {
     group.metadata().cloned().unwrap_or_else(|| Metadata { epoch: group.epoch(), ..Metadata::default() })
 }
@@ -108,7 +111,8 @@ pub(super) fn replace(groups: &mut Groups, name: &str, old: &str, new: &str) {
     groups.known_mut::<Group>(name).shutdown_by = shutdown_by;
 }
 
-/// Computes a target if the group epoch has none; in a job if it is large. Returns the status for members if that is delayed.
+/// Computes a target if the group epoch has none; in a job if it is large. Returns the status for members if
+/// that is delayed.
 pub(super) fn maybe_assign(
     groups: &mut Groups,
     world: &World<'_>,
@@ -154,7 +158,7 @@ pub(super) fn maybe_assign(
     None
 }
 
-/// Takes the targets that a job has computed. Members may have come and gone meanwhile; the next epoch is for them.
+/// Applies the targets that a job has computed. The next epoch covers members that joined or left meanwhile.
 pub fn assigned(
     groups: &mut Groups,
     world: &World<'_>,

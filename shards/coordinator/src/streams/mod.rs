@@ -1,7 +1,7 @@
 //! Streams groups (KIP-1071): KIP-848 with the tasks of a Kafka Streams topology in the place of partitions.
 //!
-//! The group works out which internal topics its topology needs; the host creates them. As in Kafka 4.4, a topology is never updated and
-//! no warm-up task is assigned, though both are read from the log.
+//! The group works out which internal topics its topology needs; the host creates them. As in Kafka 4.4, a
+//! topology is never updated and no warm-up task is assigned, though both are read from the log.
 //!
 //! | File | What it decides |
 //! |---|---|
@@ -13,7 +13,7 @@
 //! | `reconcile` | how a member gets to its target |
 //! | `describe` | StreamsGroupDescribe |
 //! | `endpoints` | the partitions of each endpoint |
-//! | `group` `records` `tasks` | what is known, and how it is written |
+//! | `group` `records` `tasks` | the state and its records |
 
 pub mod assignor;
 pub(crate) mod describe;

@@ -114,7 +114,8 @@ fn by_widest_writer<'a>(all: &'a [Subtopology<'static>], mut counts: Counts<'a>)
     let readers = readers(all.iter());
     let mut pending: Vec<_> =
         all.iter().enumerate().filter_map(|(index, it)| Some((width(it, &counts)?, index))).collect();
-    // The widest is taken first and followed to its end, so the first count that reaches a subtopology is final.
+    // The widest is taken first and followed to its end, so the first count that reaches a subtopology is
+    // final.
     pending.sort_unstable();
     let mut is_visited = vec![false; all.len()];
     while let Some((width, index)) = pending.pop() {
@@ -131,7 +132,8 @@ fn by_widest_writer<'a>(all: &'a [Subtopology<'static>], mut counts: Counts<'a>)
     counts
 }
 
-/// Gives the topics of a copartition group one count. Only repartition topics without a count of their own can follow.
+/// Gives the topics of a copartition group one count. Only repartition topics without a count of their own
+/// can follow.
 fn copartition<'a>(
     subtopology: &'a Subtopology<'static>,
     group: &CopartitionGroup,

@@ -24,7 +24,8 @@ pub const ROLES: [Role; 3] = [Role::Active, Role::Standby, Role::Warmup];
 
 pub type Tasks = BTreeSet<(Role, TaskId)>;
 
-/// Tasks with the member epoch in which each was assigned. Only that of an active task is stored; the others have 0.
+/// Tasks with the member epoch in which each was assigned. Only that of an active task is stored; the others
+/// have 0.
 pub type Assigned = BTreeMap<(Role, TaskId), i32>;
 
 /// The tasks of one entry of a list.

@@ -1,7 +1,8 @@
-//! A topology against the cluster's topics: the partition count of each internal topic, the tasks of each subtopology, and what is missing.
+//! A topology against the cluster's topics: the partition count of each internal topic, the tasks of each
+//! subtopology, and what is missing.
 //!
-//! A subtopology has as many tasks as its widest input has partitions, and so have its changelogs. The work is
-//! linear in the size of the topology, apart from sorting.
+//! A subtopology has as many tasks as its widest input has partitions, and so have its changelogs. The work
+//! is linear in the size of the topology, apart from sorting.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +20,8 @@ use crate::topics::Topics;
 
 pub type Topology = StreamsGroupTopologyValue<'static>;
 
-/// Input partitions of all subtopologies together, which bounds the tasks too. One member's record could not hold more.
+/// Input partitions of all subtopologies together, which bounds the tasks too. One member's record could not
+/// hold more.
 pub const INPUT_PARTITIONS_COUNT_MAX: usize = 200_000;
 /// Topics that a status names; it counts the others.
 const NAMED_COUNT_MAX: usize = 3;
@@ -31,7 +33,7 @@ pub struct Configured {
     pub problem: Option<Status<'static>>,
     /// Empty unless the group is ready.
     pub subtopologies: BTreeMap<Arc<str>, Shape>,
-    /// Of all subtopologies together.
+    /// The total over all subtopologies.
     pub tasks_count: usize,
     /// The partition counts of source and internal topics; empty unless the group is ready.
     pub partitions: BTreeMap<String, i32>,

@@ -1,4 +1,5 @@
-//! Which StreamsGroupHeartbeat requests are invalid whatever their group: Kafka's rules in Kafka's order, then our bounds.
+//! Which StreamsGroupHeartbeat requests are invalid whatever their group: Kafka's rules in Kafka's order,
+//! then our bounds.
 //!
 //! The host checks the names of topics.
 
@@ -11,7 +12,8 @@ use crate::modern::{self, AWAY, JOIN, Rejection};
 
 type Request = StreamsGroupHeartbeatRequest<'static>;
 
-/// Subtopologies, topics, topic configs and copartition indexes of one topology together. A record of the default size holds fewer.
+/// Subtopologies, topics, topic configs and copartition indexes of one topology together. A record of the
+/// default size holds fewer.
 const TOPOLOGY_ENTRIES_COUNT_MAX: usize = 100_000;
 /// Kafka Streams numbers its subtopologies. Every task is compared by this id.
 const SUBTOPOLOGY_ID_LEN_MAX: usize = 255;

@@ -1,9 +1,9 @@
-//! EndTxn: a transaction is committed or aborted, by its producer or by anybody who knows its producer id and epoch.
+//! EndTxn: commits or aborts a transaction, for any client that knows its producer id and epoch.
 //!
-//! It is decided when that is written, and answered when all partitions are marked, so that the next transaction finds nothing in its way;
-//! if markers take long, it is answered before. Up to version 4 the producer keeps its epoch. From version 5 on every end brings the next
-//! one (KIP-890), so that an end that comes twice is told from the end of the next transaction, and a transaction in which nothing was
-//! written can be aborted.
+//! The prepare record decides the outcome. The response waits briefly for the markers, so that the next
+//! transaction can start at once. Up to v4 the producer keeps its epoch. From v5 on every EndTxn bumps it
+//! (KIP-890), which distinguishes a retry from the next transaction's EndTxn and allows aborting an empty
+//! transaction.
 
 use protocol::client::end_txn::{EndTxnRequest, EndTxnResponse};
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
@@ -12,16 +12,15 @@ use super::state::{State, Transaction, is_last};
 use super::{Output, Response, Transactions, World};
 use crate::messages::{Client, RequestId};
 
-/// How long the end of a transaction waits for its markers. On a machine that is well they take less; a client that does not wait asks
-/// again after 20 ms.
+/// How long EndTxn waits for its markers. A healthy broker needs less, and a client that gets
+/// CONCURRENT_TRANSACTIONS backs off for 20 ms.
 const MARKER_WAIT_MS_MAX: i64 = 20;
 
-/// From this version on every end has an epoch of its own.
+/// From this version on, every EndTxn bumps the producer epoch.
 const EPOCH_BUMP_VERSION: i16 = 5;
 
-/// What is to be done.
 enum Plan {
-    /// It has ended so already.
+    /// The transaction already ended with this outcome.
     Ended,
     Decide(Transaction),
 }
@@ -94,11 +93,12 @@ impl Transaction {
         request: &EndTxnRequest<'_>,
     ) -> Result<Plan, ErrorCode> {
         let (id, epoch) = (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch));
-        // An answer may have left before all is marked, and its producer may end the next transaction already.
+        // The previous response may have preceded its markers, so this may already be the next transaction's
+        // EndTxn.
         if self.state.is_prepared() {
             return Err(ErrorCode::ConcurrentTransactions);
         }
-        // Of an end that was carried out, and whose answer was lost.
+        // Detect the retry of a completed EndTxn whose response was lost.
         let is_before_rotation =
             id == self.previous_producer_id && is_last(epoch) && self.producer_epoch == ProducerEpoch(0);
         let is_before = i32::from(epoch.0) + 1 == i32::from(self.producer_epoch.0);
@@ -117,7 +117,7 @@ impl Transaction {
         match (self.state, request.committed) {
             (State::CompleteCommit, true) | (State::CompleteAbort, false) if is_retry => Ok(Plan::Ended),
             (State::Ongoing, _) => self.plan_decision(world, request.committed),
-            // Nothing was written: there is no transaction, and its producer does not know.
+            // The producer cannot know that none of its writes started the transaction.
             (State::Empty, false) => self.plan_decision(world, false),
             (State::CompleteCommit | State::CompleteAbort, false) if !is_retry => {
                 self.plan_decision(world, false)
@@ -132,7 +132,8 @@ impl Transaction {
     }
 }
 
-/// The answer to who has ended a transaction, and as whom he goes on, if he is told.
+/// Builds the EndTxn response. From v5 on it carries the producer id and epoch for the next transaction
+/// (KIP-890).
 fn success_response(producer: Option<&Transaction>) -> EndTxnResponse {
     EndTxnResponse {
         producer_id: producer.map_or(ProducerId::NONE, |producer| producer.producer_id).0,

@@ -1,4 +1,5 @@
-//! The log events of transactions: fenced producers, timeouts, expired transactional ids. A transaction that ends normally logs nothing.
+//! The log events of transactions: fenced producers, timeouts, expired transactional ids. A transaction that
+//! ends normally logs nothing.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,8 @@
-//! InitProducerId with a transactional id: a producer begins, and whoever had the id before is fenced.
+//! InitProducerId with a transactional id: initializes a producer and fences the previous one.
 //!
-//! From version 3 on a producer may say who it was (KIP-360), to go on after an error without losing its place to a newer one. From version
-//! 4 on it is told PRODUCER_FENCED. Version 6 has two-phase commit (KIP-939): without a timeout; `keep_prepared_txn` is refused as by
-//! Kafka 4.4, which has the field and nothing behind it.
+//! From v3 on a producer may send its id and epoch, to recover from an error (KIP-360). v4 adds
+//! PRODUCER_FENCED. v6 adds two-phase commit (KIP-939), which has no timeout. `keep_prepared_txn` is rejected
+//! as in Kafka 4.4, which does not implement it.
 
 use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
@@ -12,7 +12,6 @@ use super::{Output, Settings, Transactions, World, events};
 use crate::messages::Client;
 
 impl Transactions {
-    /// What is to be answered behind all that came out.
     pub(super) fn init_producer(
         &mut self,
         world: &World<'_>,
@@ -59,7 +58,7 @@ impl Transactions {
         let step = match self.held.get(id) {
             None => Transaction::new(world.take_producer_id()?).renewed(expected_epoch, timeout_ms, now)?,
             Some(held) => {
-                // Who has used up an id may not have heard of the next one.
+                // A producer with an exhausted id may have missed the response with its new id.
                 let is_known = |(id, epoch): (ProducerId, ProducerEpoch)| {
                     id == held.producer_id
                         || id == held.previous_producer_id && is_last(epoch)
@@ -93,7 +92,7 @@ impl Transactions {
     }
 }
 
-/// What can be said without looking at the transactional id.
+/// The validation that needs no transaction state.
 pub(super) fn check(settings: &Settings, request: &InitProducerIdRequest<'_>) -> Result<(), ErrorCode> {
     let is_half_named = (request.producer_id == -1) != (request.producer_epoch == -1);
     if is_half_named || request.transactional_id.as_deref().is_none_or(str::is_empty) {

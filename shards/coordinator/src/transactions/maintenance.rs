@@ -1,6 +1,6 @@
-//! What time brings: transactions that take too long are aborted, ids that nobody uses any more are forgotten, and what was decided goes on.
+//! Aborts timed-out transactions, expires unused transactional ids, and resumes prepared transactions.
 //!
-//! All of it in slices, so that nobody waits behind it.
+//! The work runs in slices, so that it does not delay requests.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -9,36 +9,36 @@ use protocol::Mono;
 
 use super::{Output, Transactions, World, events};
 
-/// How many transactions are ended before others have their turn. Each writes a record, and puts out markers.
+/// The transactions ended in one turn. Each writes a record and emits markers.
 const SLICE_ENDS_COUNT: usize = 50;
-/// How many ids are looked at before others have their turn.
+/// The ids checked for expiration in one turn.
 const SLICE_IDS_COUNT: usize = 4_000;
-/// Up to how many bytes of ids are forgotten in one write. Small, as the topic may take no more; the host makes larger batches of them.
+/// The bytes of expired ids per write. It is small because the topic's batch limit may be; the host combines
+/// writes into larger batches.
 const WRITE_SIZE_MAX: usize = 10_000;
-/// How long the end of a transaction rests that the log has not taken.
+/// The back-off before a rolled-back completion is retried.
 const RETRY_MS: i64 = 100;
 
-/// When what is due.
 #[derive(Default, Debug)]
 pub struct Maintenance {
-    /// When unfinished transactions go on.
+    /// When unfinished transactions are resumed.
     finish_at: Mono,
-    /// When it is looked next which ones take too long.
+    /// The next check for timed-out transactions.
     abort_at: Mono,
-    /// When it is looked next which ids are forgotten; never, before they are loaded.
+    /// The next check for expired ids; `None` during loading.
     expire_at: Option<Mono>,
-    /// The last id that the look at them has been to, while it is under way.
+    /// The last id visited, while an expiration scan is in progress.
     walk: Option<Arc<str>>,
 }
 
 impl Maintenance {
-    /// Everything is loaded.
+    /// Schedules maintenance after loading.
     pub fn begin(&mut self, world: &World<'_>) {
         self.abort_at = world.now.mono.after_ms(world.settings.abort_interval_ms);
         self.expire_at = Some(world.now.mono.after_ms(world.settings.expiration_interval_ms));
     }
 
-    /// The end of a transaction was taken back.
+    /// Backs off after a transaction's completion was rolled back.
     pub fn finish_later(&mut self, now: Mono) {
         self.finish_at = now.after_ms(RETRY_MS);
     }
@@ -52,7 +52,7 @@ impl Transactions {
         expire_at.min(finish_at).min(abort_at)
     }
 
-    /// Goes one slice further in all that is due.
+    /// Runs one slice of each task that is due.
     pub(super) fn run_maintenance(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         let now = world.now.mono;
         if self.maintenance.finish_at <= now {
@@ -66,7 +66,7 @@ impl Transactions {
         }
     }
 
-    /// Puts out the markers of what was decided before.
+    /// Emits the markers for a slice of the unfinished transactions.
     pub(super) fn finish_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         for _ in 0..SLICE_ENDS_COUNT {
             let Some(id) = self.unfinished.pop_first() else { return };
@@ -74,14 +74,14 @@ impl Transactions {
         }
     }
 
-    /// Aborts transactions whose time is over. Returns whether there are more.
+    /// Aborts timed-out transactions. Returns whether more may remain.
     fn abort_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
         for _ in 0..SLICE_ENDS_COUNT {
             let first = self.expiring.first().filter(|(at, _)| *at < world.now.wall);
             let Some((_, id)) = first.cloned() else { return false };
             let event = events::timed_out(&id, &self.held[&id]);
             if self.fence(world, &id, out).is_err() {
-                // There is no producer id for it to go on with. The next look finds it again.
+                // No producer id is available for the rotation. The next check retries.
                 return false;
             }
             out.push(event.into());
@@ -89,7 +89,8 @@ impl Transactions {
         true
     }
 
-    /// Forgets ids that have not been used for long. Returns whether there are more to be looked at.
+    /// Removes the ids that were unused for `transactional.id.expiration.ms`. Returns whether the scan is
+    /// unfinished.
     fn expire_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
         let last = world.retention_time.0.saturating_sub(world.settings.id_expiration_ms);
         let from = self.maintenance.walk.take().map_or(Bound::Unbounded, Bound::Excluded);

@@ -1,18 +1,19 @@
-//! All transactional ids of one partition of `__transaction_state`: who their producers are, and how their transactions end.
+//! The transaction coordinator for one partition of `__transaction_state`.
 //!
-//! A transaction is decided by one record, and from then on its end is only a matter of time: every partition that it has written to is
-//! owed a marker, and when all have theirs, that is written too. Whoever reads the log later goes on where it stands. As with groups, a
-//! record holds as soon as it comes out, and what held before is kept until it is committed.
+//! One prepare record decides a transaction. The coordinator then sends a marker to each partition, and
+//! writes the complete record when all are written. A new coordinator resumes from the log. As with groups, a
+//! record is applied when it is emitted, and the previous state is kept until it is committed.
 //!
-//! Here is what all requests share: what is held, writes and their undoing, markers. `init.rs`, `partitions.rs` and `end.rs` have a request
-//! each, `state.rs` the steps that they take, `maintenance.rs` what time brings, `overview.rs` and `resolve.rs` what is only looked at,
-//! `events.rs` what is logged.
+//! This file has the shared state, writes, rollback and markers. `init.rs`, `partitions.rs` and `end.rs` each
+//! handle one API. `state.rs` has the transitions, `maintenance.rs` timeouts and expiration, `overview.rs`
+//! and `resolve.rs` the read-only requests, and `events.rs` the log messages.
 //!
 //! Invariants:
-//! - nothing is decided twice, and all partitions of a transaction are owed the same;
-//! - a marker comes out behind the record that decides, and [`Transactions::on_marker_written`] is heard once for each;
-//! - a transaction that is decided is in `unfinished`, or owed markers, or its end is on its way;
-//! - loading the log's records again gives what the records have made of a coordinator that ran.
+//! - a transaction is decided once, and all its partitions get the same marker;
+//! - a marker is emitted after its prepare record, and [`Transactions::on_marker_written`] is called once for
+//!   it;
+//! - a prepared transaction is in `unfinished`, has pending markers, or has its complete record in flight;
+//! - replaying the log reproduces the durable state of the coordinator that wrote it.
 
 mod end;
 mod events;
@@ -40,10 +41,9 @@ pub use record::Record;
 pub use request::{Request, Response};
 use state::{State, Transaction};
 
-/// What comes out of a transaction coordinator.
 pub type Output = crate::messages::Output<Record, Response>;
 
-/// What holds for all transactions of a broker.
+/// The broker-wide transaction settings.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Settings {
     /// `transaction.max.timeout.ms`
@@ -60,7 +60,7 @@ pub struct Settings {
     pub version: i16,
 }
 
-/// Why no coordinator of transactions could grant a request.
+/// The error for a request that is invalid regardless of the transaction's state.
 #[must_use]
 pub fn validation_error(settings: &Settings, request: &Request) -> Option<ErrorCode> {
     match request {
@@ -72,73 +72,71 @@ pub fn validation_error(settings: &Settings, request: &Request) -> Option<ErrorC
     }
 }
 
-/// What the coordinator looks at and does not own.
+/// The broker state that a coordinator borrows while it handles an event.
 pub struct World<'a> {
     pub now: Now,
     /// The time by which transactional ids expire: `now.wall`, or earlier during a retention hold.
     pub retention_time: protocol::Timestamp,
     pub settings: &'a Settings,
-    /// A producer id that nobody has had. Whoever takes it leaves `None`; the host puts the next one there when it has one.
+    /// An unused producer id. The coordinator takes it, and the host refills the cell when it can.
     pub fresh_producer_id: &'a Cell<Option<ProducerId>>,
 }
 
 impl World<'_> {
-    /// Takes the producer id that is at hand. Where there is none, clients come again soon, as with Kafka.
+    /// If no id is available, the client gets a retriable error, as in Kafka.
     fn take_producer_id(&self) -> Result<ProducerId, ErrorCode> {
         self.fresh_producer_id.take().ok_or(ErrorCode::CoordinatorLoadInProgress)
     }
 }
 
-/// What held before a write, by transactional id.
+/// The state before a write, by transactional id.
 type Before = Vec<(Arc<str>, Option<Transaction>)>;
 
-/// See the module's comment.
 #[derive(Default, Debug)]
 pub struct Transactions {
-    /// In the order of their ids, so that upkeep can go on where it stopped.
+    /// Sorted, so that maintenance can resume where it stopped.
     held: BTreeMap<Arc<str>, Transaction>,
-    /// Those under way that have a timeout, by when it is over.
+    /// Ongoing transactions that have a timeout, by deadline.
     expiring: BTreeSet<(Timestamp, Arc<str>)>,
-    /// Decided, and nobody is at work to end them: so says the log, or their end was taken back.
+    /// Prepared transactions whose completion must be restarted, after a load or rollback.
     unfinished: BTreeSet<Arc<str>>,
-    /// By the numbers of markers that came out: whose they are.
+    /// The emitted markers, by number.
     pending_markers: BTreeMap<u64, MarkerInFlight>,
-    /// The newest of these numbers.
+    /// The newest marker number.
     numbered: u64,
-    /// Who has ended a transaction, and what he hears when its markers are written, or take too long.
+    /// EndTxn responses that wait for their markers or for `response_timers`.
     waiting: BTreeMap<Arc<str>, (RequestId, EndTxnResponse)>,
     response_timers: Timers<Arc<str>>,
     maintenance: Maintenance,
     is_loaded: bool,
-    /// The newest write that came out.
+    /// The id of the newest write.
     written: WriteId,
-    /// For each write that is not committed yet, what held before: oldest first.
+    /// The state before each uncommitted write, oldest first.
     undo: VecDeque<(WriteId, Before)>,
 }
 
 #[derive(Debug)]
 struct MarkerInFlight {
     id: Arc<str>,
-    /// The newest write when the marker came out: it leaves when that is committed.
+    /// The newest write when the marker was emitted. The marker is sent once that is committed.
     depends_on: WriteId,
     topic: String,
     partition: i32,
 }
 
 impl Transactions {
-    /// A coordinator that has read nothing yet.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// What is held under a transactional id.
     #[must_use]
     pub fn get(&self, id: &str) -> Option<&Transaction> {
         self.held.get(id)
     }
 
-    /// Whether a request, or without one what time brings next, may take a producer id: of an id that is new, or has used up the one it has.
+    /// Whether the request or, with `None`, the next timeout may need a producer id, because the
+    /// transactional id is new or its epochs are exhausted.
     #[must_use]
     pub fn needs_producer_id(&self, request: Option<&Request>) -> bool {
         let (id, is_needed_if_new) = match request {
@@ -150,7 +148,7 @@ impl Transactions {
         id.is_some_and(|id| self.get(id).map_or(is_needed_if_new, Transaction::is_exhausted))
     }
 
-    /// Takes in a record of the log, while it is loaded. Nothing comes out.
+    /// Applies a log record during loading, without producing output.
     pub fn replay(&mut self, record: Record) {
         assert!(!self.is_loaded, "records are replayed before the coordinator runs");
         let Record::Transaction(key, value, _) = record;
@@ -167,14 +165,13 @@ impl Transactions {
         self.hold(&id, transaction);
     }
 
-    /// Everything is read. What was decided and is not complete goes on: its markers come out.
+    /// Ends loading and resends the markers of prepared transactions.
     pub fn loaded(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         self.is_loaded = true;
         self.maintenance.begin(world);
         self.finish_some(world, out);
     }
 
-    /// Somebody asks.
     pub fn request(
         &mut self,
         world: &World<'_>,
@@ -206,13 +203,13 @@ impl Transactions {
         }
     }
 
-    /// A marker that came out is committed on its partition, or the topic is gone.
+    /// Called when a marker is committed in its partition, or the partition no longer exists.
     pub fn on_marker_written(&mut self, world: &World<'_>, number: u64, out: &mut Vec<Output>) {
         let Some(MarkerInFlight { id, topic, partition, .. }) = self.pending_markers.remove(&number) else {
             return;
         };
-        let transaction = self.held.get_mut(&id).expect("who owes markers is held until they are written");
-        assert!(transaction.state.is_prepared(), "markers are owed by what is decided");
+        let transaction = self.held.get_mut(&id).expect("a transaction outlives its pending markers");
+        assert!(transaction.state.is_prepared(), "only a prepared transaction has pending markers");
         if let Some(partitions) = transaction.partitions.get_mut(&topic) {
             partitions.remove(&partition);
             if partitions.is_empty() {
@@ -231,8 +228,8 @@ impl Transactions {
         }
     }
 
-    /// This write and all behind it are not in the log and never will be, nor have markers left that came out with them. The host refuses
-    /// those who wait for answers that came out.
+    /// Rolls back this write and all later ones. Their markers were never sent. The host rejects the
+    /// responses that were already emitted.
     pub fn on_rollback(&mut self, world: &World<'_>, from: WriteId, out: &mut Vec<Output>) {
         let mut ids = BTreeSet::new();
         while self.undo.back().is_some_and(|(id, _)| *id >= from) {
@@ -261,7 +258,7 @@ impl Transactions {
         }
     }
 
-    /// Carries out a slice of what is due; [`Transactions::deadline`] says whether there is more.
+    /// Runs a slice of the due work; [`Transactions::deadline`] shows whether more remains.
     pub fn tick(&mut self, world: &World<'_>, out: &mut Vec<Output>) {
         while let Some(id) = self.response_timers.pop(world.now.mono) {
             if let Some((request_id, response)) = self.waiting.remove(&id) {
@@ -271,16 +268,16 @@ impl Transactions {
         self.run_maintenance(world, out);
     }
 
-    /// When something is due next. A time that has passed means: as soon as others have had their turn.
+    /// When `tick` is due next. A time in the past means the next turn.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.response_timers.deadline().min(self.maintenance_deadline())
     }
 }
 
-/// For the requests, and for upkeep.
+/// Helpers for the request handlers and maintenance.
 impl Transactions {
-    /// Lets a transaction be as said from now on; nothing is held of one that is none. Gives back what held before.
+    /// Sets or removes the state of a transactional id, and returns the previous state.
     fn hold(&mut self, id: &Arc<str>, transaction: Option<Transaction>) -> Option<Transaction> {
         let expires = transaction.as_ref().and_then(Transaction::expires);
         let before = match transaction {
@@ -299,16 +296,16 @@ impl Transactions {
         before
     }
 
-    /// Lets a transaction be as said, and has that written. Answers pushed behind it leave when it is committed.
+    /// Applies and writes a new state. Responses pushed later wait for its commit.
     fn write(&mut self, world: &World<'_>, id: &str, transaction: Transaction, out: &mut Vec<Output>) {
         let record = transaction.record(id, world.settings.version);
-        // An id is kept once, as long as it is held.
+        // Reuse the key's allocation.
         let id = self.held.get_key_value(id).map_or_else(|| Arc::from(id), |(id, _)| id.clone());
         let before = self.hold(&id, Some(transaction));
         self.emit_write(vec![record], vec![(id, before)], out);
     }
 
-    /// Holds nothing of these ids any more, and has that written as one batch.
+    /// Removes the ids and writes their tombstones as one batch.
     fn forget(&mut self, ids: Vec<Arc<str>>, out: &mut Vec<Output>) {
         let tombstone = |id: &Arc<str>| {
             let key = TransactionLogKey { transactional_id: id.to_string().into() };
@@ -325,13 +322,13 @@ impl Transactions {
         out.push(Output::Write(Write { id: self.written, kind: Kind::Plain, records }));
     }
 
-    /// Has it written how a transaction ends, and puts out what follows from that.
+    /// Writes the prepare record and emits the markers.
     fn decide(&mut self, world: &World<'_>, id: &str, decided: Transaction, out: &mut Vec<Output>) {
         self.write(world, id, decided, out);
         self.finish(world, id, out);
     }
 
-    /// Aborts a transaction in its producer's stead, who is fenced by that.
+    /// Aborts a transaction and fences its producer.
     fn fence(&mut self, world: &World<'_>, id: &str, out: &mut Vec<Output>) -> Result<(), ErrorCode> {
         let Some(transaction) = self.held.get(id) else { return Ok(()) };
         let version = if world.settings.version >= 2 { 2 } else { 0 };
@@ -341,7 +338,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// Puts out the markers that a decided transaction owes. Where it owes none it is complete.
+    /// Emits the markers of a prepared transaction, or completes it if it needs none.
     fn finish(&mut self, world: &World<'_>, id: &str, out: &mut Vec<Output>) {
         let Some((id, transaction)) = self.held.get_key_value(id) else { return };
         let id = id.clone();
@@ -370,7 +367,8 @@ impl Transactions {
         }
     }
 
-    /// All markers are written. Who has ended the transaction can go on: what he asks next is answered behind the record of this.
+    /// Responds to EndTxn and writes the complete record. The response need not wait for that record, since
+    /// the producer's next request does.
     fn complete(&mut self, world: &World<'_>, id: &Arc<str>, out: &mut Vec<Output>) {
         if let Some((request_id, response)) = self.stop_waiting(id) {
             out.push(Output::Response(request_id, Response::EndTransaction(response)));
@@ -387,7 +385,7 @@ impl Transactions {
 }
 
 impl Transaction {
-    /// The producer id that it goes on with when its end uses up the one it has.
+    /// The producer id to rotate to, if ending the transaction exhausts the current one.
     fn next_for(&self, world: &World<'_>, version: i16) -> Result<ProducerId, ErrorCode> {
         if version >= 2 && self.is_exhausted() { world.take_producer_id() } else { Ok(ProducerId::NONE) }
     }

@@ -1,7 +1,7 @@
 //! DescribeTransactions and ListTransactions.
 //!
-//! ListTransactions has a filter by duration from version 1 on, and one by a regular expression over transactional ids (RE2's, all of the
-//! id) from version 2 on. States are named as Kafka writes them; names that it does not know come back in the answer.
+//! ListTransactions filters by duration from v1 on, and by an RE2 pattern over the whole transactional id
+//! from v2 on. States have Kafka's names; unknown state filters are returned in the response.
 //!
 //! Both show the committed state, so they are served while a write waits for a replica.
 
@@ -17,11 +17,11 @@ use super::Transactions;
 use super::state::{State, Transaction};
 use crate::consumer::expression::Expression;
 
-/// How large the pattern of a ListTransactions may become. It is read on a core, in a fraction of a millisecond; patterns of names take a
-/// few kilobytes.
+/// The size limit of a compiled ListTransactions pattern, so that a shard compiles it in a fraction of a
+/// millisecond. Typical patterns take a few kilobytes.
 const PATTERN_SIZE_MAX: usize = 64 << 10;
 
-/// Reads the pattern of a ListTransactions. An empty one is none.
+/// Compiles the pattern of a ListTransactions. An empty pattern means no filter.
 pub fn pattern(request: &ListTransactionsRequest<'_>) -> Result<Option<Expression>, ErrorCode> {
     let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
     let pattern = pattern.map(|pattern| Expression::within(pattern, PATTERN_SIZE_MAX));
@@ -29,7 +29,8 @@ pub fn pattern(request: &ListTransactionsRequest<'_>) -> Result<Option<Expressio
 }
 
 impl Transactions {
-    /// DescribeTransactions, of one id. Once it is decided, a transaction has only the partitions that are still to be marked.
+    /// DescribeTransactions for one id. A prepared transaction lists only the partitions that still lack
+    /// their marker.
     pub(super) fn describe(&self, id: String) -> TransactionState<'static> {
         let error =
             if id.is_empty() { ErrorCode::InvalidRequest } else { ErrorCode::TransactionalIdNotFound };
@@ -61,13 +62,14 @@ impl Transactions {
         }
     }
 
-    /// How many ids a list goes over.
+    /// The number of ids that ListTransactions scans.
     #[must_use]
     pub fn held_count(&self) -> usize {
         self.held.len()
     }
 
-    /// ListTransactions, of all ids here. The pattern is left to whoever has asked: a byte of an id can take ten microseconds.
+    /// ListTransactions. The caller applies the pattern, since matching can take ten microseconds per byte of
+    /// an id.
     pub(super) fn list(
         &self,
         now: Timestamp,
@@ -102,7 +104,8 @@ impl Transactions {
     }
 }
 
-/// A committed decision whose markers are all written is shown as complete. EndTxn has been answered, and the record follows.
+/// A committed decision whose markers are all written is shown as complete. EndTxn has returned, and the
+/// record follows.
 fn as_shown(committed: &Transaction) -> Cow<'_, Transaction> {
     match committed.state.is_prepared() && committed.partitions.is_empty() {
         true => Cow::Owned(committed.completed(committed.updated)),

@@ -1,8 +1,9 @@
-//! AddPartitionsToTxn, of one transaction: it writes to these partitions too.
+//! AddPartitionsToTxn for one transaction.
 //!
-//! Up to version 3 clients ask it, and AddOffsetsToTxn asks the same. From version 4 on whoever leads a partition does (KIP-890): when its
-//! first batch of the transaction comes, it has the partition added, or looks whether an older client has done so (`verify_only`). That
-//! answer is TRANSACTION_ABORTABLE in every version; who asks translates it for his client.
+//! Clients send it up to v3, and AddOffsetsToTxn maps to it. From v4 on, a partition leader sends it on a
+//! transaction's first batch (KIP-890), to add the partition or to verify that an older client has
+//! (`verify_only`). A failed verification is TRANSACTION_ABORTABLE in every version; the leader maps that for
+//! its client.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,11 +17,10 @@ use super::state::{State, Transaction};
 use super::{Output, Transactions, World};
 use crate::messages::Client;
 
-/// From this version on the partition's leader asks.
+/// From this version on, the sender is a partition leader.
 const INTER_BROKER_VERSION: i16 = 4;
 
 impl Transactions {
-    /// What is to be answered behind all that came out.
     pub(super) fn add_partitions(
         &mut self,
         world: &World<'_>,
@@ -59,7 +59,7 @@ impl Transactions {
         }
     }
 
-    /// The transaction, if the producer may go on with it.
+    /// Returns the transaction if the producer id, epoch and state allow adding partitions.
     fn check_producer(&self, request: &AddPartitionsToTxnTransaction<'_>) -> Result<&Transaction, ErrorCode> {
         if request.transactional_id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
@@ -104,7 +104,7 @@ impl Transactions {
     }
 }
 
-/// The answer, with what each partition is told.
+/// Builds the result with an error code for each partition.
 fn result(
     request: &AddPartitionsToTxnTransaction<'_>,
     error: impl Fn(&str, i32) -> ErrorCode,

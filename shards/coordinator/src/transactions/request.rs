@@ -1,4 +1,5 @@
-//! The requests to a transaction coordinator, and its responses. The rules of [`crate::messages`] hold for them too.
+//! The requests to a transaction coordinator, and its responses. The rules of [`crate::messages`] hold for
+//! them too.
 
 use std::sync::Arc;
 
@@ -16,16 +17,16 @@ use crate::messages::{OpenTransaction, Resolution};
 pub enum Request {
     /// InitProducerId with a transactional id.
     InitProducer(InitProducerIdRequest<'static>),
-    /// One transaction of an AddPartitionsToTxn. AddOffsetsToTxn asks it too, with the partition that the group lives in, and whoever leads a
-    /// partition, before a batch is taken (KIP-890).
+    /// One transaction of an AddPartitionsToTxn. Also used for AddOffsetsToTxn, with the group's partition,
+    /// and by leaders before they append a batch (KIP-890).
     AddPartitions(AddPartitionsToTxnTransaction<'static>),
     EndTransaction(EndTxnRequest<'static>),
     /// DescribeTransactions of one transactional id.
     DescribeTransaction(String),
-    /// ListTransactions, of all transactional ids of the partition. The host applies its pattern
-    /// ([`pattern`](crate::transactions::overview::pattern)) to what all partitions say.
+    /// ListTransactions for this partition. The host applies the
+    /// [`pattern`](crate::transactions::overview::pattern) to the combined results.
     ListTransactions(ListTransactionsRequest<'static>),
-    /// What became of transactions that are open in the logs of partitions.
+    /// Queries the outcome of transactions that are open in partition logs.
     Resolve(Arc<[OpenTransaction]>),
 }
 
@@ -57,6 +58,6 @@ pub enum Response {
     EndTransaction(EndTxnResponse),
     DescribeTransaction(TransactionState<'static>),
     ListTransactions(ListTransactionsResponse<'static>),
-    /// For each one that was asked about: none where its producer is not known here.
+    /// One entry per requested transaction; `None` if this coordinator does not know the producer.
     Resolve(Result<Vec<Option<Resolution>>, ErrorCode>),
 }

@@ -1,8 +1,9 @@
-//! What became of transactions that are open in the logs of partitions. Leaders ask that when they open a log: a loss of power may have taken the end of a
-//! transaction from there, or from here what the transaction has written to.
+//! Resolves transactions that are open in partition logs. A leader requests this when it opens a log, since a
+//! power loss may have dropped its marker, or the coordinator's record of the partition.
 //!
-//! What is not certain counts as aborted, so that nobody reads what was never committed. With `transaction.version` 2 each transaction has an epoch of
-//! its own, and the last one that has ended is known for certain. Older producers keep their epoch: the open one may have begun behind it.
+//! An uncertain outcome counts as aborted, so that consumers never read uncommitted data. With
+//! `transaction.version` 2 each transaction has its own epoch, so the last outcome is certain. Older
+//! producers keep their epoch, and the open transaction may be newer than the last completed one.
 
 use protocol::{Map, ProducerId};
 
@@ -39,7 +40,8 @@ impl Transaction {
             State::PrepareCommit | State::CompleteCommit if is_before && self.version >= 2 => {
                 Resolution::Committed
             }
-            // The transaction has lost the partition: its producer would add it again, and commit all but what lies there already.
+            // The coordinator has lost the partition. Unless fenced, the producer would add it again and
+            // commit without its earlier records there.
             State::Ongoing | State::Empty if is_newest => Resolution::Fenced,
             _ if is_newest && self.version >= 2 => Resolution::Fenced,
             _ => Resolution::Aborted,

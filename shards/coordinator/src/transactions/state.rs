@@ -1,12 +1,13 @@
-//! What the producer with a transactional id is at, and the steps from there to the next.
+//! The state of a transactional id, and its transitions.
 //!
-//! A step is a value made of the one before; who holds it, and when it is written, is not known here. Kafka has two states more,
-//! `Dead` and `PrepareEpochFence`, which no log has ever held: here the first is a tombstone and the second part of a step.
+//! A transition returns a new value, which the caller stores and writes. Kafka also has the states `Dead` and
+//! `PrepareEpochFence`, which never appear in a log: here the first is a tombstone and the second is part of
+//! a transition.
 //!
 //! ```text
-//! Empty --add--> Ongoing --decide--> PrepareCommit or PrepareAbort --complete--> CompleteCommit or CompleteAbort
+//! Empty --add--> Ongoing --decide--> PrepareCommit or PrepareAbort --complete--> Complete{Commit,Abort}
 //!   ^  \                                  ^                                        |    |    |
-//!   |   `--------decide (abort)-----------+----------------------------------------'    |    `--add--> Ongoing
+//!   |   `--------decide (abort)-----------+----------------------------------------'    |    `-add-> Ongoing
 //!   `--renew, rotate--------------------------------------------------------------------'
 //! ```
 
@@ -17,10 +18,10 @@ use protocol::{ErrorCode, ProducerEpoch, ProducerId, Timestamp};
 
 use super::Record;
 
-/// From this epoch on, a producer id gets no further: the one above it is for fencing.
+/// A producer id is exhausted at this epoch. The next epoch is reserved for fencing.
 const EPOCH_LAST: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
 
-/// The timeout of who commits in two phases (KIP-939): there is none.
+/// Marks a two-phase commit transaction (KIP-939), which never times out.
 pub const NO_TIMEOUT_MS: i32 = i32::MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,30 +34,29 @@ pub enum State {
     CompleteAbort,
 }
 
-/// See the module's comment.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Transaction {
     pub state: State,
     pub producer_id: ProducerId,
-    /// The one before the last step. It differs for who has not heard yet that his id is used up.
+    /// The producer id before the last transition. A producer that missed a rotation still sends it.
     pub previous_producer_id: ProducerId,
-    /// Takes the place of an id that is used up, when the transaction is complete.
+    /// Replaces an exhausted producer id when the transaction completes.
     pub next_producer_id: ProducerId,
-    /// -1 until it is given out.
+    /// -1 until the first InitProducerId.
     pub producer_epoch: ProducerEpoch,
-    /// Before the newest one was asked for. Not in the log, as with Kafka.
+    /// The epoch before the last bump. As in Kafka, it is not stored in the log.
     pub last_producer_epoch: ProducerEpoch,
     pub timeout_ms: i32,
-    /// What the transaction has written to; once it is decided, what is still to be marked.
+    /// The transaction's partitions; once it is prepared, only those that still lack their marker.
     pub partitions: BTreeMap<String, BTreeSet<i32>>,
     pub started: Timestamp,
     pub updated: Timestamp,
-    /// `transaction.version` as the client has it: from 2 on every end has an epoch of its own (KIP-890).
+    /// The client's transaction version. From 2 on, every EndTxn bumps the epoch (KIP-890).
     pub version: i16,
 }
 
 impl State {
-    /// All of them, in the order of their numbers in the log.
+    /// Indexed by the state's number in the log.
     const ALL: [Self; 6] = [
         Self::Empty,
         Self::Ongoing,
@@ -66,7 +66,7 @@ impl State {
         Self::CompleteAbort,
     ];
 
-    /// As Kafka names it.
+    /// Kafka's name for the state.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -91,7 +91,7 @@ impl State {
         matches!(self, Self::Empty | Self::CompleteCommit | Self::CompleteAbort)
     }
 
-    /// Whether it is decided how the transaction ends, and not all of its partitions may know.
+    /// Whether the outcome is decided, while markers may still be pending.
     #[must_use]
     pub fn is_prepared(self) -> bool {
         matches!(self, Self::PrepareCommit | Self::PrepareAbort)
@@ -99,7 +99,7 @@ impl State {
 }
 
 impl Transaction {
-    /// Of an id that nobody has used yet. It has no epoch until it is renewed.
+    /// The state of a new transactional id. It has no epoch until [`Self::renewed`].
     #[must_use]
     pub fn new(producer_id: ProducerId) -> Self {
         Self {
@@ -123,20 +123,20 @@ impl Transaction {
         is_last(self.producer_epoch)
     }
 
-    /// When its time is over, on the wall clock; never for one that is not under way, or has no timeout.
+    /// The wall-clock deadline; `None` unless the transaction is ongoing and has a timeout.
     #[must_use]
     pub fn expires(&self) -> Option<Timestamp> {
         let is_limited = self.state == State::Ongoing && self.timeout_ms != NO_TIMEOUT_MS;
         is_limited.then(|| Timestamp(self.started.0.saturating_add(self.timeout_ms.into())))
     }
 
-    /// Whether its producer goes on under that id as soon as all partitions are marked. He may have heard of it before.
+    /// Whether the producer rotates to this id once all markers are written. It may learn the id earlier.
     #[must_use]
     pub fn rotates_to(&self, producer_id: ProducerId) -> bool {
         self.state.is_prepared() && producer_id != ProducerId::NONE && producer_id == self.next_producer_id
     }
 
-    /// Whether it has written to that partition.
+    /// Whether the partition is part of the transaction.
     #[must_use]
     pub fn has(&self, topic: &str, partition: i32) -> bool {
         self.partitions.get(topic).is_some_and(|partitions| partitions.contains(&partition))
@@ -157,12 +157,12 @@ impl Transaction {
     }
 
     fn reinitialize(&self, timeout_ms: i32, now: Timestamp) -> Self {
-        assert!(self.state.is_idle(), "a producer begins anew when its transaction is over");
+        assert!(self.state.is_idle(), "a producer is only reinitialized between transactions");
         Self { timeout_ms, started: Timestamp::NONE, ..self.step_without_partitions(State::Empty, now) }
     }
 
-    /// Gives out the next epoch. Whoever has had one says which (KIP-360): if it is the one before the newest, its answer was lost, and it
-    /// gets the newest again.
+    /// Bumps the epoch. If the producer sends the previous epoch (KIP-360), it has missed a response and gets
+    /// the current epoch again.
     pub fn renewed(
         &self,
         expected: Option<ProducerEpoch>,
@@ -187,7 +187,7 @@ impl Transaction {
         Ok(step)
     }
 
-    /// Goes on under another producer id.
+    /// Switches to a new producer id.
     #[must_use]
     pub fn rotated(
         &self,
@@ -204,10 +204,10 @@ impl Transaction {
         }
     }
 
-    /// The transaction writes to these partitions too. The first ones begin it.
+    /// Adds partitions, and starts the transaction if it is not ongoing.
     #[must_use]
     pub fn with(&self, partitions: BTreeMap<String, BTreeSet<i32>>, version: i16, now: Timestamp) -> Self {
-        assert!(!self.state.is_prepared(), "what is decided grows no more");
+        assert!(!self.state.is_prepared(), "a prepared transaction cannot add partitions");
         let mut step = self.step(State::Ongoing, now);
         step.version = version;
         if self.state != State::Ongoing {
@@ -222,7 +222,7 @@ impl Transaction {
         step
     }
 
-    /// It is decided how the transaction ends. One that has not begun can only be aborted.
+    /// Moves to PrepareCommit or PrepareAbort. A transaction that has not started can only be aborted.
     #[must_use]
     pub fn decided(
         &self,
@@ -232,7 +232,7 @@ impl Transaction {
         now: Timestamp,
     ) -> Self {
         assert!(!self.state.is_prepared(), "nothing is decided twice");
-        assert!(self.state == State::Ongoing || !is_committed, "nothing is there to be committed");
+        assert!(self.state == State::Ongoing || !is_committed, "only an ongoing transaction commits");
         let mut step = self.step(if is_committed { State::PrepareCommit } else { State::PrepareAbort }, now);
         if self.state != State::Ongoing {
             step.started = now;
@@ -244,7 +244,7 @@ impl Transaction {
         Self { version, next_producer_id, ..step }
     }
 
-    /// The same against the producer's will, who is fenced by it: whatever he sends comes with an epoch that is over.
+    /// Moves to PrepareAbort and bumps the epoch, which fences the producer.
     #[must_use]
     pub fn fenced(&self, version: i16, next_producer_id: ProducerId, now: Timestamp) -> Self {
         let mut step = self.decided(false, version, next_producer_id, now);
@@ -255,13 +255,13 @@ impl Transaction {
         step
     }
 
-    /// All partitions know how it has ended.
+    /// Moves to CompleteCommit or CompleteAbort, after all markers are written.
     #[must_use]
     pub fn completed(&self, now: Timestamp) -> Self {
         let state = match self.state {
             State::PrepareCommit => State::CompleteCommit,
             State::PrepareAbort => State::CompleteAbort,
-            _ => unreachable!("only what is decided can be completed"),
+            _ => unreachable!("only a prepared transaction can be completed"),
         };
         let mut step = self.step_without_partitions(state, now);
         if self.version >= 2 && self.next_producer_id != ProducerId::NONE {
@@ -271,7 +271,7 @@ impl Transaction {
         Self { next_producer_id: ProducerId::NONE, ..step }
     }
 
-    /// Reads it from its record; none where a state has a number that Kafka does not write.
+    /// Returns `None` for a state number that Kafka does not write.
     #[must_use]
     pub fn from_value(value: TransactionLogValue<'static>) -> Option<Self> {
         let state = *State::ALL.get(usize::try_from(value.transaction_status).ok()?)?;
@@ -295,7 +295,7 @@ impl Transaction {
         })
     }
 
-    /// As it is written where `transaction.version` is that. The older format knows one producer id only.
+    /// The record in the format for that `transaction.version`. The older format stores only one producer id.
     #[must_use]
     pub fn record(&self, id: &str, version: i16) -> Record {
         let partitions = self.partitions.iter().map(|(topic, partitions)| PartitionsSchema {
@@ -322,7 +322,7 @@ impl Transaction {
     }
 }
 
-/// Whether a producer with that epoch needs another id to go on.
+/// Whether a producer id is exhausted at this epoch.
 #[must_use]
 pub fn is_last(epoch: ProducerEpoch) -> bool {
     epoch >= EPOCH_LAST

@@ -1,7 +1,7 @@
-//! Members of KIP-848 that behave as clients do, with answers that get lost, members that crash, and coordinators that move.
+//! Simulates KIP-848 clients with lost responses, member crashes and coordinator failovers.
 //!
-//! At any time, no two of them own a partition. When all is quiet, every partition has an owner, shares are even, and what was read from
-//! the log is what the coordinator knows.
+//! No partition ever has two owners. Once the group settles, every partition has an owner, the assignment is
+//! balanced, and a replay of the log matches the coordinator.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ struct Member {
     epoch: i32,
     owned: Partitions,
     topics: &'static str,
-    /// It has something to say that it has not said yet.
+    /// The member has changes that it has not reported yet.
     has_changes: bool,
 }
 
@@ -95,7 +95,7 @@ impl Simulation {
         }
     }
 
-    /// A member's heartbeat, as a client sends it. Lost answers leave it where it was.
+    /// Sends a heartbeat as a client would. A lost response leaves the member unchanged.
     fn heartbeat(&mut self, id: &str, is_lost: bool) {
         let member = &self.members[id];
         let joins = member.epoch == 0;
@@ -130,7 +130,7 @@ impl Simulation {
                         topic.partitions.into_iter().map(move |partition| (topic.topic_id, partition))
                     });
                     let all = all.collect();
-                    // What it has revoked or taken over is said with the next heartbeat.
+                    // The next heartbeat reports the revoked and added partitions.
                     member.has_changes = member.owned != all;
                     member.owned = all;
                 }
@@ -152,7 +152,7 @@ impl Simulation {
         }
     }
 
-    /// The coordinator begins anew from its log, or from what compaction has left of that. Nobody can see a difference.
+    /// Reloads the coordinator from its log, optionally compacted, and checks that the group is unchanged.
     fn restart(&mut self, is_compacted: bool) {
         let before = self.shown();
         self.groups = if is_compacted { load(&compacted(&self.log)) } else { load(&self.log) };
@@ -193,7 +193,7 @@ fn every_partition_converges_to_exactly_one_owner() {
                     let topics = if is_uniform { "t+u" } else { ["t", "u", "t+u"][rng.below(3) as usize] };
                     simulation.members.insert(format!("m{turn}"), Member { topics, ..Member::default() });
                 }
-                // One that has crashed says nothing any more.
+                // A crashed member stops sending heartbeats.
                 2 if !ids.is_empty() => {
                     let id = &ids[rng.below(ids.len() as u64) as usize];
                     simulation.members.remove(id);
@@ -210,7 +210,7 @@ fn every_partition_converges_to_exactly_one_owner() {
                 }
             }
         }
-        // Quiet: the crashed are given up, the others reconcile.
+        // Without further faults, crashed members expire and the others reconcile.
         for _ in 0..60 {
             simulation.wait(2_000);
             for id in simulation.members.keys().cloned().collect::<Vec<_>>() {

@@ -1,9 +1,9 @@
 //! Members of KIP-848 groups.
 //!
-//! `NAME beat GROUP key=value ...` is a ConsumerGroupHeartbeat. A member's id is its name; its epoch is what it was last told, or 0 if it
-//! has not joined; `id=` and `epoch=` say otherwise. What a member that joins has to say has defaults, the rest is left out:
-//! `topics=a+b`, `regex=`, `owns=t:0+1,u:2`, `timeout=` in milliseconds, `as=` an instance id, `by=` an assignor, `rack=`.
-//! `NAME show GROUP` is a ConsumerGroupDescribe.
+//! `NAME beat GROUP key=value ...` sends a ConsumerGroupHeartbeat. The member id is NAME, and the epoch is
+//! from the last response, or 0; `id=` and `epoch=` override them. Fields required to join have defaults, and
+//! others are omitted unless given: `topics=a+b`, `regex=`, `owns=t:0+1,u:2`, `timeout=` in milliseconds,
+//! `as=` an instance id, `by=` an assignor, `rack=`. `NAME show GROUP` sends a ConsumerGroupDescribe.
 
 use expect_test::expect;
 use protocol::client::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, TopicPartitions};

@@ -1,4 +1,4 @@
-//! Groups as their host sees them: scripts of requests, writes and time, and all that comes out.
+//! Tests the group coordinator's outputs for scripts of requests, writes and elapsed time.
 
 mod classic;
 mod clients;

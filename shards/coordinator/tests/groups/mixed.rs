@@ -1,6 +1,6 @@
-//! Members of both protocols in one group, and the ways between them.
+//! Groups with members of both protocols, and their upgrade and downgrade.
 //!
-//! A classic member's assignment is shown as the bytes that can be read of it.
+//! A classic member's assignment is shown as its printable bytes.
 
 use coordinator::settings::Migration;
 use expect_test::expect;
@@ -264,7 +264,7 @@ fn classic_member_that_does_not_rejoin_is_removed() {
     );
 }
 
-/// What each policy lets happen when the other protocol comes to a group.
+/// Under each policy, a member of the other protocol joins a group.
 #[test]
 fn migration_policy_restricts_upgrade_and_downgrade() {
     let mut host = Host::new(1);
@@ -401,7 +401,7 @@ fn migration_policy_restricts_upgrade_and_downgrade() {
     "#]].assert_eq(&host.shown());
 }
 
-/// `a` still reads all that it had when it joined the rebalance that `c` ended.
+/// `a` still owns the partitions that it had when it joined the rebalance that `c` ended.
 #[test]
 fn a_cooperative_member_keeps_its_partitions_when_the_protocol_changes_in_a_rebalance() {
     check(
@@ -459,7 +459,7 @@ fn a_cooperative_member_keeps_its_partitions_when_the_protocol_changes_in_a_reba
     );
 }
 
-/// The policy keeps the group one of KIP-848, and no heartbeat but theirs comes any more.
+/// The policy prevents a downgrade, and only classic heartbeats still arrive.
 #[test]
 fn classic_members_get_the_partitions_of_the_last_kip_848_member() {
     let mut host = Host::new(1);
@@ -552,7 +552,8 @@ fn timeouts_of_a_members_previous_protocol_do_not_apply() {
     );
 }
 
-/// `b` waits for what `a` has just given up when `a`, the last member of KIP-848, comes back as a classic one.
+/// `b` waits for partitions that `a` has just revoked when `a`, the last KIP-848 member, rejoins as a classic
+/// member.
 #[test]
 fn a_classic_member_that_waits_for_partitions_gets_them_when_the_group_becomes_classic() {
     check(
@@ -611,7 +612,7 @@ fn a_classic_member_that_waits_for_partitions_gets_them_when_the_group_becomes_c
     );
 }
 
-/// `b` has not been given anything yet when it comes back in the other protocol.
+/// `b` has no assignment yet when it rejoins with the other protocol.
 #[test]
 fn a_static_member_that_changes_its_protocol_in_a_rebalance_is_assigned_something() {
     check(

@@ -1,4 +1,4 @@
-//! What groups commit, and how long it stays.
+//! Offset commits, deletion and retention.
 
 use coordinator::{Groups, Record};
 use expect_test::expect;

@@ -1,10 +1,10 @@
-//! Every partition has an owner, and one only, when a group changes its protocol while partitions are on their way from one member to another.
+//! Every partition keeps exactly one owner when a group changes its protocol during a reassignment.
 
 use expect_test::expect;
 
 use crate::script::check;
 
-/// `a` reads `t:1` until it joins again: its leader has given it to nobody yet.
+/// `a` owns `t:1` until it rejoins; the leader has not reassigned the partition yet.
 #[test]
 fn cooperative_member_owns_a_partition_until_it_revokes_it() {
     check(
@@ -62,7 +62,7 @@ fn cooperative_member_owns_a_partition_until_it_revokes_it() {
     );
 }
 
-/// `b` was to get `t:1` in the next generation. It comes back before that, and wants nothing new.
+/// `b` would get `t:1` in the next generation, but rejoins earlier with the same subscription.
 #[test]
 fn upgrade_assigns_partitions_left_unassigned_by_the_classic_group() {
     check(
@@ -126,7 +126,7 @@ fn upgrade_assigns_partitions_left_unassigned_by_the_classic_group() {
     );
 }
 
-/// `a` has not heard yet that it is to give up `t:1` for `b`, who comes back in the classic protocol.
+/// `a` has not yet been asked to revoke `t:1` for `b`, which rejoins with the classic protocol.
 #[test]
 fn downgrade_keeps_the_partitions_of_an_unreconciled_member() {
     check(
@@ -201,7 +201,7 @@ fn downgrade_keeps_the_partitions_of_an_unreconciled_member() {
     );
 }
 
-/// What `a` had is shared out, though the coordinator has started anew before `b` has joined again.
+/// The partitions of `a` are reassigned although the coordinator restarts before `b` rejoins.
 #[test]
 fn a_group_that_becomes_a_classic_one_rebalances_after_a_restart_too() {
     check(

@@ -7,7 +7,7 @@ use crate::short::short;
 
 type Written = (&'static [u8], Option<&'static [u8]>);
 
-/// What Kafka wrote when groups were joined, left, committed to and deleted.
+/// Kafka's records for joins, leaves, commits and group deletions.
 const WRITTEN: [Written; 7] = [
     (
         b"\0\x02\0\x02st",
@@ -33,7 +33,7 @@ const WRITTEN: [Written; 7] = [
             \x01\0\x10\x99\xc5\x0e\xd95\xb0@{\xbc\x8d\x1c4\x9342\x11",
         ),
     ),
-    // By a client before Kafka 2.1, who says how long the offset is to stay.
+    // A commit with a retention time, from a client before Kafka 2.1.
     (
         b"\0\x01\0\x03old\0\x07probe-t\0\0\0\0",
         Some(b"\0\x01\0\0\0\0\0\0\0\x05\0\x01m\0\0\x01\xa2\x84\x12s8\0\0\x01\xa2\x898\xcf8"),
@@ -75,7 +75,7 @@ fn offsets_of_kafka_0_8_are_read() {
 
 #[test]
 fn unknown_record_types_are_skipped() {
-    // Types that no release has written, and what is no record at all.
+    // Record types that no release has written, and malformed keys.
     for key in [&b"\0\x12\0\x01g"[..], b"\x01\0\0\x01g", b"\0\x63", b"\0", b""] {
         assert_eq!(Record::decode(key, None), Ok(None), "{key:?}");
     }

@@ -1,4 +1,5 @@
-//! Offsets of a topic that is deleted and created again, while the removal of its old offsets has not reached the group yet.
+//! Offsets of a topic that is deleted and created again, while the removal of its old offsets has not reached
+//! the group yet.
 
 use coordinator::topics::{Topic, Topics};
 use coordinator::{Record, Request};
@@ -27,7 +28,8 @@ fn current_id() -> Uuid {
     Host::new(1).topics.named("t").expect("every topic exists").id
 }
 
-/// A coordinator that has loaded these entries, and has just begun to remove the offsets of `t` with the id `deleted`.
+/// A coordinator that has loaded these entries, and has just begun to remove the offsets of `t` with the id
+/// `deleted`.
 fn deleting(deleted: Uuid, entries: Vec<Entry>) -> Host {
     let mut host = Host::new(1);
     host.log = (0..500).map(|number| Entry::Record(offset(&format!("g{number}"), OLD, 5))).collect();
@@ -60,7 +62,8 @@ fn last_response(host: &Host) -> String {
     host.shown().lines().last().expect("a request was answered").to_owned()
 }
 
-/// Finishes the removal, ends producer 7's transaction, and checks the group's offset before and after a reload.
+/// Finishes the removal, ends producer 7's transaction, and checks the group's offset before and after a
+/// reload.
 fn check_offset(mut host: Host, end: &str, expected: i64) {
     host.wait(1);
     host.run(&format!("end 7 {end}"));

@@ -1,4 +1,4 @@
-//! What a coordinator has become is what its records say, wherever its log ends and whatever compaction leaves of it.
+//! Replay reproduces a coordinator's state, wherever the log ends and however it is compacted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use protocol::{ProducerId, Rng};
 
 use crate::script::{Entry, Host};
 
-/// What somebody may do at any time, in commands.
+/// The commands for one random action.
 fn commands(rng: &mut Rng) -> Vec<String> {
     let mut one_of = |words: &[&str]| words[rng.below(words.len() as u64) as usize].to_owned();
     let group = one_of(&["g", "g", "g", "h"]);
@@ -42,7 +42,7 @@ fn commands(rng: &mut Rng) -> Vec<String> {
     ]);
     let command = match &*verb {
         "settle" => {
-            // Some join, and all of them synchronise.
+            // Some members join, and each of them sends SyncGroup.
             let names = one_of(&["a", "ab", "abc", "abcd", "bd", "d"]);
             let all = |what: &str| {
                 let each = |name: char| format!("{name} {what} {}", instance(&name.to_string()));
@@ -88,11 +88,11 @@ fn commands(rng: &mut Rng) -> Vec<String> {
     vec![command]
 }
 
-/// All that anybody can see of a coordinator and that is in its records: for groups between two generations, only what they have committed.
+/// The coordinator's observable durable state. For a rebalancing group that is only its offsets.
 fn seen(host: &Host, groups: &mut Groups) -> Vec<Response> {
     let send_request = |groups: &mut Groups, request| {
         let mut out = Vec::new();
-        let group_settings = |_: &str| -> GroupSettings { unreachable!("nobody speaks KIP-848 here") };
+        let group_settings = |_: &str| -> GroupSettings { unreachable!("there is no KIP-848 member") };
         let world = coordinator::groups::World {
             now: host.now,
             retention_time: host.now.wall,
@@ -122,8 +122,8 @@ fn seen(host: &Host, groups: &mut Groups) -> Vec<Response> {
     seen
 }
 
-/// What compaction leaves of a log at worst: of each key the last record that counts, and nothing of what was aborted. From the first
-/// record of an open transaction on everything stays.
+/// Compacts a log fully: keeps the last effective record of each key and drops aborted records. The log is
+/// unchanged from the first open transaction on.
 pub fn compacted(log: &[Entry]) -> Vec<Entry> {
     let outcome = |at: usize, of: ProducerId| {
         log[at..].iter().find_map(|entry| match entry {
@@ -142,7 +142,7 @@ pub fn compacted(log: &[Entry]) -> Vec<Entry> {
     for (at, entry) in log[..stable_end].iter().enumerate() {
         if let Some(record) = entry.record().filter(|_| outcomes[at] == Some(true)) {
             let (mut key, mut value) = (Vec::new(), Vec::new());
-            record.encode(&mut key, &mut value).expect("what was written can be");
+            record.encode(&mut key, &mut value).expect("the record is encodable");
             last.insert(key, at);
         }
     }
@@ -154,13 +154,13 @@ pub fn compacted(log: &[Entry]) -> Vec<Entry> {
     (0..log.len()).filter(|at| is_kept(*at)).map(|at| log[at].clone()).collect()
 }
 
-/// Reads a log as it is written.
+/// Loads a coordinator, encoding and decoding each record.
 pub fn load(log: &[Entry]) -> Groups {
     let mut groups = Groups::new(Rng::new(7));
     for entry in log {
         let read = |record: &Record| {
             let (mut key, mut value) = (Vec::new(), Vec::new());
-            let has_value = record.encode(&mut key, &mut value).expect("what was written can be");
+            let has_value = record.encode(&mut key, &mut value).expect("the record is encodable");
             let read = Record::decode(&key, has_value.then_some(&value)).expect("it can be read");
             read.expect("it is about a group")
         };
@@ -174,14 +174,14 @@ pub fn load(log: &[Entry]) -> Groups {
     groups
 }
 
-/// Whether the log says as much as the coordinator that runs knows.
+/// Whether the loaded coordinator's response agrees with the live one's.
 fn is_equal(live: &Response, loaded: &Response, has_failed: bool) -> bool {
     let (Response::Describe(group), Response::Describe(other)) = (live, loaded) else {
         return live == loaded;
     };
-    // Between two generations, and after one that was not written, the log has an earlier one.
+    // During a rebalance, and after a failed write, the log has an earlier generation.
     let is_ahead = has_failed || group.group_state.contains("Rebalance");
-    // Of a group that has only dropped its offsets compaction leaves nothing.
+    // Compaction removes a simple group whose offsets were all deleted.
     let is_vacant =
         group.group_state == "Empty" && group.protocol_type.is_empty() && other.group_state == "Dead";
     is_ahead || is_vacant || live == loaded
@@ -215,7 +215,7 @@ fn log_replay_restores_the_coordinator_state() {
                 }
             }
         }
-        // Whoever waits is answered when nobody comes any more.
+        // Every pending request gets a response once the timeouts pass.
         host.run("commit");
         host.wait(2_000_000);
         assert!(host.responded.iter().all(|is| *is), "seed {seed}: {}", host.shown());
@@ -223,7 +223,8 @@ fn log_replay_restores_the_coordinator_state() {
     assert!(stable_groups_count > 100, "scripts get somewhere: {stable_groups_count}");
 }
 
-/// A log may say what somebody is to own who is no member. That ends as a session does, and counts for nobody.
+/// A log may hold a target assignment without a member. It expires like a session and does not count as a
+/// member.
 #[test]
 fn orphaned_member_record_does_not_downgrade_the_group() {
     let left = ConsumerGroupTargetAssignmentMemberKey { group_id: "g".into(), member_id: "Left".into() };

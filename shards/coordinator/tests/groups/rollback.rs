@@ -1,4 +1,4 @@
-//! Writes that are taken back.
+//! The rollback of failed writes.
 
 use expect_test::expect;
 
@@ -140,7 +140,7 @@ fn rolled_back_delete_groups_restores_the_group() {
     );
 }
 
-/// `b` is taken back while the target with it is computed; `c` comes in the epoch that `b` would have begun.
+/// The join of `b` is rolled back while its target is computed. The join of `c` then reuses that epoch.
 #[test]
 fn target_assignment_of_a_rolled_back_epoch_is_dropped() {
     let mut host = Host::new(1);
@@ -182,7 +182,8 @@ fn member_can_rejoin_after_a_rolled_back_upgrade() {
     assert!(shown.contains("a: Join (generation_id=1"), "{shown}");
 }
 
-/// Or its last member of KIP-848 could never go, where no batch can hold the classic group.
+/// Otherwise the last KIP-848 member could never leave if the classic group's record is too large for a
+/// batch.
 #[test]
 fn failed_downgrade_keeps_the_consumer_group() {
     let mut host = Host::new(1);
@@ -200,7 +201,7 @@ fn failed_downgrade_keeps_the_consumer_group() {
     assert!(shown.ends_with("a: ConsumerHeartbeat (member_id=a member_epoch=-1)\n"), "{shown}");
 }
 
-/// What an expression matches may find no room in a record.
+/// The topics that an expression matches may not fit in a record.
 #[test]
 fn regex_resolution_backs_off_after_a_rejected_write() {
     check(

@@ -1,17 +1,23 @@
-//! A host of one coordinator, driven by a script of one command a line; what comes out stands below each command.
+//! A test host for one coordinator, driven by a script with one command per line. The outputs are printed
+//! below each command.
 //!
-//! `NAME VERB GROUP key=value ...`: a client of that name asks. It remembers the member id and the generation that it was last told, as clients do;
-//! `id=`, `gen=` say otherwise, `v=` is the version, `as=` an instance id, `reason=` that of KIP-800.
-//! - `join`: `speaks=range+sticky`, `type=`, `topics=a+b` with `owns=t:0+1`, or `says=text`, `session=`, `rebalance=` in milliseconds
-//! - `sync`: `NAME=assignment ...`, where `t:0+1` is one of consumers
+//! `NAME VERB GROUP key=value ...` sends a request from client NAME, with the member id and generation of its
+//! last response. `id=` and `gen=` override them, `v=` is the version, `as=` an instance id, and `reason=`
+//! the KIP-800 reason.
+//! - `join`: `speaks=range+sticky`, `type=`, `topics=a+b` with `owns=t:0+1`, or `says=text`, `session=`,
+//!   `rebalance=` in milliseconds
+//! - `sync`: `NAME=assignment ...`, where `t:0+1` is a consumer protocol assignment
 //! - `heartbeat`, `leave` (`NAME ...` for others too)
-//! - `commit`: `topic:partition=offset ...`, `metadata=`, `retention=`; `fetch` (`stable=yes`), `drop`: `topic:partition ...`
+//! - `commit`: `topic:partition=offset ...`, `metadata=`, `retention=`; `fetch` (`stable=yes`), `drop`:
+//!   `topic:partition ...`
 //! - `send` commits in a transaction: `producer=`, `topic:partition=offset ...`
 //! - `describe`, `delete`, `list`
 //! - of KIP-848: `beat` and `show`, see `consumer.rs`
 //!
-//! Of the host: `end PRODUCER commit` or `abort` brings the end of a transaction; `wait MS`; `hold` keeps writes from being committed, `commit` ends that, `fail` takes them back; `restart` begins
-//! anew from what was committed; `slow` keeps what is to be computed from being so, `compute` ends that, `compute newest` finishes the newest job alone; `forget TOPIC` deletes a topic; `topic NAME COUNT` makes one, or gives it more partitions.
+//! Host commands: `end PRODUCER commit` or `abort` writes a marker; `wait MS`; `hold` leaves writes
+//! uncommitted until `commit`, or until `fail` rolls them back; `restart` reloads the committed log; `slow`
+//! delays jobs until `compute`, and `compute newest` finishes only the newest job; `forget TOPIC` deletes a
+//! topic; `topic NAME COUNT` creates a topic or adds partitions.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +49,7 @@ use protocol::{ErrorCode, Mono, Now, ProducerEpoch, ProducerId, Rng, Timestamp, 
 
 use crate::short::short;
 
-/// Runs a script and compares all that comes out.
+/// Runs a script and compares its output.
 pub fn check(script: &str, expected: &Expect) {
     let mut host = Host::new(1);
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -52,7 +58,7 @@ pub fn check(script: &str, expected: &Expect) {
     expected.assert_eq(&host.shown());
 }
 
-/// What a leader writes for a consumer.
+/// Encodes a consumer protocol assignment.
 fn assignment_of(topic: &str, partitions: &str) -> Vec<u8> {
     let assigned = consumer_protocol_assignment::TopicPartition {
         topic: topic.to_owned().into(),
@@ -64,7 +70,7 @@ fn assignment_of(topic: &str, partitions: &str) -> Vec<u8> {
     bytes
 }
 
-/// What stands in the log.
+/// An entry of a partition's log.
 #[derive(Clone, Debug)]
 pub enum Entry {
     Record(Record),
@@ -73,7 +79,6 @@ pub enum Entry {
 }
 
 impl Entry {
-    /// What a write becomes.
     pub fn of(write: Write) -> Vec<Self> {
         match write.kind {
             Kind::Plain => write.records.into_iter().map(Self::Record).collect(),
@@ -100,7 +105,6 @@ impl Entry {
     }
 }
 
-/// See the module's comment.
 pub struct Host {
     pub groups: Groups,
     pub now: Now,
@@ -111,23 +115,24 @@ pub struct Host {
     /// The requests to the share coordinator that are in flight.
     pub share_requests: Vec<(u64, coordinator::share_state::Request)>,
     pub topics: AllTopics,
-    /// All that was committed.
+    /// The committed records.
     pub log: Vec<Entry>,
     uncommitted: Vec<Write>,
     is_held: bool,
-    /// What is to be computed, while that is kept back.
+    /// The jobs delayed by `slow`.
     slow: Option<Vec<Work>>,
-    /// Who asked what, by number.
+    /// The client and group of each request, by request id.
     requesters: Vec<(String, String)>,
     pub responded: Vec<bool>,
-    /// What clients remember of their groups.
+    /// The member id and generation, by client and group.
     members: BTreeMap<(String, String), (String, i32)>,
     text: String,
     /// The log messages, with their fields.
     pub logged: Vec<String>,
 }
 
-/// Topics with ids that follow from their names. Those that no script has made exist too, with four partitions.
+/// Topics with ids that follow from their names. Those that no script has made exist too, with four
+/// partitions.
 #[derive(Default)]
 pub struct AllTopics {
     made: BTreeMap<String, i32>,
@@ -187,7 +192,7 @@ pub fn group_settings() -> GroupSettings {
 }
 
 impl Host {
-    /// A coordinator with nothing in it, at ten seconds past the beginning of time.
+    /// An empty coordinator, with the clock at ten seconds.
     pub fn new(seed: u64) -> Self {
         let settings = Settings {
             session_timeout_ms_min: 6_000,
@@ -228,12 +233,12 @@ impl Host {
         host
     }
 
-    /// All that has come out, with random parts of member ids by number.
+    /// The output so far, with the UUIDs in member ids replaced by numbers.
     pub fn shown(&self) -> String {
         Self::numbered(self.text.clone())
     }
 
-    /// Runs commands, one a line. Returns what they bring out.
+    /// Runs one command per line and returns their output.
     pub fn run_all(&mut self, script: &str) -> String {
         let from = self.text.len();
         script.lines().for_each(|line| self.run(line.trim()));
@@ -264,7 +269,7 @@ impl Host {
         text
     }
 
-    /// Lets the coordinator act, and does what it wants.
+    /// Runs an event on the coordinator and applies its outputs.
     pub fn act(&mut self, event: impl FnOnce(&mut Groups, &World<'_>, &mut Vec<Output>)) {
         let mut works = self.handle(event);
         if let Some(slow) = &mut self.slow {
@@ -276,7 +281,7 @@ impl Host {
         }
     }
 
-    /// Lets it act, and gives back what it wants to be computed.
+    /// Runs an event on the coordinator and returns the jobs that it starts.
     fn handle(&mut self, event: impl FnOnce(&mut Groups, &World<'_>, &mut Vec<Output>)) -> Vec<Work> {
         let mut works = Vec::new();
         let mut out = Vec::new();
@@ -329,7 +334,7 @@ impl Host {
 
     fn on_response(&mut self, request_id: u64, response: &Response) {
         let request_id = usize::try_from(request_id).expect("it is an index");
-        assert!(!std::mem::replace(&mut self.responded[request_id], true), "a request is answered once");
+        assert!(!std::mem::replace(&mut self.responded[request_id], true), "a request gets one response");
         let (name, group) = self.requesters[request_id].clone();
         self.responses.push(response.clone());
         if let Response::Join(join) = response
@@ -346,7 +351,7 @@ impl Host {
         self.text += &format!("  {name}: {}\n", short(response));
     }
 
-    /// Asks, for a client of that name.
+    /// Sends a request from the named client.
     pub fn send_request(&mut self, name: &str, version: i16, request: Request) {
         let request_id = messages::RequestId(self.requesters.len() as u64);
         self.requesters.push((name.to_owned(), request.group().unwrap_or_default().to_owned()));
@@ -356,7 +361,7 @@ impl Host {
         self.act(|groups, world, out| groups.request(world, request_id, &client, request, out));
     }
 
-    /// Runs a command, and returns the last line that it brings out.
+    /// Runs a command and returns the last line of its output.
     pub fn last_line(&mut self, command: &str) -> String {
         self.run_all(command).lines().last().unwrap_or_default().trim().to_owned()
     }
@@ -386,7 +391,7 @@ impl Host {
         self.restart();
     }
 
-    /// Lets time pass.
+    /// Advances the clock and fires the timers.
     pub fn wait(&mut self, ms: u64) {
         let end = Mono(self.now.mono.0 + ms * 1_000_000);
         loop {
@@ -464,9 +469,9 @@ impl Host {
         }
     }
 
-    /// Begins anew from what was committed.
+    /// Reloads the coordinator from the committed records.
     fn restart(&mut self) {
-        // Another seed each time, or it would give ids out again.
+        // A new seed for each restart avoids repeating member ids.
         self.groups = Groups::new(Rng::new(2 + self.requesters.len() as u64));
         for entry in self.log.clone() {
             entry.replay(&mut self.groups);

@@ -1,4 +1,5 @@
-//! Share groups: membership, the initialization of state, and administration, with the share coordinator played by the test.
+//! Share groups: membership, the initialization of state, and administration, with the share coordinator
+//! played by the test.
 
 use coordinator::share_state::{self, Operation, PartitionState};
 use coordinator::{Request, Response};

@@ -1,8 +1,7 @@
-//! What `Debug` shows, made short: names of errors, bytes as text, and nothing of fields that say nothing.
+//! Shortens `Debug` output: error codes become names, bytes become text, and empty fields are omitted.
 
 use protocol::ErrorCode;
 
-/// See the module's comment.
 pub fn short(value: &impl std::fmt::Debug) -> String {
     let text = format!("{value:?}");
     let mut out = String::new();
@@ -11,7 +10,7 @@ pub fn short(value: &impl std::fmt::Debug) -> String {
     out
 }
 
-/// Fields that hold bytes, so that a list of numbers is none.
+/// The fields whose lists of numbers are bytes.
 const BYTES: [&str; 6] =
     ["metadata", "assignment", "subscription", "member_metadata", "member_assignment", "user_data"];
 
@@ -47,7 +46,7 @@ impl<'a> Reader<'a> {
             return fields.fields(out);
         }
         if let Some(mut items) = rest.skip("(") {
-            // Wrappers say nothing; variants and records do.
+            // Wrapper names are omitted; variant and record names are kept.
             if !["Some", "RequestId", "WriteId"].contains(&name) {
                 out.push_str(name);
                 out.push(' ');

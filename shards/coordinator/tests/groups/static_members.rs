@@ -1,4 +1,4 @@
-//! Members of classic groups that say who they are (KIP-345).
+//! Static members of classic groups (KIP-345).
 
 use expect_test::expect;
 

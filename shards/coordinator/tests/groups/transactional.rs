@@ -45,7 +45,8 @@ fn txn_offset_commit_takes_effect_on_commit() {
     );
 }
 
-/// The group's checks are those of a commit, but who names no member may commit to any group, and a rebalance does not matter.
+/// Validation is as for OffsetCommit, except that a request without a member id may commit to any group, and
+/// a rebalance does not matter.
 #[test]
 fn txn_offset_commit_rejects_unknown_members_and_old_generations() {
     check(

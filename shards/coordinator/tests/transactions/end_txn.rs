@@ -4,7 +4,7 @@ use expect_test::expect;
 
 use crate::script::check;
 
-/// KIP-890: the answer brings the next epoch, and an end that comes twice is recognised.
+/// KIP-890: the response carries the next epoch, and a retry is recognized.
 #[test]
 fn end_txn_bumps_the_producer_epoch() {
     check(
@@ -133,7 +133,7 @@ fn end_txn_can_only_abort_an_empty_transaction() {
     );
 }
 
-/// The answer waits for the markers, so that the next transaction can begin at once; but not for long.
+/// The response waits briefly for the markers, so that the next transaction can start at once.
 #[test]
 fn end_txn_responds_after_its_markers_or_a_timeout() {
     check(
@@ -227,7 +227,7 @@ fn partitions_of_older_clients_are_verified() {
     );
 }
 
-/// Whoever knows the producer can end its transaction, as Flink does after a start.
+/// Any client with the producer id and epoch can end the transaction, as Flink does after a restart.
 #[test]
 fn end_txn_is_accepted_from_another_client() {
     check(
@@ -279,8 +279,9 @@ fn topic_added_without_partitions_does_not_block_end_txn() {
     );
 }
 
-/// kafka-clients retries an abort with the same epoch, and takes PRODUCER_FENCED and INVALID_TXN_STATE as fatal. It also aborts
-/// transactions that have added no partition, possibly while the previous one is still being completed.
+/// kafka-clients retries an abort with the same epoch, and takes PRODUCER_FENCED and INVALID_TXN_STATE as
+/// fatal. It also aborts transactions that have added no partition, possibly while the previous one is still
+/// being completed.
 #[test]
 fn a_retried_abort_succeeds_after_lost_responses_rollbacks_reloads_and_timeouts() {
     let previous_ends = [

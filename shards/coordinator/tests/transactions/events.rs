@@ -1,4 +1,4 @@
-//! What the transaction coordinator logs.
+//! The log messages of the transaction coordinator.
 
 use expect_test::{Expect, expect};
 

@@ -1,4 +1,4 @@
-//! Transactional ids as their host sees them: scripts of requests, writes, markers and time, and all that comes out.
+//! Tests the transaction coordinator's outputs for scripts of requests, writes, markers and elapsed time.
 
 mod end_txn;
 mod events;

@@ -80,7 +80,7 @@ fn list_transactions_applies_its_filters() {
     );
 }
 
-/// What a partition has open of which it may have lost the end.
+/// A partition may have lost the marker of a transaction that is open in its log.
 #[test]
 fn resolve_reports_the_outcome_of_an_in_doubt_transaction() {
     check(

@@ -1,4 +1,4 @@
-//! InitProducerId: who has a transactional id.
+//! InitProducerId: fencing, epoch bumps and producer id rotation.
 
 use coordinator::transactions::state::{State, Transaction};
 use expect_test::{Expect, expect};
@@ -48,7 +48,7 @@ fn init_producer_id_fences_the_previous_producer() {
     );
 }
 
-/// Before version 4 of InitProducerId, and version 2 of the others, there is another code for it.
+/// PRODUCER_FENCED needs InitProducerId v4, or v2 of the other APIs.
 #[test]
 fn fenced_old_clients_get_invalid_producer_epoch() {
     check(
@@ -124,7 +124,7 @@ fn invalid_init_producer_id_is_rejected() {
     );
 }
 
-/// KIP-360: a producer that says who it was goes on, and hears the same again if the first answer was lost.
+/// KIP-360: a producer that sends its id and epoch gets the next epoch, and a retry gets the same one.
 #[test]
 fn retried_init_producer_id_bumps_the_epoch_once() {
     check(
@@ -152,7 +152,7 @@ fn retried_init_producer_id_bumps_the_epoch_once() {
     );
 }
 
-/// Runs a script on a coordinator that has read of the id `x` that producer 7 has come to this epoch.
+/// Runs a script on a coordinator where the transactional id `x` has producer 7 at this epoch.
 fn check_with(epoch: i16, version: i16, script: &str, expected: &Expect) {
     let mut held = Transaction::new(ProducerId(7));
     held.state = State::CompleteCommit;
@@ -166,7 +166,7 @@ fn check_with(epoch: i16, version: i16, script: &str, expected: &Expect) {
     expected.assert_eq(&host.text);
 }
 
-/// The last epoch of an id is for fencing: who has the one before goes on under the next id, and hears so again if the answer was lost.
+/// The last epoch is reserved for fencing, so the producer gets a new id instead. A retry gets the same id.
 #[test]
 fn end_txn_rotates_an_exhausted_producer_id() {
     check_with(
@@ -216,7 +216,7 @@ fn end_txn_rotates_an_exhausted_producer_id() {
     );
 }
 
-/// As with Kafka, nobody is told twice of the last epoch.
+/// As in Kafka, a retry does not return the last epoch again.
 #[test]
 fn init_producer_id_rotates_an_exhausted_producer_id() {
     check_with(
@@ -292,7 +292,7 @@ fn fencing_takes_the_last_epoch() {
     );
 }
 
-/// Markers take longer than whoever has ended the transaction waits: he goes on under an id that nobody has yet.
+/// EndTxn responds before the markers are written, so the producer uses an id that is not active yet.
 #[test]
 fn rotated_producer_id_must_retry_until_markers_are_written() {
     check_with(

@@ -5,7 +5,7 @@ use coordinator::transactions::state::Transaction;
 use coordinator::transactions::{Record, Transactions};
 use protocol::{ProducerId, Timestamp};
 
-/// The older format knows one producer id, and not what the client can do.
+/// The older format has only one producer id and no client transaction version.
 #[test]
 fn record_format_follows_transaction_version() {
     let new =

@@ -1,4 +1,4 @@
-//! Writes that are taken back, and starts in the middle of an end.
+//! The rollback of failed writes, and restarts while a transaction is being completed.
 
 use expect_test::expect;
 

@@ -1,14 +1,16 @@
-//! A host of one coordinator, driven by a script of one command a line; what comes out stands below each command.
+//! A test host for one coordinator, driven by a script with one command per line. The outputs are printed
+//! below each command.
 //!
-//! `NAME VERB ID key=value ...`: a client of that name asks. It remembers the producer id and epoch that it was last told, as clients do;
-//! `producer=`, `epoch=` say otherwise, `v=` is the version.
-//! - `init`: `timeout=`, `2pc`, `keep`; it says who it was if `again` stands there
+//! `NAME VERB ID key=value ...` sends a request from client NAME, with the producer id and epoch of its last
+//! response. `producer=` and `epoch=` override them, and `v=` is the version.
+//! - `init`: `timeout=`, `2pc`, `keep`; `again` sends the current producer id and epoch
 //! - `add`, `verify`: `topic:partition ...`, of a topic also several partitions (`1+2`) or none
 //! - `commit`, `abort`
 //! - `describe`; `list` (of all ids): `states=a+b`, `producers=1+2`, `age=`
 //!
-//! Of the host: `wait MS`; `hold` keeps writes from being committed, `let` ends that, `fail` takes them back; `lag` keeps markers from being
-//! written, `mark` ends that; `restart` begins anew from what was committed; `version N` finalises `transaction.version`.
+//! Host commands: `wait MS`; `hold` leaves writes uncommitted until `let`, or until `fail` rolls them back;
+//! `lag` delays markers until `mark`; `restart` reloads the committed log; `version N` finalizes
+//! `transaction.version`.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -25,7 +27,7 @@ use protocol::{ErrorCode, Mono, Now, ProducerEpoch, ProducerId, Timestamp};
 
 use crate::short::short;
 
-/// Runs a script and compares all that comes out.
+/// Runs a script and compares its output.
 pub fn check(script: &str, expected: &Expect) {
     let mut host = Host::new();
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -34,29 +36,28 @@ pub fn check(script: &str, expected: &Expect) {
     expected.assert_eq(&host.text);
 }
 
-/// See the module's comment.
 pub struct Host {
     pub transactions: Transactions,
     pub now: Now,
     pub settings: Settings,
-    /// All that was committed.
+    /// The committed records.
     pub log: Vec<Record>,
     uncommitted: Vec<Write<Record>>,
     is_held: bool,
-    /// Markers that may be written; none of them is while there is a lag.
+    /// The markers to write once `has_lag` is false.
     pending_markers: Vec<PendingMarker>,
     has_lag: bool,
     next_producer: i64,
-    /// Who asked, by number.
+    /// The client of each request, by request id.
     requesters: Vec<String>,
-    /// The producer id and epoch that a client was told.
+    /// The producer id and epoch that each client last received.
     producers: BTreeMap<String, (i64, i16)>,
     pub text: String,
     /// The log events, one a line.
     pub logged: String,
 }
 
-/// A record: what is held, by whom, of which partitions.
+/// Formats a record's state, producer and partitions.
 fn shown(record: &Record) -> String {
     let Record::Transaction(key, value, _) = record;
     let id = &key.transactional_id;
@@ -75,7 +76,7 @@ fn shown(record: &Record) -> String {
     text
 }
 
-/// What a cluster of 4.4 begins with, with shorter times.
+/// The defaults of Kafka 4.4, with shorter intervals.
 pub fn settings() -> Settings {
     Settings {
         timeout_ms_max: 900_000,
@@ -88,7 +89,7 @@ pub fn settings() -> Settings {
 }
 
 impl Host {
-    /// A coordinator with nothing in it, at ten seconds past the beginning of time.
+    /// An empty coordinator, with the clock at ten seconds.
     pub fn new() -> Self {
         let mut host = Self {
             transactions: Transactions::new(),
@@ -109,7 +110,7 @@ impl Host {
         host
     }
 
-    /// Lets the coordinator act, and does what it wants.
+    /// Runs an event on the coordinator and applies its outputs.
     pub fn act(&mut self, event: impl FnOnce(&mut Transactions, &World<'_>, &mut Vec<Output>)) {
         let fresh_producer_id = Cell::new(Some(ProducerId(self.next_producer)));
         let world = World {
@@ -207,7 +208,7 @@ impl Host {
         self.act(|transactions, world, out| transactions.request(world, request_id, &client, request, out));
     }
 
-    /// Lets time pass.
+    /// Advances the clock and fires the timers.
     fn wait(&mut self, ms: u64) {
         let end = Mono(self.now.mono.0 + ms * 1_000_000);
         loop {
@@ -222,7 +223,7 @@ impl Host {
         }
     }
 
-    /// Begins anew from what was committed.
+    /// Reloads the coordinator from the committed records.
     fn restart(&mut self) {
         self.transactions = Transactions::new();
         for record in self.log.clone() {

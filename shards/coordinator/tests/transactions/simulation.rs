@@ -1,8 +1,8 @@
-//! Producers that behave as clients do, with answers that get lost, requests that come twice, others that take their place, writes that fail,
-//! markers that come late and in any order, and coordinators that begin anew.
+//! Simulates producers with lost responses, duplicate requests, fencing, failed writes, delayed and reordered
+//! markers, and coordinator restarts.
 //!
-//! Every transaction ends in the same way on all of its partitions, and as its producer was told. What was read from the log is what the
-//! coordinator knows.
+//! Every transaction has the same outcome on all its partitions, and its producer sees that outcome. A replay
+//! of the log matches the coordinator.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,12 +21,11 @@ use crate::script::settings;
 const IDS: [&str; 3] = ["x", "y", "z"];
 const PARTITIONS_COUNT: usize = 5;
 
-/// What a producer wants next.
 #[derive(Clone, Debug)]
 enum NextStep {
-    /// To be somebody.
+    /// Send InitProducerId.
     Begin,
-    /// To write in this transaction, which it numbers itself.
+    /// Write to the transaction with this test-assigned number.
     Write(usize),
     End(usize, bool),
 }
@@ -34,17 +33,17 @@ enum NextStep {
 #[derive(Debug)]
 struct Producer {
     id: &'static str,
-    /// Whether it knows KIP-890.
+    /// Whether the producer supports KIP-890.
     is_new: bool,
     identity: (i64, i16),
     next_step: NextStep,
-    /// Partitions that its transaction has.
+    /// The partitions added to the current transaction.
     added: BTreeSet<usize>,
-    /// Its request, while it waits for the answer.
+    /// The request in flight.
     requested: Option<RequestId>,
 }
 
-/// What stands in a partition's log.
+/// An entry of a partition's log.
 #[derive(Clone, Copy, Debug)]
 enum Entry {
     Data(ProducerId, usize),
@@ -64,19 +63,19 @@ struct Simulation {
     now: Now,
     log: Vec<Record>,
     uncommitted: Vec<Write<Record>>,
-    /// Answers and markers that wait, each for the write that came out last.
+    /// Responses and markers, each with the write that it waits for.
     parked: Vec<(u64, Output)>,
     written: u64,
-    /// Markers under way.
+    /// The markers in flight.
     pending_markers: Vec<PendingMarker>,
     partitions: Vec<Partition>,
     producers: Vec<Producer>,
     asked_count: u64,
     next_producer: i64,
     transactions_count: usize,
-    /// How producers were told that their transactions have ended.
+    /// The transaction outcomes reported to producers.
     reported: BTreeMap<usize, bool>,
-    /// Requests that may come again.
+    /// Requests that may be delivered again.
     late: Vec<Request>,
 }
 
@@ -101,7 +100,7 @@ impl Simulation {
             late: Vec::new(),
         };
         if seed.is_multiple_of(3) {
-            // Producer ids that are used up soon.
+            // Start with producer ids that are nearly exhausted.
             for (at, id) in IDS.iter().enumerate() {
                 let mut held = Transaction::new(ProducerId(at as i64));
                 held.producer_epoch = ProducerEpoch(32_760);
@@ -136,7 +135,7 @@ impl Simulation {
         }
     }
 
-    /// Some of what was written last is committed, and lets go what waits for it.
+    /// Commits `count` writes and releases the outputs that wait for them.
     fn commit(&mut self, count: usize) {
         let committed: Vec<Write<Record>> = self.uncommitted.drain(..count).collect();
         if let Some(last) = committed.last() {
@@ -155,7 +154,7 @@ impl Simulation {
         }
     }
 
-    /// What is not committed is lost, and whoever waits for it hears so.
+    /// Rolls back the uncommitted writes and rejects their requests.
     fn fail(&mut self) {
         self.commit(0);
         let Some(from) = self.uncommitted.first().map(|write| write.id) else { return };
@@ -170,7 +169,7 @@ impl Simulation {
         self.commit(0);
     }
 
-    /// Another coordinator begins, which knows only the log, or what compaction has left of it.
+    /// Loads a new coordinator from the log, optionally compacted.
     fn restart(&mut self, is_compacted: bool) {
         let kept = self.rng.below(self.uncommitted.len() as u64 + 1) as usize;
         self.log.extend(self.uncommitted.drain(..kept).flat_map(|write| write.records));
@@ -192,7 +191,7 @@ impl Simulation {
         let at = self.rng.below(self.pending_markers.len() as u64) as usize;
         let PendingMarker { number, partition, decision, .. } = self.pending_markers[at].clone();
         self.partitions[partition as usize].mark(decision);
-        // Where that is not heard, it is written again.
+        // If the acknowledgement is lost, the marker is written again.
         if !self.rng.one_in(5) {
             self.pending_markers.swap_remove(at);
             self.act(|transactions, world, out| transactions.on_marker_written(world, number, out));
@@ -207,7 +206,7 @@ impl Simulation {
         request_id
     }
 
-    /// A producer does what it wants to, if it does not wait for anything.
+    /// Sends the producer's next request, unless it has one in flight.
     fn advance(&mut self, at: usize) {
         let Producer { id, is_new, identity, ref next_step, requested: None, .. } = self.producers[at] else {
             return;
@@ -242,18 +241,18 @@ impl Simulation {
                 (if is_new { 5 } else { 4 }, Request::EndTransaction(request))
             }
         };
-        // What comes late can do harm to producers of the first version: that is why there is a second.
+        // Only KIP-890 producers are protected against delayed duplicates.
         if is_new && self.rng.one_in(4) {
             self.late.push(request.clone());
         }
         let request_id = self.send_request(version, request);
-        // Some do not wait.
+        // Some producers do not wait for the response.
         if !self.rng.one_in(10) {
             self.producers[at].requested = Some(request_id);
         }
     }
 
-    /// An answer reaches its producer, or a refusal by the host.
+    /// Delivers a response to its producer; `None` is an error from the host.
     fn on_response(&mut self, request_id: RequestId, response: Option<&Response>) {
         let Some(at) = self.producers.iter().position(|producer| producer.requested == Some(request_id))
         else {
@@ -268,7 +267,7 @@ impl Simulation {
                 added.topic_results[0].results_by_partition[0].partition_error_code
             }
             Response::EndTransaction(end) => end.error_code,
-            response => panic!("nobody asked for {response:?}"),
+            response => panic!("unexpected response: {response:?}"),
         };
         match ErrorCode::try_from(code).expect("a code that Kafka has") {
             ErrorCode::None => {}
@@ -322,7 +321,7 @@ impl Simulation {
         self.act(|transactions, world, out| transactions.tick(world, out));
     }
 
-    /// One thing happens.
+    /// Runs one random event.
     fn turn(&mut self) {
         match self.rng.below(24) {
             0 if self.producers.len() < 4 => {
@@ -370,7 +369,7 @@ impl Simulation {
         }
     }
 
-    /// Nobody begins anything, and all that is under way comes to its end.
+    /// Stops the producers and lets all open transactions end.
     fn settle(&mut self) {
         self.producers.clear();
         for _ in 0..8 {
@@ -425,7 +424,7 @@ impl Simulation {
                     }
                 }
             }
-            assert!(open.is_empty(), "seed {seed}: nobody ends {open:?}");
+            assert!(open.is_empty(), "seed {seed}: hanging transactions: {open:?}");
         }
         outcomes
     }
@@ -450,7 +449,7 @@ impl Partition {
     }
 }
 
-/// What is held, but for what is in no record: which partitions are marked already, and the epoch before the last.
+/// The durable state of an id, without marker progress and the previous epoch.
 fn seen(transactions: &Transactions, id: &str) -> Option<Transaction> {
     let mut held = transactions.get(id)?.clone();
     held.last_producer_epoch = ProducerEpoch::NONE;
@@ -464,14 +463,14 @@ fn load(log: &[Record]) -> Transactions {
     let mut transactions = Transactions::new();
     for record in log {
         let (mut key, mut value) = (Vec::new(), Vec::new());
-        let has_value = record.encode_to(&mut key, &mut value).expect("what was written can be");
+        let has_value = record.encode_to(&mut key, &mut value).expect("the record is encodable");
         let read = Record::decode(&key, has_value.then_some(&value)).expect("it can be read");
         transactions.replay(read.expect("it is about a transaction"));
     }
     transactions
 }
 
-/// What compaction leaves of a log at worst: the last record of each key.
+/// Compacts a log fully, keeping the last record of each key.
 fn compacted(log: &[Record]) -> Vec<Record> {
     let last: BTreeMap<&str, &Record> = log.iter().map(|record| (record.subject(), record)).collect();
     last.into_values().filter(|record| !matches!(record, Record::Transaction(_, None, _))).cloned().collect()

@@ -1,4 +1,4 @@
-//! What time brings.
+//! Transaction timeouts and the expiration of transactional ids.
 
 use expect_test::expect;
 
@@ -70,7 +70,7 @@ fn timeout_fences_a_producer_before_transaction_version_2() {
     );
 }
 
-/// KIP-939. As with Kafka 4.4 nothing is kept from a new producer.
+/// KIP-939. As in Kafka 4.4, a new producer cannot keep the prepared transaction.
 #[test]
 fn two_phase_commit_transaction_never_times_out() {
     let mut host = crate::script::Host::new();

@@ -1,15 +1,17 @@
-//! Transactions that a partition finds open in its log when it is opened, and of which nobody may know any more.
+//! Resolves in-doubt transactions: those that are open in a partition's log when the log is opened.
 //!
-//! What was not synced is lost with the power, in any log and in no order: from a partition the end of a transaction whose coordinator has put down that all
-//! are marked, from the coordinator that the partition belongs to a transaction at all. Kafka has left such partitions behind after a kill too. Nobody would
-//! ever end the transaction there, and committed readers would see nothing behind it.
+//! A power loss drops unsynced data from each log independently. A partition can lose the marker of a
+//! completed transaction, and a coordinator can lose the record that added a partition. Kafka has also left
+//! such partitions after a kill. The transaction would hang and block `read_committed` consumers.
 //!
-//! So this broker's coordinators are asked what they know (`coordinator/src/transactions/resolve.rs`). What will get its marker goes on; the rest is ended here, as its
-//! coordinator has it, or aborted. Until then its producer writes nothing to the partition: what it wrote would be part of the old transaction.
+//! The leader therefore queries this broker's coordinators (`coordinator/src/transactions/resolve.rs`). A
+//! transaction that will still get its marker continues. Any other is ended here with the coordinator's
+//! outcome, or aborted. Until then the producer cannot write to the partition, since its records would join
+//! the old transaction.
 //!
 //! Invariants:
-//! - a transaction is aborted for want of a coordinator only if every one of them is here, and does not know it;
-//! - a marker leaves only while the transaction is in doubt, so that it never ends the next one.
+//! - an unknown transaction is aborted only if all coordinators are on this broker and none knows it;
+//! - a marker is sent only while its transaction is in doubt, so it never ends the producer's next one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,45 +29,46 @@ use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::turn::Turn;
 
-/// Below `min.insync.replicas` a coordinator may not be read for long, and the producers that wait are mostly those of others.
+/// The timeout of a partial round. Below `min.insync.replicas` a coordinator may take long to load, and most
+/// blocked producers belong to other coordinators.
 const PARTIAL_MS: i64 = 10_000;
-/// How many markers are sent before others have their turn.
+/// The markers sent in one turn.
 const SLICE_COUNT: usize = 200;
 
 /// A transaction of a partition of this core, and the marker that would abort it.
 type Doubt = (PartitionKey, PendingMarker);
 
-/// Questions to all coordinators about some transactions. The token that names it is that of the questions; a row is a partition of `__transaction_state`.
+/// One Resolve request to each local coordinator. The requests share the round's token, and `row` is the
+/// partition of `__transaction_state`.
 struct Round {
-    /// Without those whose fate is known.
+    /// An entry becomes `None` once it is resolved.
     doubts: Vec<Option<Doubt>>,
     open: Arc<[OpenTransaction]>,
-    /// Coordinators that have not answered.
+    /// The coordinators that have not responded.
     waiting: BTreeSet<u32>,
-    /// Those of them that are to be asked again.
+    /// The coordinators in `waiting` whose request must be sent or retried.
     retry: BTreeSet<u32>,
     /// Another broker has some of the coordinators.
     is_partial: bool,
-    /// Until when such a round waits for a coordinator that is being read.
+    /// When a partial round stops waiting for a loading coordinator.
     deadline: Mono,
 }
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct InDoubt {
     rounds: BTreeMap<Token, Round>,
-    /// To be ended, each under the token that its marker is sent with; those whose marker is to be sent with a time.
+    /// The markers to write, by request token, with the time of the next attempt unless one is in flight.
     ending: BTreeMap<Token, (Doubt, Option<Mono>)>,
 }
 
 impl Coordinators {
-    /// The coordinators are new, and know of nothing that is open.
+    /// Puts all open transactions in doubt: a newly created `__transaction_state` knows none of them.
     pub(in crate::coordinators) fn doubt_all(&mut self, turn: &mut Turn<'_>) {
         self.in_doubt.rounds.clear();
         turn.partitions.doubt_all();
     }
 
-    /// Partitions begin to lead with transactions in doubt.
+    /// Starts a round for new leader partitions that have in-doubt transactions.
     pub fn resolve(&mut self, turn: &mut Turn<'_>, partitions: Vec<PartitionKey>) {
         let (mut doubts, mut open) = (Vec::new(), Vec::new());
         for key in partitions {
@@ -79,7 +82,7 @@ impl Coordinators {
         let is_here = |partition: &u32| !is_elsewhere(turn.node, *partition);
         let waiting: BTreeSet<u32> = (0..count as u32).filter(is_here).collect();
         if waiting.is_empty() {
-            // Whoever has begun them does without the coordinators of this broker.
+            // These transactions have no coordinator on this broker.
             doubts.iter().for_each(|(key, pending)| turn.partitions.trust(*key, pending.marker.producer_id));
             return;
         }
@@ -98,7 +101,7 @@ impl Coordinators {
         self.advance_in_doubt(turn);
     }
 
-    /// Asks whoever is to be asked, and sends the markers that are due.
+    /// Sends the Resolve requests and markers that are due.
     pub(in crate::coordinators) fn advance_in_doubt(&mut self, turn: &mut Turn<'_>) {
         if let Some(topic) = turn.node.topic_named(TRANSACTION_TOPIC).map(|topic| topic.id) {
             for (token, round) in &mut self.in_doubt.rounds {
@@ -145,7 +148,8 @@ impl Coordinators {
         }
     }
 
-    /// A coordinator says what it knows of the transactions of a round. What is known is decided at once: another coordinator may never come.
+    /// Handles one coordinator's response. Known outcomes apply at once, since another coordinator may never
+    /// load.
     fn on_resolved(
         &mut self,
         turn: &mut Turn<'_>,
@@ -206,7 +210,7 @@ impl Coordinators {
         self.in_doubt.ending.insert(token, (doubt, None));
     }
 
-    /// A partition says what became of a marker.
+    /// Handles a partition's response to a marker.
     fn on_in_doubt_marker(&mut self, turn: &mut Turn<'_>, token: Token, code: ErrorCode) {
         let Some(((key, pending), retry)) = self.in_doubt.ending.get_mut(&token) else { return };
         if !is_over(code) {

@@ -1,8 +1,9 @@
 //! Transaction markers on their way to a partition.
 //!
-//! A [`PendingMarker`] comes from a transaction coordinator (`queue`), or ends a transaction that its coordinator has lost
-//! (`in_doubt`). The partition's owner writes it. In `__consumer_offsets` the group coordinator does, since the marker decides
-//! whether offsets take effect. For a partition that another broker leads, `remote` batches it into a WriteTxnMarkers.
+//! A [`PendingMarker`] comes from a transaction coordinator (`queue`), or ends a transaction that its
+//! coordinator has lost (`in_doubt`). The partition's owner writes it. In `__consumer_offsets` the group
+//! coordinator does, since the marker decides whether offsets take effect. For a partition that another
+//! broker leads, `remote` batches it into a WriteTxnMarkers.
 
 pub(super) mod in_doubt;
 pub(super) mod queue;
@@ -31,7 +32,7 @@ pub struct PendingMarker {
 }
 
 impl PendingMarker {
-    /// For a coordinator whose partition leads in `epoch`.
+    /// `epoch` is the leader epoch of the coordinator's partition.
     pub(super) fn new(pending: coordinator::messages::PendingMarker, epoch: LeaderEpoch) -> Self {
         Self {
             topic: pending.topic.into(),
@@ -40,7 +41,7 @@ impl PendingMarker {
         }
     }
 
-    /// Sends it to its partition on this broker.
+    /// Sends the marker to a partition on this broker.
     fn send_local(&self, node: &mut Node, requester: Requester, key: PartitionKey) {
         if &*self.topic == TOPIC {
             return send_request(node, requester, key, Client::default(), Request::WriteMarker(self.marker));
@@ -60,8 +61,9 @@ pub fn result(response: &ShardResponse) -> Option<ErrorCode> {
     }
 }
 
-/// Whether the transaction is over in a partition: the marker is written, or a newer epoch of the producer has written there. In the
-/// second case Kafka sends no more markers, which leaves the transaction open in its other partitions.
+/// Whether the transaction is over in a partition: the marker is written, or a newer epoch of the producer
+/// has written there. In the second case Kafka sends no more markers, which leaves the transaction open in
+/// its other partitions.
 fn is_over(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::None | ErrorCode::InvalidProducerEpoch)
 }

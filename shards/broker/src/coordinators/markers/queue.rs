@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - a marker is pending until it is committed in its partition, or until the metadata has no such partition;
-//! - each attempt carries the newest leader epoch of the coordinator, so none older than that in which the decision was written.
+//! - each attempt carries the newest leader epoch of the coordinator, so none older than that in which the
+//!   decision was written.
 
 use std::collections::VecDeque;
 
@@ -18,7 +19,7 @@ const IN_FLIGHT_COUNT_MAX: usize = 1_000;
 
 #[derive(Default)]
 pub struct MarkerQueue {
-    /// By the row of its request; each with the coordinator's number for it.
+    /// The markers and their coordinator-assigned numbers, by `Requester::row`.
     pending: Map<u32, (u64, PendingMarker)>,
     next_row: u32,
     /// To be sent as soon as the window allows.
@@ -38,7 +39,8 @@ impl MarkerQueue {
         self.ready.push_back(self.next_row);
     }
 
-    /// Sends what the window allows. Returns the number of a marker whose partition is gone; then there may be more to send.
+    /// Sends what the window allows. Returns the number of a marker whose partition is gone; then there may
+    /// be more to send.
     pub fn send(
         &mut self,
         node: &mut Node,

@@ -1,8 +1,10 @@
-//! The persister: this shard's client of the share coordinators, for share-partition leaders and the group coordinator.
+//! The persister: this shard's client of the share coordinators, for share-partition leaders and the group
+//! coordinator.
 //!
-//! A request to a coordinator on this broker goes over the mesh and is never encoded. Those to another broker, which may be
-//! Kafka, are batched: a wire request is about one group, and one per broker and API is in flight. Errors that a new leader, a
-//! finished load or newer metadata can cure are retried with back-off until a deadline.
+//! A request to a coordinator on this broker goes over the mesh and is never encoded. Those to another
+//! broker, which may be Kafka, are batched: a wire request is about one group, and one per broker and API is
+//! in flight. Errors that a new leader, a finished load or newer metadata can cure are retried with back-off
+//! until a deadline.
 //!
 //! Invariants:
 //! - every request gets exactly one response;
@@ -44,13 +46,14 @@ const BACKOFF_MS_MAX: i64 = 1_000;
 const RETRY_MS_MAX: i64 = 15_000;
 const WARNING_INTERVAL_MS: i64 = 10_000;
 
-/// Sends a request to the share coordinator of its key. One [`ShardResponse::ShareState`] comes for it. A write that ends with a
-/// retriable error may have been stored all the same.
+/// Sends a request to the share coordinator of its key. One [`ShardResponse::ShareState`] comes for it. A
+/// write that ends with a retriable error may have been stored all the same.
 pub fn send(node: &mut Node, requester: Requester, request: Request) {
     node.send(node.core, Mesh::ShareStateRequest { requester, request: Box::new(request) });
 }
 
-/// How many partitions a wire request of this group may name: over 100,000 with a short id, and 127 with the longest.
+/// How many partitions a wire request of this group may name: over 100,000 with a short id, and 127 with the
+/// longest.
 #[must_use]
 pub fn keys_count_max(group: &str) -> usize {
     KEYS_SIZE_MAX / (group.len() + KEY_SIZE)
@@ -151,7 +154,7 @@ impl Persister {
         self.pending.remove(&number);
     }
 
-    /// Another broker has responded, or has not.
+    /// Handles another broker's response, or the failure of the request.
     pub fn on_peer_response(
         &mut self,
         now: Mono,
@@ -162,7 +165,7 @@ impl Persister {
         let Some((route, mut numbers)) = self.in_flight.remove(&token) else { return };
         let responses = result.as_deref().ok().and_then(|body| route.1.decode(body));
         let Some(mut responses) = responses else {
-            // What is queued for an unreachable broker may have another coordinator by now.
+            // Requests queued for an unreachable broker may have another destination by now.
             numbers.extend(self.queues.remove(&route).into_iter().flatten());
             for number in numbers {
                 self.fail(now, node, number, ErrorCode::CoordinatorNotAvailable);

@@ -1,10 +1,12 @@
-//! `uniform`, where members want different topics.
+//! The `uniform` assignor for heterogeneous subscriptions.
 //!
-//! Members keep what they had, free partitions go to whoever has the least, and then, topic by topic, partitions move from those who have
-//! the most to those who have the least, until no move makes it more even. Topics with many partitions for each subscriber come first:
-//! the others can then even out what these have left. The order of all steps is Kafka's, so that the result is.
+//! Members keep their partitions, and unassigned ones go to the least loaded subscribers. Then, topic by
+//! topic, partitions move from the most to the least loaded until no move improves the balance. Topics with
+//! many partitions per subscriber come first, so that the others can even out the remainder. The steps follow
+//! Kafka's order, to give the same result.
 //!
-//! Cost: each topic is looked at up to [`ROUNDS_COUNT_MAX`] times, each time with a sort of its subscribers and of its partitions.
+//! Cost: each topic is visited up to [`ROUNDS_COUNT_MAX`] times, and each visit sorts its subscribers and
+//! partitions.
 
 use std::sync::Arc;
 
@@ -12,10 +14,9 @@ use protocol::Uuid;
 
 use super::{Owners, Partitions, Spec, kept, take};
 
-/// How often all topics are gone over at most.
+/// The maximum number of balancing rounds over all topics.
 const ROUNDS_COUNT_MAX: usize = 16;
 
-/// See the module's comment.
 pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     let (targets, owners) = kept(spec);
     let loads =
@@ -26,8 +27,9 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
         assignment.owners.keys().map(|id| Topic { id: *id, subscribers: Vec::new() }).collect();
     for (index, member) in spec.members.iter().enumerate() {
         for topic in &*member.topics {
-            let position =
-                topics.binary_search_by_key(topic, |topic| topic.id).expect("every wanted topic has owners");
+            let position = topics
+                .binary_search_by_key(topic, |topic| topic.id)
+                .expect("every subscribed topic has owners");
             topics[position].subscribers.push(index);
         }
     }
@@ -54,11 +56,11 @@ fn as_java_orders(id: Uuid) -> (i64, i64) {
 
 struct Topic {
     id: Uuid,
-    /// Who wants it, as indices of members, ascending.
+    /// Member indexes, ascending.
     subscribers: Vec<usize>,
 }
 
-/// The three say the same in three ways.
+/// Three consistent views of one assignment.
 struct Assignment {
     targets: Vec<Arc<Partitions>>,
     owners: Owners,
@@ -69,7 +71,7 @@ struct Assignment {
 impl Assignment {
     fn move_to(&mut self, topic: Uuid, partition: i32, to: usize) {
         let owner =
-            &mut self.owners.get_mut(&topic).expect("every wanted topic has owners")[partition as usize];
+            &mut self.owners.get_mut(&topic).expect("every subscribed topic has owners")[partition as usize];
         if let Some(from) = owner.replace(to) {
             take(Arc::make_mut(&mut self.targets[from]), topic, partition);
             self.loads[from] -= 1;
@@ -78,7 +80,7 @@ impl Assignment {
         self.loads[to] += 1;
     }
 
-    /// Gives the free partitions of a topic to those of its subscribers who have the least.
+    /// Assigns a topic's unowned partitions to its least loaded subscribers.
     fn assign_unowned(&mut self, topic: &Topic) {
         let owners = &self.owners[&topic.id];
         let free: Vec<i32> =
@@ -108,23 +110,23 @@ impl Assignment {
         }
     }
 
-    /// Moves partitions of one topic from its richest subscribers to its poorest. Returns whether there was one to move.
+    /// Moves a topic's partitions from its most to its least loaded subscribers. Returns whether any moved.
     fn balance_topic(&mut self, topic: &Topic) -> bool {
         let mut ranks = Ranks::new(&topic.subscribers, &self.loads);
         if ranks.spread(&self.loads) <= 1 {
             return false;
         }
-        // What each subscriber can give: the highest partition first.
+        // The partitions that each subscriber can release. The highest is taken first.
         let mut movable: Vec<Vec<i32>> = vec![Vec::new(); self.loads.len()];
         for (partition, owner) in (0..).zip(&self.owners[&topic.id]) {
-            movable[owner.expect("every partition was given out")].push(partition);
+            movable[owner.expect("every partition is assigned")].push(partition);
         }
         let mut has_moved = false;
         while !ranks.is_even() {
             let Some(from) = ranks.next_heaviest(&self.loads, |member| !movable[member].is_empty()) else {
                 break;
             };
-            let partition = movable[from].pop().expect("only who has something to give was asked for");
+            let partition = movable[from].pop().expect("the member has a movable partition");
             let to = ranks.next_lightest(&self.loads);
             if ranks.is_even() {
                 break;
@@ -136,8 +138,8 @@ impl Assignment {
     }
 }
 
-/// The subscribers of a topic from the poorest to the richest, and two groups that grow towards each other: the poorest, who are filled
-/// up level by level, and the richest, who are taken from level by level.
+/// A topic's subscribers sorted by load, with two ranges that grow towards each other. The lightest members
+/// gain partitions and the heaviest lose them, one level at a time.
 ///
 /// ```text
 ///            poorest        richest
@@ -147,13 +149,13 @@ impl Assignment {
 struct Ranks {
     members: Vec<usize>,
     lightest_end: usize,
-    /// As many partitions each of the poorest has had when this round over them began.
+    /// The load of the lightest members at the start of this level.
     lightest_load: isize,
     next_lightest: usize,
     heaviest_start: usize,
     heaviest_end: usize,
     heaviest_load: isize,
-    /// One above the next of the richest who gives.
+    /// One past the index of the next member to release a partition.
     next_heaviest: usize,
 }
 
@@ -176,17 +178,17 @@ impl Ranks {
         }
     }
 
-    /// By how much the richest has more than the poorest, before anything has moved.
+    /// The difference between the highest and lowest load, before any move.
     fn spread(&self, loads: &[usize]) -> usize {
         loads[self.members[self.members.len() - 1]] - loads[self.members[0]]
     }
 
-    /// Whether a move from the one group to the other would gain nothing.
+    /// Whether no move between the two ranges would improve the balance.
     fn is_even(&self) -> bool {
         self.heaviest_load - self.lightest_load <= 1
     }
 
-    /// Who is to get the next partition.
+    /// The member that gets the next partition.
     fn next_lightest(&mut self, loads: &[usize]) -> usize {
         if self.next_lightest >= self.lightest_end {
             self.lightest_load += 1;
@@ -203,12 +205,13 @@ impl Ranks {
         self.members[self.next_lightest - 1]
     }
 
-    /// Who is to give the next partition, of those who can.
+    /// The next member that can release a partition.
     fn next_heaviest(&mut self, loads: &[usize], can_give: impl Fn(usize) -> bool) -> Option<usize> {
         loop {
             if self.next_heaviest <= self.heaviest_start {
                 self.heaviest_load = if self.heaviest_end <= self.heaviest_start && self.heaviest_start > 0 {
-                    // Nobody of the group could give: it begins anew with the next below.
+                    // No member of the range had a partition to release, so the range restarts at the next
+                    // lower load.
                     loads[self.members[self.heaviest_start - 1]] as isize
                 } else {
                     self.heaviest_load - 1

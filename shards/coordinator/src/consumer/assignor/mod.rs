@@ -1,10 +1,10 @@
-//! Who of a group is to own which partition: Kafka's server-side assignors, `range` and `uniform`.
+//! Kafka's server-side assignors, `range` and `uniform`.
 //!
-//! What goes in is a [`Spec`]; what comes out is a target for each of its members, in their order. Nothing here knows epochs, or who
-//! owns a partition at the moment. Where Kafka's result hangs on the order of a Java hash map, ours goes by member and topic ids.
+//! An assignor maps a [`Spec`] to a target assignment for each member. It knows neither epochs nor current
+//! owners. Where Kafka's result depends on the order of a Java hash map, ours uses member and topic id order.
 //!
-//! Promises:
-//! - every partition of a topic that somebody wants is given to one member, who wants that topic;
+//! Guarantees:
+//! - every partition of a subscribed topic is assigned to exactly one of its subscribers;
 //! - the same spec gives the same targets.
 
 mod mixed;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use protocol::Uuid;
 
-/// Partitions by topic. No topic stands in it without a partition.
+/// Partitions by topic. No set is empty.
 pub type Partitions = BTreeMap<Uuid, BTreeSet<i32>>;
 
 /// Kafka's two assignors.
@@ -27,14 +27,14 @@ pub enum Assignor {
     Range,
 }
 
-/// What is to be assigned, and to whom.
+/// The input of an assignor.
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct Spec {
-    /// In the order of their ids.
+    /// Sorted by member id.
     pub members: Vec<Subscriber>,
-    /// How many partitions each topic has. All topics that members want stand here.
+    /// The partition count of every subscribed topic.
     pub topics: BTreeMap<Uuid, i32>,
-    /// Whether all members want the same, as Kafka looks at it: topics that do not exist count too.
+    /// Whether all members have the same subscription. As in Kafka, topics that do not exist count too.
     pub is_homogeneous: bool,
 }
 
@@ -44,12 +44,11 @@ pub struct Subscriber {
     pub id: String,
     pub instance_id: Option<String>,
     pub topics: Arc<BTreeSet<Uuid>>,
-    /// What it was to own until now; kept where that can be.
+    /// The previous target assignment, which is kept where possible.
     pub target: Arc<Partitions>,
 }
 
 impl Assignor {
-    /// The assignor of that name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         match name {
@@ -70,11 +69,11 @@ impl Assignor {
     }
 }
 
-/// For each partition of each wanted topic the member, as an index into `Spec::members`, that it is given to.
+/// The owner of each partition of each subscribed topic, as an index into `Spec::members`.
 type Owners = BTreeMap<Uuid, Vec<Option<usize>>>;
 
-/// What members may keep of their targets: all but topics that they no longer want. A target was read from a log that may be older or
-/// newer than what is known of topics, so a partition that does not exist, or that somebody else keeps, is left out too.
+/// The previous targets without unsubscribed topics. A stored target may be older or newer than the topic
+/// metadata, so partitions that do not exist or that another member keeps are dropped too.
 fn kept(spec: &Spec) -> (Vec<Arc<Partitions>>, Owners) {
     let mut owners: Owners = BTreeMap::new();
     for topic in spec.members.iter().flat_map(|member| &*member.topics) {
@@ -101,7 +100,7 @@ fn kept(spec: &Spec) -> (Vec<Arc<Partitions>>, Owners) {
     (targets, owners)
 }
 
-/// Takes a partition out, and its topic with the last one.
+/// Removes a partition, and its topic if that was the last one.
 fn take(target: &mut Partitions, topic: Uuid, partition: i32) {
     if let Some(partitions) = target.get_mut(&topic) {
         partitions.remove(&partition);

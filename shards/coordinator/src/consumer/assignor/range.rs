@@ -1,7 +1,8 @@
-//! `range`: each topic is cut into ranges, one for each of its subscribers, in the same order for every topic.
+//! The `range` assignor splits each topic into one range per subscriber, in the same member order for every
+//! topic.
 //!
-//! So partitions of the same number go to the same member where topics have as many partitions: what joins of streams need. What members
-//! had before does not matter; static members come first, and keep their place by that.
+//! Topics with equal partition counts are thus co-partitioned, which stream joins need. Previous assignments
+//! are ignored; static members sort first, which keeps their ranges stable.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use protocol::Uuid;
 
 use super::{Partitions, Spec, Subscriber};
 
-/// What is left of a topic.
+/// The unassigned remainder of a topic.
 struct Rest {
     /// Where the next range begins.
     next: i32,
@@ -19,7 +20,6 @@ struct Rest {
     subscribers: i32,
 }
 
-/// See the module's comment.
 pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     let mut rests: BTreeMap<Uuid, Rest> = BTreeMap::new();
     for topic in spec.members.iter().flat_map(|member| &*member.topics) {
@@ -32,8 +32,8 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     for index in order {
         let mut target = Partitions::new();
         for topic in &*spec.members[index].topics {
-            let rest = rests.get_mut(topic).expect("every wanted topic was counted above");
-            // Rounding up gives the larger ranges to those who come first.
+            let rest = rests.get_mut(topic).expect("every subscribed topic was counted above");
+            // Rounding up gives the larger ranges to the first members.
             let count = (rest.end - rest.next + rest.subscribers - 1) / rest.subscribers;
             if count > 0 {
                 target.insert(*topic, (rest.next..rest.next + count).collect());

@@ -1,4 +1,4 @@
-//! Assignors against what Kafka's own classes make of the same groups, and against what both promise.
+//! Checks the assignors against Kafka's results and against their guarantees.
 
 use std::fmt::Write;
 
@@ -6,8 +6,8 @@ use protocol::Rng;
 
 use super::*;
 
-/// Groups with what Kafka 4.4 assigns them: topics with their partitions (`1*5`), then members with the topics that they want and what
-/// they had (`m0/INSTANCE 1,2 1:0,3`), then a line for each assignor.
+/// Groups and their assignments by Kafka 4.4: topics with partition counts (`1*5`), then members with
+/// subscriptions and previous targets (`m0/INSTANCE 1,2 1:0,3`), then a line for each assignor.
 const KAFKA: &str = include_str!("kafka.txt");
 
 fn topic(number: &str) -> Uuid {
@@ -19,7 +19,7 @@ fn parse_member(text: &str) -> Subscriber {
     let name = words.next().expect("a member has a name");
     let (id, instance) = name.split_once('/').unwrap_or((name, ""));
     let instance_id = (!instance.is_empty()).then(|| instance.to_owned());
-    let topics = words.next().expect("a member wants something").split(',').filter(|topic| *topic != "-");
+    let topics = words.next().expect("a member has a subscription").split(',').filter(|topic| *topic != "-");
     let topics = Arc::new(topics.map(topic).collect());
     let target = words.map(|word| {
         let (id, partitions) = word.split_once(':').expect("partitions follow a topic");
@@ -36,7 +36,7 @@ fn show(targets: &[Arc<Partitions>]) -> String {
             let partitions: Vec<_> = partitions.iter().map(i32::to_string).collect();
             let space = if position > 0 { " " } else { "" };
             write!(text, "{space}{}:{}", u128::from_be_bytes(topic.0), partitions.join(","))
-                .expect("it is a string");
+                .expect("writing to a String cannot fail");
         }
     }
     text
@@ -50,7 +50,8 @@ fn targets_are_those_of_kafka() {
         if let Some(line) = line.strip_prefix("  ") {
             let (name, _) = line.split_once(':').expect("an assignor's name comes first");
             let assignor = Assignor::named(name).expect("Kafka has two");
-            writeln!(ours, "  {name}: {}", show(&assignor.assign(&spec))).expect("it is a string");
+            writeln!(ours, "  {name}: {}", show(&assignor.assign(&spec)))
+                .expect("writing to a String cannot fail");
         } else {
             let mut parts = line.split(" | ");
             let (kind, topics) =
@@ -64,13 +65,13 @@ fn targets_are_those_of_kafka() {
                 topics: topics.split(' ').map(count).collect(),
                 is_homogeneous: kind == "same",
             };
-            writeln!(ours, "{line}").expect("it is a string");
+            writeln!(ours, "{line}").expect("writing to a String cannot fail");
         }
     }
     assert_eq!(ours, KAFKA);
 }
 
-/// Members come, go and change their minds; after each change the assignment is checked, and the next begins with it.
+/// Members join, leave and subscribe at random. Each assignment is checked and becomes the input of the next.
 #[test]
 fn assignments_are_complete_fair_and_sticky() {
     for seed in 0..100 {
@@ -111,7 +112,7 @@ fn assignments_are_complete_fair_and_sticky() {
     }
 }
 
-/// Every partition that somebody wants has one owner, who wants it.
+/// Every subscribed partition has exactly one owner, which subscribes to its topic.
 fn check_complete(spec: &Spec, targets: &[Arc<Partitions>], seed: u64) {
     let mut owned = BTreeSet::new();
     for (member, target) in spec.members.iter().zip(targets) {
@@ -131,7 +132,7 @@ fn check_fair_and_sticky(spec: &Spec, targets: &[Arc<Partitions>], seed: u64) {
     let size = |target: &Partitions| -> usize { target.values().map(BTreeSet::len).sum() };
     let sizes: Vec<_> = targets.iter().map(|target| size(target)).collect();
     let (least, most) =
-        (sizes.iter().min().expect("somebody is there"), sizes.iter().max().expect("as above"));
+        (sizes.iter().min().expect("the group has members"), sizes.iter().max().expect("as above"));
     assert!(most - least <= 1, "seed {seed}: {sizes:?}");
     for (member, target) in spec.members.iter().zip(targets) {
         let kept: usize = member

@@ -1,5 +1,5 @@
-//! `uniform`, where all members want the same topics: everybody gets as many partitions, one more or less, and keeps what he had as far
-//! as that allows.
+//! The `uniform` assignor for homogeneous subscriptions. Partition counts differ by at most one, and members
+//! keep their partitions as far as that allows.
 
 use std::sync::Arc;
 
@@ -7,7 +7,6 @@ use protocol::Uuid;
 
 use super::{Partitions, Spec, kept, take};
 
-/// See the module's comment.
 pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     let (mut targets, owners) = kept(spec);
     let total: usize = owners.values().map(Vec::len).sum();
@@ -35,7 +34,7 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
         }
         free.append(&mut released);
         if is_larger && capacity > 0 && count - index > larger {
-            // It does not need the one more, and enough members follow who may.
+            // The member does not need the extra partition, and enough later members can take it.
             is_larger = false;
             capacity -= 1;
         }
@@ -49,6 +48,6 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
             Arc::make_mut(target).entry(topic).or_default().insert(partition);
         }
     }
-    assert!(free.next().is_none(), "the members' rooms are as large as all partitions together");
+    assert!(free.next().is_none(), "the members' capacities cover all partitions");
     targets
 }

@@ -22,7 +22,7 @@ struct Placement<'a> {
     held: Vec<BTreeSet<usize>>,
     /// For each member, its standbys by the process of their active task.
     followed: Vec<BTreeMap<usize, isize>>,
-    /// The same for each process.
+    /// For each process, its standbys by the process of their active task.
     followed_by_process: Vec<BTreeMap<usize, isize>>,
     /// 1 for a member with more active tasks than the others, which has less capacity at a failover.
     extras: Vec<isize>,
@@ -135,7 +135,8 @@ impl Placement<'_> {
         self.followed[member].get(&self.active_process(at)).copied().unwrap_or(0) + self.extras[member]
     }
 
-    /// The active tasks per thread in the member's process if its standbys took over, as a fixed-point number.
+    /// The active tasks per thread in the member's process if its standbys took over, as a fixed-point
+    /// number.
     fn process_followed(&self, at: usize, member: usize) -> isize {
         let followed = self.followed_by_process[self.loads.process[member]].get(&self.active_process(at));
         (followed.copied().unwrap_or(0) << 20) / self.loads.siblings(member).len() as isize
@@ -195,7 +196,8 @@ impl Placement<'_> {
         warm.filter(is_lighter).filter_map(allowed).min_by_key(|step| self.loads.of(step.to))
     }
 
-    /// The same through members in between, for a lighter member that can take none of the standbys itself.
+    /// Levels loads through intermediate members, for a lighter member that can take none of the standbys
+    /// itself.
     fn level_by_chains(&mut self, may_lose_state: bool) {
         self.budget = Budget::new(self.slots.len());
         let mut pending = self.loads.sorted.clone();
