@@ -10,7 +10,7 @@ use protocol::{Offset, PartitionIndex, Timestamp, Uuid};
 
 use super::boot::BootNote;
 use super::log_start;
-use super::perform::ignore_missing;
+use super::perform::{ignore_missing, rename_with_reserve};
 use crate::checkpoint::{self, PartitionOffset};
 use crate::file::{Disk, OpenMode};
 use crate::meta_properties::MetaProperties;
@@ -250,7 +250,7 @@ pub fn is_of(disk: &dyn Disk, dir: &Path, topic: Uuid) -> io::Result<bool> {
 pub fn rename_partition(disk: &dyn Disk, dir: &Path, to: &str) -> io::Result<PathBuf> {
     let parent = dir.parent().ok_or(ErrorKind::InvalidInput)?;
     let renamed = parent.join(to);
-    disk.rename(dir, &renamed)?;
+    rename_with_reserve(disk, dir, &renamed)?;
     disk.sync_dir(parent)?;
     Ok(renamed)
 }

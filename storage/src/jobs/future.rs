@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use protocol::{Offset, Uuid};
 
 use super::dir::write_partition_metadata;
-use super::perform::{ignore_missing, missing_as_none};
+use super::perform::{ignore_missing, missing_as_none, rename_with_reserve};
 use super::unsynced::never_retried;
 use crate::batch::{PLACE_BYTES, Place};
 use crate::file::{Disk, File, FileRef, OpenMode, read_full};
@@ -383,7 +383,7 @@ pub fn promote(
         ignore_missing(file.get(disk).map(drop)).map_err(of_source)?;
     }
     let dir = root.join(name);
-    disk.rename(old, removed).map_err(of_source)?;
+    rename_with_reserve(disk, old, removed).map_err(of_source)?;
     let take_its_place = || -> Result<(), CopyError> {
         disk.sync_dir(old_root).map_err(of_source)?;
         disk.rename(future, &dir)?;

@@ -2,6 +2,7 @@
 //!
 //! Every function may be interrupted anywhere and be run again, by itself or after a restart by the open job.
 
+use std::cell::Cell;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
@@ -9,11 +10,14 @@ use protocol::Offset;
 
 use super::unsynced::never_retried;
 use super::walk::{Step, Walk};
-use crate::file::{Disk, OpenMode, ReserveUse, with_suffix};
+use crate::file::{Disk, File, OpenMode, ReserveUse, with_suffix};
 use crate::log::{Hole, TakeBack};
 use crate::lookup::{Lookup, Outcome};
 use crate::names;
 use crate::work::{DeleteSegments, Finish, Piece, SidecarWrite, Survey, SyncPlan, Work};
+
+/// What one more name in a directory may take: ext4 splits a block, and XFS reserves blocks for its B-trees.
+const DIR_GROWTH_BYTES: u64 = 64 << 10;
 
 /// Finishes a segment.
 pub fn finish(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
@@ -108,6 +112,19 @@ pub fn replace_with_reserve(
     }
 }
 
+/// A rename that leads to free space. If the directory must grow on a full disk, it uses the reserve.
+pub fn rename_with_reserve(disk: &dyn Disk, from: &Path, to: &Path) -> io::Result<()> {
+    replace_with_reserve(disk, to, DIR_GROWTH_BYTES, &|| disk.rename(from, to))
+}
+
+/// Likewise for opening a file that may have to be created.
+pub(super) fn open_with_reserve(disk: &dyn Disk, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
+    let opened = Cell::new(None);
+    let open = || disk.open(path, mode).map(|file| opened.set(Some(file)));
+    replace_with_reserve(disk, path, DIR_GROWTH_BYTES, &open)?;
+    Ok(opened.into_inner().expect("the open has succeeded"))
+}
+
 /// Makes written records durable.
 pub fn sync(disk: &dyn Disk, plan: &SyncPlan) -> io::Result<()> {
     for file in &plan.files {
@@ -121,14 +138,14 @@ pub fn sync(disk: &dyn Disk, plan: &SyncPlan) -> io::Result<()> {
 /// Renames the files of segments that were given up, oldest first: stopped anywhere, it leaves a log without a gap.
 pub fn rename_deleted(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> {
     if let Some((log, snapshot)) = &work.begin {
-        disk.open(log, OpenMode::Create)?;
+        open_with_reserve(disk, log, OpenMode::Create)?;
         // On a full disk this is what makes room.
         write_snapshot_if_room(disk, snapshot)?;
         disk.sync_dir(&work.dir)?;
     }
     for path in segment_files(&work.dir, &work.bases) {
         let to = with_suffix(&path, names::DELETED);
-        ignore_missing(disk.rename(&path, &to))?;
+        ignore_missing(rename_with_reserve(disk, &path, &to))?;
     }
     disk.sync_dir(&work.dir)
 }

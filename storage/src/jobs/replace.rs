@@ -11,7 +11,7 @@ use std::path::Path;
 
 use protocol::Offset;
 
-use super::perform::ignore_missing;
+use super::perform::{ignore_missing, rename_with_reserve};
 use crate::file::{Disk, OpenMode, with_suffix};
 use crate::names;
 use crate::work::Replace;
@@ -29,7 +29,7 @@ pub fn replace(disk: &dyn Disk, work: &Replace) -> io::Result<()> {
     }
     let rename = |base: Offset, suffix: &str, from: &str, to: &str| {
         let path = names::segment_path(dir, base, suffix);
-        ignore_missing(disk.rename(&with_suffix(&path, from), &with_suffix(&path, to)))
+        ignore_missing(rename_with_reserve(disk, &with_suffix(&path, from), &with_suffix(&path, to)))
     };
     for suffix in COPIED {
         rename(base, suffix, names::CLEANED, names::SWAP)?;

@@ -1,4 +1,4 @@
-//! A small tmpfs in a folder of its own, which a test can fill.
+//! A small file system in a folder of its own, which a test can fill.
 
 use std::path::{Path, PathBuf};
 
@@ -19,6 +19,18 @@ impl Mount {
         let at = folder.join("small");
         std::fs::create_dir(&at).expect("a writable folder");
         Some(Mount { _disk: small_disk(&at, mib)?, at, _folder: folder })
+    }
+
+    /// Likewise with ext4, whose directories take space.
+    pub fn ext4(word: &str, mib: u32) -> Option<Mount> {
+        let folder = Folder::new(word);
+        let at = folder.join("small");
+        std::fs::create_dir(&at).expect("a writable folder");
+        let Some(disk) = Tmpfs::ext4(&at, mib) else {
+            crate::skipped("no ext4 image can be mounted here");
+            return None;
+        };
+        Some(Mount { _disk: disk, at, _folder: folder })
     }
 }
 

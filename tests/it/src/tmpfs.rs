@@ -19,6 +19,14 @@ impl Tmpfs {
         mounted
     }
 
+    /// Mounts an ext4 image on an empty directory instead. It cannot be resized.
+    pub(crate) fn ext4(dir: &Path, size_mib: u32) -> Option<Self> {
+        let (image, size) = (dir.with_extension("img"), format!("{size_mib}m"));
+        let is_mounted = succeeds(Command::new("mkfs.ext4").args(["-m0", "-b4096"]).arg(&image).arg(size))
+            && succeeds(Command::new("mount").args(["-o", "loop"]).arg(&image).arg(dir));
+        is_mounted.then(|| Self(dir.to_owned()))
+    }
+
     /// Shrinks it to the space in use.
     pub fn fill(&self) {
         // The kernel rejects a size that writers have passed meanwhile, so each attempt leaves them more.

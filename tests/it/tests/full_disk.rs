@@ -316,6 +316,28 @@ fn compaction_needs_space_only_for_the_records_that_it_keeps() {
     eventually("the log is compacted", || (disk.free_kib() > 7000).then_some(()));
 }
 
+#[test]
+fn retention_frees_a_disk_on_which_the_partition_directory_cannot_grow() {
+    let Some(mount) = Mount::ext4("full-directory", 24) else { return };
+    let dir = mount.at.join("data");
+    let log_dirs = dir.display().to_string();
+    let node =
+        Node::up("full-directory", &[&QUICK_DELETION[..], &[("log.dirs", log_dirs.as_str())]].concat());
+    let mut connection = connect(&node);
+    connection.create_topic("t", 1, 1, &[]).expect("it is made");
+    wait_for_leader(&mut connection, "t");
+    for number in 0..6 {
+        connection.produce("t", 0, &batch(number, 500_000), &Default::default()).expect("there is room");
+    }
+    std::fs::write(mount.at.join("rest"), vec![1; 24 << 20]).expect_err("it takes what is left");
+    let fill_with_files = |dir: &Path, content: &str| {
+        (0..10_000).any(|number| std::fs::write(dir.join(format!("x{number}")), content).is_err())
+    };
+    assert!(fill_with_files(&mount.at, "x") && fill_with_files(&dir.join("t-0"), ""));
+    node.tool("configs --alter --topic t --add-config retention.ms=1");
+    wait_until_removed(&dir.join("t-0"), "00000000000000000000.log");
+}
+
 /// A node with `a` in a sound log dir and `b` in one that can fail.
 struct TwoDisks {
     node: Node,

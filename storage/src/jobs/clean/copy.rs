@@ -7,7 +7,7 @@ use protocol::{Offset, Timestamp};
 
 use crate::batch::Header;
 use crate::file::{Disk, File, OpenMode, with_suffix};
-use crate::jobs::perform::{ignore_missing, replace_with_reserve};
+use crate::jobs::perform::{ignore_missing, open_with_reserve, replace_with_reserve};
 use crate::jobs::recover::write_whole;
 use crate::log::LoadedSegment;
 use crate::names;
@@ -35,7 +35,7 @@ pub(super) struct Copy {
 impl Copy {
     /// An empty one, of segments from `base` on.
     pub fn begin(disk: &dyn Disk, dir: &Path, base: Offset, interval: u32) -> io::Result<Self> {
-        let log = disk.open(&path(dir, base, names::LOG), OpenMode::Truncate)?;
+        let log = open_with_reserve(disk, &path(dir, base, names::LOG), OpenMode::Truncate)?;
         Ok(Self { log: Some(log), ..Self::dry_run(dir, base, interval) })
     }
 

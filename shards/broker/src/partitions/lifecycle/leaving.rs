@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use protocol::{Now, Uuid};
-use storage::jobs::dir;
+use storage::jobs::{dir, perform};
 use storage::names::{DirKind, DirName};
 
 use super::bundle::Bundle;
@@ -113,7 +113,7 @@ impl Partitions {
                 }
                 // Only to spare Kafka an error in its log. A full disk must not keep a topic from going.
                 let _ = dir::make_missing_indexes(disk, &path);
-                disk.rename(&path, &root.join(to))
+                perform::rename_with_reserve(disk, &path, &root.join(to))
             };
             let renamed: Vec<IoResult<()>> = leaving.into_iter().map(|one| io_result(rename(one))).collect();
             let synced = match io_result(disk.sync_dir(&root)) {
