@@ -24,7 +24,7 @@ use storage::jobs::boot::BootNote;
 use storage::jobs::dir::HeldDir;
 
 use crate::cpus::Layout;
-use crate::disk::RealDisk;
+use crate::files::disk::RealDisk;
 use crate::event_loop::Notify;
 use crate::net::{limits, listeners};
 use crate::node::{Running, run};

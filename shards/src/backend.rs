@@ -27,9 +27,10 @@ use protocol::{Mono, Now};
 use storage::{Disk, FileRef};
 
 use crate::buffers::Buffer;
-use crate::direct::DirectRead;
-use crate::volume::{Access, LockUse};
-use crate::{disk, sys};
+use crate::files::direct::DirectRead;
+use crate::files::volume::{Access, LockUse};
+use crate::files::disk;
+use crate::sys;
 pub use bell::Bell;
 
 /// Names a socket to the backend. Only 62 bits come back, so the number must be below 2^62.

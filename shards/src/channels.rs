@@ -25,7 +25,7 @@ use broker::messages::peer::{PeerError, PeerRequest};
 use bytes::Bytes;
 
 use crate::backend::{Backend, Bell};
-use crate::sockets::Moving;
+use crate::net::sockets::Moving;
 use crate::spsc::{self, Receiver, Sender};
 
 /// What travels in a lane.

@@ -35,7 +35,7 @@ use crate::inbox::{Command, Inbox};
 use crate::jobs::Jobs;
 use crate::net::dialer::Dialer;
 use crate::observer::Seen;
-use crate::sockets::Sockets;
+use crate::net::sockets::Sockets;
 use crate::stats::{Snapshot, Stats};
 
 /// What a core tells its surroundings. See [`crate::setup::Notice`].

@@ -13,6 +13,11 @@
 //! - allocations are started in that order too: a disk that is nearly full grants the first ones;
 //! - every effect with a token ends in exactly one event.
 
+pub mod stalls;
+pub mod volume;
+pub mod disk;
+pub mod direct;
+pub mod reads;
 pub mod background;
 mod opens;
 mod pacing;
@@ -33,11 +38,11 @@ use storage::{Disk, FileRef};
 
 use crate::backend::{Backend, FileOp, FileTask, gather};
 use crate::net::output::FileLoad;
-use crate::reads::{Read, Reads};
-use crate::stalls::{Slowness, Stalls};
+use reads::{Read, Reads};
+use stalls::{Slowness, Stalls};
 use crate::sys::file::SLICES_MAX;
-use crate::volume::{Access, Volume};
-use crate::{disk, sys};
+use volume::{Access, Volume};
+use crate::sys;
 use background::Background;
 use opens::{Opens, Pending};
 use pacing::Pacing;

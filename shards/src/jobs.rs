@@ -183,7 +183,7 @@ mod tests {
 
     use super::*;
     use crate::backend::Bell;
-    use crate::disk::RealDisk;
+    use crate::files::disk::RealDisk;
 
     #[test]
     fn long_jobs_run_side_by_side_and_a_failover_waits_for_none_of_them() {

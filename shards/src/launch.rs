@@ -31,7 +31,7 @@ use crate::inbox::Inbox;
 use crate::jobs::{self, Jobs};
 use crate::net::acceptor::{Controls, Host, Load, TurnedAway};
 use crate::setup::{Notice, Runtime, Seat, Setup, StartError};
-use crate::sockets::{Releases, SocketLimits, Sockets};
+use crate::net::sockets::{Releases, SocketLimits, Sockets};
 use crate::stats::Stats;
 use crate::{clock, sys};
 

@@ -15,7 +15,7 @@ use metadata::image::Image;
 
 use crate::inbox::{Command, Inbox};
 use crate::net::acceptor::{Controls, TurnedAway};
-use crate::sockets::Traffic;
+use crate::net::sockets::Traffic;
 use crate::stats::{Snapshot, Stats};
 
 /// A question on its way to a core.

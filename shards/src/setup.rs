@@ -14,8 +14,8 @@ use crate::backend::ring::{RingRefused, RingSize};
 use crate::cpus;
 use crate::event_loop::Notify;
 use crate::net::stores::Stores;
-use crate::quotas::ConnectionLimits;
-use crate::stalls::Slowness;
+use crate::net::connection_quotas::ConnectionLimits;
+use crate::files::stalls::Slowness;
 
 /// The backends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

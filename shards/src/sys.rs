@@ -5,7 +5,7 @@
 
 pub mod file;
 pub mod net;
-pub mod places;
+pub mod aligned_buffers;
 pub mod thread;
 pub mod wait;
 

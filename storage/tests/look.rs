@@ -6,7 +6,7 @@ use std::path::Path;
 
 use protocol::{LeaderEpoch, Offset, Uuid};
 use storage::jobs::dir::create_partition;
-use storage::jobs::make::{NewPartition, make_partitions};
+use storage::jobs::create::{NewPartition, make_partitions};
 use storage::jobs::open::{look_at_log, open_log};
 use storage::{Disk, LogConfig, OpenMode};
 use support::mem::MemDisk;

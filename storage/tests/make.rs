@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use protocol::{LeaderEpoch, Offset, Rng, Uuid};
 use storage::file::DirEntry;
-use storage::jobs::make::{self, NewPartition, make_partitions};
+use storage::jobs::create::{self, NewPartition, make_partitions};
 use storage::jobs::{dir, open};
 use storage::{Disk, File, LogConfig, OpenMode, Room};
 use support::mem::MemDisk;
@@ -41,7 +41,7 @@ fn partitions_of_a_topic_share_the_files_that_say_the_same() {
     assert!(disk.operations() - before < 5 * 200, "no partition costs a sync");
     for (partition, made) in new.iter().zip(made) {
         if taken.starts_with(&partition.path) {
-            assert!(make::is_there(&made.unwrap_err()));
+            assert!(create::is_there(&made.unwrap_err()));
             assert_eq!(list(&disk, &partition.path).len(), 1);
             continue;
         }

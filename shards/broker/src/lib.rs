@@ -8,7 +8,7 @@ pub mod api;
 pub mod connections;
 pub mod coordinators;
 pub mod error;
-pub mod life;
+pub mod broker_lifecycle;
 pub mod machine;
 pub mod messages;
 pub mod metrics;

@@ -7,7 +7,7 @@
 
 use protocol::Now;
 
-use crate::life::producer_ids::ProducerIds;
+use crate::broker_lifecycle::producer_ids::ProducerIds;
 use crate::machine::Machine;
 use crate::messages::effect::Effects;
 use crate::messages::event::Event;

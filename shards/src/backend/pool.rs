@@ -10,7 +10,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::{Bell, FileOp, FileTask, gather};
 use crate::workers::{Tasks, Workers};
-use crate::{disk, sys};
+use crate::files::disk;
+use crate::sys;
 
 /// Where finished operations wait for their core.
 pub struct Finished {
@@ -124,8 +125,8 @@ mod tests {
     use storage::FileHandle;
 
     use super::*;
-    use crate::disk::RealDisk;
-    use crate::volume::Volume;
+    use crate::files::disk::RealDisk;
+    use crate::files::volume::Volume;
 
     #[test]
     fn a_device_whose_threads_all_hang_blocks_no_other() {

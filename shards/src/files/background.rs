@@ -13,7 +13,8 @@ use std::{fs, io};
 use storage::FileRef;
 
 use crate::workers::{Tasks, Workers};
-use crate::{disk, sys};
+use crate::files::disk;
+use crate::sys;
 
 const QUEUE_COUNT_MAX: usize = 256;
 
@@ -96,7 +97,7 @@ mod tests {
     use storage::{Disk, OpenMode};
 
     use super::*;
-    use crate::disk::RealDisk;
+    use crate::files::disk::RealDisk;
 
     #[test]
     fn a_core_passes_its_closes_on_until_the_queue_is_full() {

@@ -13,7 +13,7 @@ use storage::{Disk, FileRef};
 
 use super::{Append, key_of};
 use crate::backend::{Backend, FileOp, FileTask};
-use crate::reads::Read;
+use crate::files::reads::Read;
 
 /// An effect whose file is not open yet.
 pub(super) enum Pending {

@@ -9,10 +9,10 @@ use storage::FileHandle;
 
 use super::*;
 use crate::backend::{Bell, Calls, Ready, Wait, WatchKey, pool};
-use crate::disk::RealDisk;
+use crate::files::disk::RealDisk;
 use crate::net::conn::Conn;
 use crate::net::output::Flushed;
-use crate::volume::{Volume, XFS};
+use crate::files::volume::{Volume, XFS};
 
 const EXT4: u32 = 0xef53;
 

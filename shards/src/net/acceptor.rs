@@ -25,15 +25,15 @@ use crate::backend::Bell;
 use crate::clock;
 use crate::event_loop::Notify;
 use crate::inbox::{Command, Inbox};
-use crate::names::{self, Names};
+use crate::net::names::{self, Names};
 use crate::net::handshakes::{Accepted, Handshakes};
 use crate::net::limits;
 use crate::net::listeners::Listeners;
 use crate::net::stores::{SecuredListener, Stores};
-use crate::quotas::{Gate, ListenerLimits, Quotas, Verdict};
-use crate::rates::AddressRates;
+use crate::net::connection_quotas::{Gate, ListenerLimits, Quotas, Verdict};
+use crate::net::rates::AddressRates;
 use crate::setup::{Configured, ListenerSetup, StartError};
-use crate::sockets::Releases;
+use crate::net::sockets::Releases;
 use crate::sys;
 
 /// A core as the acceptor sees it.

@@ -22,7 +22,7 @@ use super::transport::Transport;
 use crate::backend::Bell;
 use crate::inbox::Command;
 use crate::net::acceptor::Host;
-use crate::sockets::Releases;
+use crate::net::sockets::Releases;
 use crate::sys;
 
 const PENDING_COUNT_MAX: usize = 1024;

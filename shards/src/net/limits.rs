@@ -9,9 +9,9 @@ use broker::messages::meter::Window;
 use metadata::config::broker_config::BrokerConfig;
 use metadata::config::dynamic::Layers;
 
-use crate::names;
-use crate::quotas::{ConnectionLimits, ListenerLimits};
-use crate::rates::AddressLimits;
+use crate::net::names;
+use crate::net::connection_quotas::{ConnectionLimits, ListenerLimits};
+use crate::net::rates::AddressLimits;
 
 /// Reads them. Listeners have the numbers of their places in `listeners`.
 pub fn of(layers: &Layers, rates: Vec<AddressRate>, peers: Vec<String>) -> ConnectionLimits {

@@ -12,7 +12,7 @@ use std::os::fd::OwnedFd;
 use broker::messages::ids::ListenerId;
 use metadata::config::relations::NodeConfig;
 
-use crate::names::{self, Find};
+use crate::net::names::{self, Find};
 use crate::setup::{ListenerSetup, Setup, StartError};
 use crate::sys;
 
@@ -188,7 +188,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::disk::RealDisk;
+    use crate::files::disk::RealDisk;
 
     fn open(hosts: &[&str], port: u16) -> (Listeners, u16) {
         let listener = |host: &&str| ListenerSetup {

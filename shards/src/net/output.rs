@@ -16,8 +16,9 @@ use tls::Session;
 use super::conn::{Ended, SMALL_SIZE_MAX};
 use super::transport::{Sender, Transport, with_scratch};
 use crate::backend::Backend;
-use crate::volume::Access;
-use crate::{disk, sys};
+use crate::files::volume::Access;
+use crate::files::disk;
+use crate::sys;
 
 /// Bytes per `sendmsg` or `sendfile` call.
 const SENT_SIZE_MAX: usize = 256 << 10;

@@ -11,7 +11,7 @@ use bytes::BytesMut;
 use storage::Room;
 
 use super::check;
-use super::places::{PLACE_SIZE, Place};
+use super::aligned_buffers::{PLACE_SIZE, Place};
 
 /// Slices of one vectored write. The kernel takes 1024; beyond 64 they cost more than they save.
 pub const SLICES_MAX: usize = 64;

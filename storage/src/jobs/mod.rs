@@ -12,7 +12,7 @@ pub mod disk;
 pub mod future;
 pub mod hole_marks;
 pub mod log_start;
-pub mod make;
+pub mod create;
 pub mod open;
 pub mod perform;
 mod recover;

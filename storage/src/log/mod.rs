@@ -13,9 +13,9 @@
 
 mod append;
 pub mod clean;
-mod keep;
+mod retention;
 pub mod moving;
-mod owed;
+mod pending_work;
 mod read;
 mod rewind;
 mod tiered;
@@ -35,7 +35,7 @@ use crate::txn_index::AbortedTxn;
 use crate::work::Work;
 
 pub use append::{AppendError, Placement, TakeBack};
-pub use keep::{AboveHighWatermark, Deleted};
+pub use retention::{AboveHighWatermark, Deleted};
 pub use read::{Located, ReadError, ReadRange, TimeAnswer, UpperBound};
 pub use tiered::{ClosedSegment, RemoteSpan, RestoredEpochs};
 
@@ -126,7 +126,7 @@ impl Loaded {
         }
     }
 
-    /// The log of a partition that `jobs::make` has just made.
+    /// The log of a partition that `jobs::create` has just made.
     #[must_use]
     pub fn made(dir: PathBuf, epoch: Option<LeaderEpoch>, config: &LogConfig, now: Timestamp) -> Self {
         let epochs = Epochs::of_new(epoch);

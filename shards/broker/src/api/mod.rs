@@ -76,9 +76,9 @@ pub struct Cx<'a> {
     /// The fetch sessions of this core.
     pub fetch_sessions: &'a mut SessionCache,
     /// The topics that were asked for in the background.
-    pub auto_create: &'a mut crate::life::auto_create::AutoCreate,
+    pub auto_create: &'a mut crate::broker_lifecycle::auto_create::AutoCreate,
     /// The producer ids of this core.
-    pub producer_ids: &'a mut crate::life::producer_ids::ProducerIds,
+    pub producer_ids: &'a mut crate::broker_lifecycle::producer_ids::ProducerIds,
     /// The clients of this core that tell of themselves.
     pub telemetry: &'a mut telemetry::Instances,
     /// Memory that requests share.

@@ -15,7 +15,7 @@ use metadata::delta::Delta;
 use protocol::{ApiKey, Mono, Rng};
 
 use super::fetch::session::SessionCache;
-use super::fetch::standing;
+use super::fetch::idle_partitions;
 use super::fetch::stream::ColdMemory;
 use super::telemetry::Instances;
 use super::waiting::{Wait, Waiting, Wake};
@@ -23,7 +23,7 @@ use super::{Cx, Outcome, Scratch, fetch};
 use crate::connections::auth::Admission;
 use crate::connections::reply::RequestHead;
 use crate::connections::{Connections, Reply};
-use crate::life::auto_create::AutoCreate;
+use crate::broker_lifecycle::auto_create::AutoCreate;
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::fetch_session::SessionTransfer;
@@ -261,8 +261,8 @@ impl Requests {
         if !delta.topics.is_empty() || !delta.brokers.is_empty() {
             self.shared.fetch_sessions.sweep_soon(turn.now.mono);
         }
-        if standing::leads_more(delta, turn.node.identity.id) {
-            for request in self.shared.fetch_sessions.hurry(turn.now.mono.after_ms(standing::HURRY_MS)) {
+        if idle_partitions::leads_more(delta, turn.node.identity.id) {
+            for request in self.shared.fetch_sessions.hurry(turn.now.mono.after_ms(idle_partitions::HURRY_MS)) {
                 self.wake(turn, request, Wake::Hurry);
             }
         }

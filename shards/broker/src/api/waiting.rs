@@ -138,7 +138,7 @@ impl Wait {
             }
             (Self::Fetch(fetch), Wake::Answer(row, ShardResponse::Fetch(answer))) => {
                 fetch.fill(row, answer);
-                // `standing::park` shortens the wait of a follower that lacks the high watermark.
+                // `idle_partitions::park` shortens the wait of a follower that lacks the high watermark.
                 let has_newer_hw = || fetch.rows.get(row as usize).is_some_and(FetchRow::has_newer_hw);
                 (fetch.reading == 0 && (fetch.is_due(now) || (fetch.is_of_follower() && has_newer_hw())))
                     .then_some(Wake::Complete)
@@ -190,8 +190,8 @@ impl Wait {
             }
             (Self::Fetch(fetch), Wake::Complete) => fetch::proceed(cx, fetch),
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::ask_again(cx, fetch, row),
-            (Self::Fetch(fetch), Wake::Roused(place)) => fetch::standing::add_row(cx, fetch, place),
-            (Self::Fetch(fetch), Wake::Hurry) => fetch::standing::hurry(cx, fetch),
+            (Self::Fetch(fetch), Wake::Roused(place)) => fetch::idle_partitions::add_row(cx, fetch, place),
+            (Self::Fetch(fetch), Wake::Hurry) => fetch::idle_partitions::hurry(cx, fetch),
             (Self::Share(share), Wake::Answer(row, ShardResponse::Share(response))) => {
                 share.on_response(cx, row, *response)
             }

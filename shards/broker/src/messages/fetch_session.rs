@@ -54,7 +54,7 @@ pub struct FetchSession {
     next_place: u64,
 }
 
-/// Lets a follower's fetch skip idle partitions (`api/fetch/standing.rs`).
+/// Lets a follower's fetch skip idle partitions (`api/fetch/idle_partitions.rs`).
 #[derive(Default, Debug)]
 pub struct FollowerSession {
     /// The slots of the partitions that the next fetch reads.

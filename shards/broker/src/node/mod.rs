@@ -6,7 +6,7 @@
 pub mod audit;
 pub mod authentication;
 pub mod bucket;
-pub mod edge;
+pub mod reconfigure;
 pub mod found;
 pub mod group_events;
 pub mod identity;

@@ -11,7 +11,7 @@
 
 mod check;
 mod events;
-mod in_turn;
+mod serial_jobs;
 pub mod lifecycle;
 pub mod maintenance;
 mod page_cache;
@@ -55,7 +55,7 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchResult, FetchedBy, PartitionRequest, Readiness, ShardResponse};
 use crate::messages::timer::Timer;
-use in_turn::InTurn;
+use serial_jobs::InTurn;
 use lifecycle::{Entry, Life, Lifecycle, Stage};
 use maintenance::Schedule;
 use maintenance::cleaner::{Cleaner, Replacing};

@@ -18,7 +18,7 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::CoreId;
 use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::node::Identity;
-use crate::node::edge::configure_edge;
+use crate::node::reconfigure::configure_edge;
 
 /// Whether the shards get the images.
 pub(super) enum Feed {

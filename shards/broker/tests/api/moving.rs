@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use broker::life::Lifecycle;
-use broker::life::assignments::Assignments;
+use broker::broker_lifecycle::Lifecycle;
+use broker::broker_lifecycle::assignments::Assignments;
 use broker::messages::effect::{Effect, Effects};
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, PartitionKey};

@@ -9,13 +9,13 @@
 //!
 //! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13 topic ids;
 //! 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark.
-//! A follower's fetch is one like any other here, but that no client's quota holds for it, and for `standing`.
+//! A follower's fetch is one like any other here, but that no client's quota holds for it, and for `idle_partitions`.
 
-pub mod answer;
+pub mod response;
 pub mod cold;
 mod remote;
 pub mod session;
-pub mod standing;
+pub mod idle_partitions;
 pub mod stream;
 pub mod wait;
 
@@ -109,7 +109,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     fetch.min_bytes = i64::from(request.min_bytes).min(fetch.max_bytes);
     fetch.deadline = cx.now.mono.after_ms(i64::from(request.max_wait_ms));
     if fetch.is_of_follower() && cx.now.mono < cx.fetch_sessions.hurried_until {
-        fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(standing::HURRIED_WAIT_MS));
+        fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(idle_partitions::HURRIED_WAIT_MS));
     }
     collect(cx, request, opening, fetch.is_of_follower(), &mut fetch);
     if !(0..=1).contains(&request.isolation_level) && fetch.rows.iter().any(|row| row.answer.is_none()) {
@@ -143,7 +143,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
 /// Goes on with a fetch that was told something or whose time is up: it is answered, or waits on.
 pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if !fetch.is_due(cx.now.mono) {
-        return if fetch.is_of_follower() { standing::park(cx, fetch) } else { cx.wait(Wait::Fetch(fetch)) };
+        return if fetch.is_of_follower() { idle_partitions::park(cx, fetch) } else { cx.wait(Wait::Fetch(fetch)) };
     }
     if fetch.reading == 0 && fetch.rows.iter().any(|row| row.damage == Damage::Met) {
         ask_damaged(cx, &mut fetch);
@@ -172,7 +172,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if fetch.reading > 0 {
         return cx.wait(Wait::Fetch(fetch));
     }
-    let outcome = answer::answer(cx, &mut fetch);
+    let outcome = response::answer(cx, &mut fetch);
     drop_watches(cx.node, cx.partitions, cx.request, &fetch, cx.effects);
     return_session(cx.node, cx.fetch_sessions, fetch.session);
     if !cx.waiting.end_fetch(&mut cx.node.timers, cx.request, fetch) {

@@ -36,7 +36,7 @@ pub struct SessionCache {
     rng: Rng,
     /// How many sessions had to give way, for the metric.
     pub evictions: u64,
-    /// Until then followers are answered soon (`standing`).
+    /// Until then followers are answered soon (`idle_partitions`).
     pub hurried_until: Mono,
 }
 

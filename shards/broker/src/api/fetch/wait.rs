@@ -116,7 +116,7 @@ pub struct FetchWait {
     pub session: i32,
     /// Whether unchanged rows are left out.
     pub incremental: bool,
-    /// Whether it waits for partitions that have no rows as well (`standing`).
+    /// Whether it waits for partitions that have no rows as well (`idle_partitions`).
     pub has_sleepers: bool,
     /// What rows leave watches below, 0 for none.
     pub watch_below: i32,

@@ -18,8 +18,8 @@ mod closing;
 mod deleted;
 mod early;
 mod emptied;
-mod leaving;
-mod making;
+mod removal;
+mod creation;
 mod opening;
 mod strays;
 

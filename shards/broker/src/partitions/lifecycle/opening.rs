@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use metadata::topics::directory;
 use protocol::{ErrorCode, Now, Offset, Rng, Uuid};
-use storage::jobs::make::{self, NewPartition, make_partitions};
+use storage::jobs::create::{self, NewPartition, make_partitions};
 use storage::jobs::open::{self, OpenReport, OpenRules};
 use storage::jobs::{dir, log_start, truncate};
 use storage::names::{DirKind, DirName};
 use storage::{Disk, Loaded, Log};
 
 use super::bundle::Bundle;
-use super::making::New;
+use super::creation::New;
 use super::{Life, Stage, is_electable, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
@@ -474,7 +474,7 @@ impl Unknown {
         let root = path.parent().ok_or(ErrorKind::InvalidInput)?.to_owned();
         let new = [NewPartition { path, topic_id: self.topic_id, epoch: None }];
         match make_partitions(disk, &root, &new).pop() {
-            Some(Err(error)) if make::is_there(&error) => return Ok(OpenedLog::Busy),
+            Some(Err(error)) if create::is_there(&error) => return Ok(OpenedLog::Busy),
             made => made.unwrap_or(Ok(()))?,
         }
         let [NewPartition { path, .. }] = new;

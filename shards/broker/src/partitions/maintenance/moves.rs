@@ -28,7 +28,7 @@ use crate::messages::job::JobQueue;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::partitions::in_turn::InTurn;
+use crate::partitions::serial_jobs::InTurn;
 use crate::partitions::partition::Answers;
 
 /// The backoff after a full disk, or a step that copied nothing.

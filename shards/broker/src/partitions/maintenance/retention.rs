@@ -19,7 +19,7 @@ use crate::messages::log::Level;
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::in_turn::InTurn;
+use crate::partitions::serial_jobs::InTurn;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::Partition;
 

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use protocol::Map;
 
-use super::in_turn::InTurn;
+use super::serial_jobs::InTurn;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::job::JobQueue;
 use crate::node::Identity;

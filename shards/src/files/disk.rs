@@ -19,7 +19,7 @@ use storage::{Disk, File, FileRef, OpenMode, Room};
 use crate::files::background;
 use crate::reserve::Reserve;
 use crate::sys;
-use crate::volume::{Access, LockUse, LockUsers, Volume};
+use crate::files::volume::{Access, LockUse, LockUsers, Volume};
 
 /// The filesystem of this machine.
 #[derive(Default, Debug)]

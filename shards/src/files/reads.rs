@@ -16,7 +16,7 @@ use storage::{Disk, FileRef};
 
 use crate::backend::{Backend, FileOp, FileTask};
 use crate::buffers::{Budget, Buffers};
-use crate::direct::{Direct, Way};
+use crate::files::direct::{Direct, Way};
 
 /// A read that is wanted.
 pub struct Read {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use broker::messages::meter::{Meter, Window};
 use protocol::{Map, Mono};
 
-use crate::quotas::Resolve;
+use crate::net::connection_quotas::Resolve;
 
 /// Addresses that are remembered, before those that have not connected for long are forgotten.
 const KNOWN_COUNT_MAX: usize = 10_000;

@@ -8,7 +8,7 @@ use protocol::wire::EncodeError;
 use protocol::writers::{FetchResponseWriter, FetchRow as SaidRow};
 
 use crate::api::fetch::cold::ColdRange;
-use crate::api::fetch::standing::is_quiet;
+use crate::api::fetch::idle_partitions::is_quiet;
 use crate::api::fetch::stream::{self, Source, Stream};
 use crate::api::fetch::wait::{FetchRow, FetchWait};
 use crate::api::leaders::Leaders;

@@ -1,7 +1,7 @@
 //! Partitions that begin: in which log dir, and their directories.
 
 use protocol::Now;
-use storage::jobs::make::{NewPartition, is_there, make_partitions};
+use storage::jobs::create::{NewPartition, is_there, make_partitions};
 use storage::names::DirName;
 use storage::{Loaded, LogConfig};
 

@@ -32,7 +32,7 @@ use crate::net::conn::{Conn, Ended};
 use crate::net::input::Received;
 use crate::net::output::{FileLoad, Flushed};
 use crate::net::transport::Transport;
-use crate::table::Table;
+use crate::net::table::Table;
 pub use moves::Moving;
 use pressure::Pressure;
 

@@ -33,13 +33,13 @@ use protocol::client::broker_heartbeat::BrokerHeartbeatRequest;
 use protocol::client::broker_registration::{BrokerRegistrationRequest, Feature, Listener};
 use protocol::{BrokerEpoch, ErrorCode, Mono, Now, Offset, Request};
 
-use crate::life::assignments::Assignments;
+use crate::broker_lifecycle::assignments::Assignments;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::peer::{Peer, PeerError};
-use crate::node::edge::configure_edge;
+use crate::node::reconfigure::configure_edge;
 use crate::node::{Identity, ListenerKind, Node};
 use crate::peers;
 

@@ -21,7 +21,7 @@ use std::time::Duration;
 use broker::messages::ids::ListenerId;
 use protocol::{Map, Mono};
 
-use crate::rates::AddressLimits;
+use crate::net::rates::AddressLimits;
 
 /// The limits of one listener.
 #[derive(Clone, Copy, Debug)]

@@ -109,7 +109,7 @@ mod tests {
     use std::sync::Mutex;
 
     use super::*;
-    use crate::quotas::ConnectionLimits;
+    use crate::net::connection_quotas::ConnectionLimits;
 
     #[test]
     fn nobody_waits_for_a_slow_name_server_and_configs_keep_their_order() {

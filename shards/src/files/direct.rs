@@ -17,7 +17,7 @@ use protocol::{Map, Mono};
 use storage::FileRef;
 
 use crate::sys::file::{self, cached, open_direct, read_direct};
-use crate::sys::places::{PLACE_SIZE, Place, Places};
+use crate::sys::aligned_buffers::{PLACE_SIZE, Place, Places};
 
 /// Direct reads begin and end at multiples of this, which suits every sector size. The kernel's pages may be larger.
 const PAGE_SIZE: u64 = 4096;

@@ -126,7 +126,7 @@ fn a_small_answer_leaves_at_once_and_large_ones_take_many_turns_side_by_side() {
     let (mut sockets, mut backend, ids, _others) = connected(4);
     let large = 4 * SENT_PER_TURN_MAX;
     let file = FileHandle::existing("/dev/null".into());
-    file.get(&crate::disk::RealDisk::default()).expect("it opens");
+    file.get(&crate::files::disk::RealDisk::default()).expect("it opens");
     sockets.queue_shared(ids[0].0, Bytes::from(vec![0; large]), Mono(0));
     sockets.queue_file(ids[1].0, file.clone(), 0, large, Mono(0));
     sockets.queue_file(ids[2].0, file, 0, large, Mono(0));
