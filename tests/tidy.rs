@@ -322,6 +322,40 @@ fn rooms_of_the_broker_name_only_rooms_below_them() {
     report("rooms of the broker", found);
 }
 
+/// Covers the folders of `broker` and the files beside them. `shard.rs` and `shard/` are one module.
+#[test]
+fn no_import_cycle_in_the_broker_crosses_a_folder() {
+    let sources = files(".rs");
+    let mut imports: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    let mut found = Vec::new();
+    for (name, text) in &sources {
+        let Some(path) = name.strip_prefix("shards/broker/src/") else { continue };
+        let imported = imports.entry(path.split(['/', '.']).next().unwrap_or(path)).or_default();
+        for (line, code) in code_lines(text) {
+            for rest in code.split("crate::").skip(1) {
+                match rest.split(|c: char| !c.is_ascii_lowercase() && c != '_').next() {
+                    None | Some("") => found.push(format!("{name}:{line}: name one module after `crate::`")),
+                    Some(module) => imported.push(module),
+                }
+            }
+        }
+    }
+    assert!(!imports.is_empty(), "the folder has moved");
+    for (module, direct) in &imports {
+        let mut reached = std::collections::BTreeSet::new();
+        let mut pending: Vec<_> = direct.iter().filter(|other| *other != module).collect();
+        while let Some(next) = pending.pop() {
+            if reached.insert(next) {
+                pending.extend(imports.get(next).into_iter().flatten());
+            }
+        }
+        if reached.contains(module) {
+            found.push(format!("`{module}` is part of an import cycle"));
+        }
+    }
+    report("imports between the modules of the broker", found);
+}
+
 #[test]
 fn broker_messages_import_nothing_from_the_rest_of_the_crate() {
     let mut messages = files(".rs");

@@ -16,7 +16,7 @@ use protocol::records::{BatchError, Invalid, RecordReject, Reject, Unknown};
 use protocol::{ApiKey, ErrorCode, Mono};
 use storage::jobs::open::OpenReport;
 
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 
 /// The unit of times, in nanoseconds: it costs less to reckon in than a microsecond.
 pub const TIME_NS: u64 = 1 << TIME_SHIFT;

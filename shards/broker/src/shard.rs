@@ -4,6 +4,7 @@
 //! without going through the loop again. What is due to other cores, files and connections comes out as effects.
 
 mod delivery;
+mod report;
 
 use std::sync::Arc;
 use std::time::Duration;

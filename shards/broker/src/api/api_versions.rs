@@ -18,7 +18,7 @@ use protocol::wire::Reader;
 use protocol::{ApiKey, ErrorCode};
 
 use super::{NodeCx, Outcome, table};
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::node::{ListenerKind, Node};
 
 /// The features that can be finalised. Kafka walks a hash map of those that are; two that share a bucket come in this

@@ -13,7 +13,7 @@ use super::alter_configs::{self, Row};
 use super::table::{self, By};
 use super::{Cx, Outcome};
 use crate::api::waiting::Wait;
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::messages::effect::Effect;
 use crate::messages::ids::Issuer;
 use crate::messages::peer::{Peer, PeerError, PeerRequest};

@@ -11,7 +11,7 @@ use coordinator::consumer::expression::Expression;
 use protocol::{ErrorCode, Mono, Set, Uuid};
 
 use super::{Cx, Outcome};
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
 
 /// How many rows, and bytes of names, a request may have had room for whose memory is kept for others.

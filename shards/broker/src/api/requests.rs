@@ -21,7 +21,7 @@ use super::telemetry::Instances;
 use super::waiting::{Wait, Waiting, Wake};
 use super::{Cx, Outcome, Scratch, fetch};
 use crate::connections::auth::Admission;
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::connections::{Connections, Reply};
 use crate::broker_lifecycle::auto_create::AutoCreate;
 use crate::messages::client::Client;

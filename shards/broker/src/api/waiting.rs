@@ -16,7 +16,7 @@ use crate::api::produce;
 use crate::api::share::ShareWait;
 use crate::api::telemetry;
 use crate::api::{Cx, Outcome, encode, fetch, forward, init_producer_id};
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::messages::coordinator::DecodedGroups;
 use crate::messages::fetch_session::FetchSession;
 use crate::messages::ids::{RequestRef, Token};

@@ -25,7 +25,8 @@ use security::sasl::external::{Progress, Rejection, Spec};
 use security::sasl::scram::Hash;
 use security::sasl::server::{Exchange, Step};
 
-use super::reply::{self, RequestHead};
+use super::reply;
+use crate::messages::request_head::RequestHead;
 use super::{Connections, Reply};
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};

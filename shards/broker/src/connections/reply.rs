@@ -1,19 +1,10 @@
 //! The frame around an answer: length, response header, and the pieces of a body that come from files.
 
 use protocol::EncodeError;
-use protocol::api::{self, ApiKey};
+use protocol::api;
 use storage::FileRef;
 
-/// What an answer must repeat of its request.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct RequestHead {
-    /// The API.
-    pub key: ApiKey,
-    /// Its version.
-    pub version: i16,
-    /// The client's number for the request.
-    pub correlation_id: i32,
-}
+use crate::messages::request_head::RequestHead;
 
 /// A piece of an answer that is not in the buffer of the turn: a range of a file.
 pub struct FileRange {

@@ -24,6 +24,7 @@ pub mod partition;
 pub mod peer;
 pub mod quorum;
 pub mod quota;
+pub mod request_head;
 pub mod security;
 pub mod series;
 pub mod share;

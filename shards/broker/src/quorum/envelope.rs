@@ -15,7 +15,8 @@ use protocol::{ApiKey, EncodeError, ErrorCode, Now};
 
 use super::{Origin, Quorum};
 use crate::api;
-use crate::connections::reply::{self, RequestHead};
+use crate::connections::reply;
+use crate::messages::request_head::RequestHead;
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{ListenerId, RequestRef};

@@ -47,7 +47,7 @@ use storage::work::{DeleteSegments, SyncPlan};
 use storage::{Disk, Log};
 
 use crate::connections::Connections;
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::machine::Machine;
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};

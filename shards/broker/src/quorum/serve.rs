@@ -11,7 +11,7 @@ use crate::api::table::{self, By};
 use crate::api::{self, NodeCx};
 use crate::connections::Reply;
 use crate::connections::auth::Admission;
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::messages::client::{ANONYMOUS, Client};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::RequestRef;

@@ -14,7 +14,7 @@ use storage::batch::Header;
 
 use crate::api::fetch::cold::ColdRange;
 use crate::api::gather::is_small;
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::messages::fetch_session::FetchPosition;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::IoResult;

@@ -28,7 +28,7 @@ use super::share::{TOPIC_DENIED, check_group};
 use super::{Part, REPEATS_COUNT_MAX, allows_topic, repeats_count, route, sliced};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::coordinators::persister;
 use crate::messages::ids::{Issuer, PartitionKey, Requester};
 use crate::messages::partition::{OffsetQuery, PartitionRequest, ShardResponse};

@@ -13,7 +13,7 @@ use protocol::{Message, Mono};
 use super::{Part, route};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::messages::coordinator::DecodedGroups;
 use crate::messages::job::{JobQueue, JobResult};
 

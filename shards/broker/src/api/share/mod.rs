@@ -19,7 +19,7 @@ use protocol::{ErrorCode, Mono, Offset, PartitionIndex, Uuid};
 
 use super::waiting::Wait;
 use super::{Cx, Outcome};
-use crate::connections::reply::RequestHead;
+use crate::messages::request_head::RequestHead;
 use crate::coordinators::has_share_groups;
 use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
