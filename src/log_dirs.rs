@@ -14,7 +14,7 @@ use protocol::{Rng, Timestamp, Uuid};
 use std::io;
 use std::path::{Path, PathBuf};
 use storage::jobs::boot::{self, BootNote};
-use storage::jobs::dir::{self, HeldDir};
+use storage::jobs::dir::{self, LockedDir};
 use storage::jobs::disk::{self, StdDisk};
 use storage::{FileHandle, FileRef, OpenMode, names};
 
@@ -22,7 +22,7 @@ use storage::{FileHandle, FileRef, OpenMode, names};
 #[derive(Debug)]
 pub struct LogDirs {
     pub cluster_id: String,
-    pub dirs: Vec<HeldDir>,
+    pub dirs: Vec<LockedDir>,
     /// `.lock` of each, and what it says once the dir is whole. Closing one gives the lock up.
     pub locks: Vec<BootNote>,
 }
@@ -80,7 +80,7 @@ impl LogDirs {
                 meta.directory_id = Some(id);
                 meta.write(path, now.0).map_err(|e| format!("{}: {e}", path.display()))?;
             }
-            if let Some(twin) = dirs.iter().find(|dir: &&HeldDir| dir.id == id) {
+            if let Some(twin) = dirs.iter().find(|dir: &&LockedDir| dir.id == id) {
                 return Err(format!(
                     "Duplicate directory id {id} in {} and {}",
                     twin.path.display(),
@@ -99,14 +99,14 @@ impl LogDirs {
                 );
             }
             match boot::restarted(&StdDisk, note) {
-                Ok(restarted) => dirs.push(HeldDir { path: path.clone(), id, restarted }),
+                Ok(restarted) => dirs.push(LockedDir { path: path.clone(), id, restarted }),
                 Err(error) if is_lost(path, &error) => {}
                 Err(error) => return Err(format!("{}: {error}", path.display())),
             }
         }
         for (place, path) in all.iter().enumerate() {
             if dirs.get(place).is_none_or(|dir| dir.path != *path) {
-                dirs.insert(place, HeldDir { path: path.clone(), id: LOST, restarted: None });
+                dirs.insert(place, LockedDir { path: path.clone(), id: LOST, restarted: None });
             }
         }
         Ok(LogDirs { cluster_id, dirs, locks: notes })
@@ -128,7 +128,7 @@ impl LogDirs {
             let is_whole = if log_dirs.iter().any(|name| Path::new(name) == dir) {
                 dir.join(names::CLEAN_SHUTDOWN).exists()
             } else {
-                note.is_owed(&StdDisk).is_ok_and(|is_owed| !is_owed)
+                note.is_pending(&StdDisk).is_ok_and(|is_pending| !is_pending)
             };
             if is_whole {
                 // Removed while still held, so that nobody can have taken the file that goes away.

@@ -10,10 +10,10 @@ use std::time::Duration;
 use broker::machine::Machine;
 use broker::messages::ids::{CoreId, ListenerId};
 use broker::messages::log::LogLine;
-use broker::node::identity::{self, Origin, Refusal};
+use broker::node::identity::{self, LogDirError, Origin};
 pub use broker::node::retention_hold::RetentionHold;
 use broker::quorum::tiered;
-use broker::report::{Question, Report};
+use broker::report::{Report, ReportRequest};
 use broker::{Effects, Event, Quorum, Shard};
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
@@ -21,16 +21,16 @@ use metadata::config::static_config::StaticConfig;
 use protocol::{Mono, Now, Rng};
 use storage::Disk;
 use storage::jobs::boot::BootNote;
-use storage::jobs::dir::HeldDir;
+use storage::jobs::dir::LockedDir;
 
 use crate::cpus::Layout;
-use crate::files::disk::RealDisk;
 use crate::event_loop::Notify;
+use crate::files::disk::RealDisk;
 use crate::net::{limits, listeners};
 use crate::node::{Running, run};
 use crate::observer::Observer;
 use crate::remote_store;
-use crate::setup::{Runtime, Seat, Setup, StartError};
+use crate::setup::{CoreContext, Runtime, Setup, StartError};
 use crate::sys;
 
 /// What a node is made of.
@@ -40,7 +40,7 @@ pub struct Parts {
     /// `cluster.id`
     pub cluster: String,
     /// The locked log dirs; the metadata log's dir among them.
-    pub dirs: Vec<HeldDir>,
+    pub dirs: Vec<LockedDir>,
     /// Their locks.
     pub locks: Vec<BootNote>,
     /// The name of this machine, for listeners without a host.
@@ -68,7 +68,7 @@ pub struct Parts {
 #[derive(Debug)]
 pub enum AssembleError {
     /// The log dirs do not allow it.
-    Dirs(Refusal),
+    Dirs(LogDirError),
     /// Topics have records in remote storage.
     Tiered(Vec<String>),
     /// A key store or trust store cannot be used.
@@ -127,9 +127,9 @@ impl Machine for Core {
         matches!(self, Self::Shard(shard) if shard.is_timed())
     }
 
-    fn worked(&mut self, now: Now, time: Duration) {
+    fn on_pass_timed(&mut self, now: Now, time: Duration) {
         if let Self::Shard(shard) = self {
-            shard.worked(now, time);
+            shard.on_pass_timed(now, time);
         }
     }
 
@@ -139,10 +139,10 @@ impl Machine for Core {
         }
     }
 
-    fn look(&self, question: &Question) -> Option<Report> {
+    fn report(&self, question: &ReportRequest) -> Option<Report> {
         match self {
-            Self::Shard(shard) => shard.look(question),
-            Self::Quorum(quorum) => quorum.look(question),
+            Self::Shard(shard) => shard.report(question),
+            Self::Quorum(quorum) => quorum.report(question),
         }
     }
 
@@ -174,7 +174,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
-    refuse_tiered(&*disk, &parts.config)?;
+    reject_tiered(&*disk, &parts.config)?;
     setup.remote_store = remote_store::start(&parts.config, &setup).map_err(AssembleError::RemoteStore)?;
     let store_metrics = setup.remote_store.as_ref().map(|store| store.metrics());
     let origin = Origin {
@@ -194,7 +194,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     identity.retention_hold = parts.retention_hold;
     let identity = Arc::new(identity);
     let (for_machines, validator) = (Arc::clone(&identity), Arc::clone(&tls));
-    let machine = move |seat: Seat| {
+    let machine = move |seat: CoreContext| {
         let rng = Rng::new(seat.seed);
         let identity = Arc::clone(&for_machines);
         if Some(seat.core) == seat.quorum {
@@ -216,7 +216,7 @@ fn metadata_log(config: &StaticConfig) -> PathBuf {
 }
 
 /// A broker without tiered storage must not open the logs of tiered topics.
-pub(crate) fn refuse_tiered(disk: &dyn Disk, config: &StaticConfig) -> Result<(), AssembleError> {
+pub(crate) fn reject_tiered(disk: &dyn Disk, config: &StaticConfig) -> Result<(), AssembleError> {
     if !config.node.is_broker || metadata::config::remote_log::is_enabled(config.settings()) {
         return Ok(());
     }
@@ -224,7 +224,7 @@ pub(crate) fn refuse_tiered(disk: &dyn Disk, config: &StaticConfig) -> Result<()
     match tiered::topics(disk, &metadata_log) {
         Ok(topics) if topics.is_empty() => Ok(()),
         Ok(topics) => Err(AssembleError::Tiered(topics)),
-        Err(error) => Err(AssembleError::Dirs(Refusal::Unreadable(metadata_log, error))),
+        Err(error) => Err(AssembleError::Dirs(LogDirError::Unreadable(metadata_log, error))),
     }
 }
 

@@ -28,8 +28,8 @@ use storage::{Disk, FileRef};
 
 use crate::buffers::Buffer;
 use crate::files::direct::DirectRead;
-use crate::files::volume::{Access, LockUse};
 use crate::files::disk;
+use crate::files::volume::{Access, LockUse};
 use crate::sys;
 pub use bell::Bell;
 

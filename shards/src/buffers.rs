@@ -236,12 +236,12 @@ impl Buffers {
     }
 
     /// Asks for the right to pass the budget, which one core has at a time.
-    pub fn may_pass(&self) -> bool {
+    pub fn acquire_overdraft(&self) -> bool {
         !self.budget.is_passed.swap(true, Ordering::Relaxed)
     }
 
     /// Gives that right back.
-    pub fn passes_no_more(&self) {
+    pub fn release_overdraft(&self) {
         self.budget.is_passed.store(false, Ordering::Relaxed);
     }
 

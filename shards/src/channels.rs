@@ -29,7 +29,7 @@ use crate::net::sockets::Moving;
 use crate::spsc::{self, Receiver, Sender};
 
 /// What travels in a lane.
-pub enum Parcel {
+pub enum ChannelMessage {
     /// A message of the mesh.
     Mesh(Mesh),
     /// A request over the peer seam.
@@ -40,7 +40,7 @@ pub enum Parcel {
     Connection(Box<Moving>),
 }
 
-const _: () = assert!(size_of::<Parcel>() <= 152);
+const _: () = assert!(size_of::<ChannelMessage>() <= 152);
 
 /// Parcels a lane holds on few cores; on many each lane holds less, since there is one for every pair.
 const LANE_PARCELS_MAX: usize = 256;
@@ -84,8 +84,8 @@ enum Pushed {
 }
 
 struct Outgoing {
-    sender: Sender<Parcel>,
-    waiting: VecDeque<Parcel>,
+    sender: Sender<ChannelMessage>,
+    waiting: VecDeque<ChannelMessage>,
     /// Tells the receiver to ring back once it has made room.
     wants_room: Arc<AtomicBool>,
     bell: Arc<Bell>,
@@ -95,7 +95,13 @@ struct Outgoing {
 
 impl Outgoing {
     /// Gives the parcel back if the channel is full. Adds `to` to `used` for the turn's first parcel.
-    fn push(&mut self, from: CoreId, to: u16, parcel: Parcel, used: &mut Vec<u16>) -> Option<Parcel> {
+    fn push(
+        &mut self,
+        from: CoreId,
+        to: u16,
+        parcel: ChannelMessage,
+        used: &mut Vec<u16>,
+    ) -> Option<ChannelMessage> {
         if let Err(parcel) = self.sender.push(parcel) {
             return Some(parcel);
         }
@@ -111,7 +117,7 @@ impl Outgoing {
 }
 
 struct Incoming {
-    receiver: Receiver<Parcel>,
+    receiver: Receiver<ChannelMessage>,
     wants_room: Arc<AtomicBool>,
     bell: Arc<Bell>,
 }
@@ -168,7 +174,7 @@ impl Channels {
     }
 
     /// Puts a parcel into the lane to another core. False when there is no such core; the parcel is dropped then.
-    pub fn send(&mut self, to: CoreId, parcel: Parcel) -> bool {
+    pub fn send(&mut self, to: CoreId, parcel: ChannelMessage) -> bool {
         let Some(Some(lane)) = self.outgoing.get_mut(usize::from(to.0)) else { return false };
         if !lane.waiting.is_empty() {
             lane.waiting.push_back(parcel);
@@ -206,10 +212,10 @@ impl Channels {
         {
             taken += 1;
             events.push(match parcel {
-                Parcel::Mesh(message) => Event::Mesh { from, message },
-                Parcel::PeerRequest(token, request) => Event::PeerRequest { from, token, request },
-                Parcel::PeerResponse(token, result) => Event::PeerResponse { token, result },
-                Parcel::Connection(moving) => {
+                ChannelMessage::Mesh(message) => Event::Mesh { from, message },
+                ChannelMessage::PeerRequest(token, request) => Event::PeerRequest { from, token, request },
+                ChannelMessage::PeerResponse(token, result) => Event::PeerResponse { token, result },
+                ChannelMessage::Connection(moving) => {
                     self.connections.push(*moving);
                     continue;
                 }
@@ -308,7 +314,7 @@ mod tests {
         let bells = [(); 2].map(|()| Arc::new(Bell::new().expect("a descriptor")));
         let mut ends = Channels::between(&bells);
         let (mut there, mut here) = (ends.remove(1), ends.remove(0));
-        let parcel = || Parcel::PeerResponse(Token::NONE, Ok(Bytes::new()));
+        let parcel = || ChannelMessage::PeerResponse(Token::NONE, Ok(Bytes::new()));
         (0..2 * LANE_PARCELS_MAX).for_each(|_| assert!(here.send(CoreId(1), parcel())));
         here.move_on();
         assert_eq!((here.waiting_count(), here.has_work()), (LANE_PARCELS_MAX, false));
@@ -323,8 +329,8 @@ mod tests {
         (bells, ends)
     }
 
-    fn numbered(number: u32) -> Parcel {
-        Parcel::Mesh(Mesh::LogsOpened(number))
+    fn numbered(number: u32) -> ChannelMessage {
+        ChannelMessage::Mesh(Mesh::LogsOpened(number))
     }
 
     /// The sender and the number of each parcel that has arrived.
@@ -397,11 +403,11 @@ mod tests {
                         if round == ROUNDS && has_all && end.waiting_count() == 0 {
                             return;
                         }
-                        bell.lie_down();
+                        bell.begin_sleep();
                         if !end.has_work() {
                             sleeper.recv_timeout(std::time::Duration::from_secs(120)).expect("a wake-up");
                         }
-                        bell.get_up();
+                        bell.end_sleep();
                     }
                 });
             }

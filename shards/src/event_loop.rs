@@ -34,8 +34,8 @@ use crate::files::Files;
 use crate::inbox::{Command, Inbox};
 use crate::jobs::Jobs;
 use crate::net::dialer::Dialer;
-use crate::observer::Seen;
 use crate::net::sockets::Sockets;
+use crate::observer::Observation;
 use crate::stats::{Snapshot, Stats};
 
 /// What a core tells its surroundings. See [`crate::setup::Notice`].
@@ -110,7 +110,7 @@ pub struct Loop<M, B> {
     stats: Arc<Stats>,
     turns: u64,
     /// Turns behind which nothing is read, since too much waits for room in a lane.
-    lane_pauses: u64,
+    channel_pauses: u64,
     life: Life,
     spin: Spin,
     busy: Busy,
@@ -140,7 +140,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             ready: Vec::new(),
             stats: parts.stats,
             turns: 0,
-            lane_pauses: 0,
+            channel_pauses: 0,
             life: Life::Running,
             spin: Spin::new(parts.spin),
             busy: Busy::default(),
@@ -166,7 +166,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     /// Submits, waits, and takes what has happened to the next turn.
     pub(crate) fn enter(&mut self, wait: Wait) -> std::io::Result<()> {
         let result = self.backend.enter(wait, &mut self.ready);
-        self.backend.bell().get_up();
+        self.backend.bell().end_sleep();
         result
     }
 
@@ -203,7 +203,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.files.start_reads(&mut self.backend, &mut self.events);
         self.files.expire(self.now.mono);
         self.channels.move_on();
-        self.lane_pauses += u64::from(self.channels.is_backed_up());
+        self.channel_pauses += u64::from(self.channels.is_backed_up());
         self.channels.ring(&mut self.backend);
         self.publish();
     }
@@ -252,16 +252,16 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 Command::Leave { listener } => self.sockets.leave(listener),
                 Command::Evict { spared } => self.sockets.evict(spared, backend, events),
                 Command::JobDone(done) => {
-                    self.jobs.came_back();
+                    self.jobs.on_completed();
                     events.extend(done.map(Event::Job));
                 }
                 Command::StoreDone { token, result } => events.push(Event::Store { token, result }),
                 // Nobody may wait for it any more.
                 Command::Pulse(answer) => drop(answer.send(())),
-                Command::Look(look) => {
-                    if let Some(report) = self.machine.look(&look.question) {
+                Command::Report(look) => {
+                    if let Some(report) = self.machine.report(&look.question) {
                         let traffic = self.sockets.traffic().to_vec();
-                        (look.tell)(Seen { report, traffic });
+                        (look.tell)(Observation { report, traffic });
                     }
                 }
                 Command::Stop => events.push(Event::Stop),
@@ -287,7 +287,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             let began = self.machine.is_timed().then(|| self.backend.mono());
             turn::run(&mut self.machine, self.now, &mut self.events, &mut self.effects);
             if let Some(began) = began {
-                self.machine.worked(self.now, self.backend.mono().since(began));
+                self.machine.on_pass_timed(self.now, self.backend.mono().since(began));
             }
             self.perform();
             if self.effects.bytes.capacity() > REPLY_BYTES_KEPT_MAX {
@@ -331,7 +331,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         if self.spin.is_worth_it() && !self.backend.has_unsubmitted() && self.spin_until_work(until) {
             return Wait::No;
         }
-        self.backend.bell().lie_down();
+        self.backend.bell().begin_sleep();
         if self.channels.has_work() || self.inbox.any() {
             return Wait::No;
         }
@@ -372,9 +372,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             turns: self.turns,
             calls: *self.backend.calls(),
             connections: self.sockets.len() as u64,
-            lane_backlog: self.channels.waiting_count() as u64,
-            lane_backlog_max: self.channels.backlog_max() as u64,
-            lane_pauses: self.lane_pauses,
+            channel_backlog: self.channels.waiting_count() as u64,
+            channel_backlog_max: self.channels.backlog_max() as u64,
+            channel_pauses: self.channel_pauses,
             closed_idle: self.sockets.closed_idle,
             closed_bad_length: self.sockets.closed_bad_length,
             closed_short_file: self.sockets.closed_short_file,

@@ -14,9 +14,9 @@ use metadata::config::static_config::StaticConfig;
 use metadata::image::Image;
 use protocol::{Mono, Now, Timestamp};
 use storage::Disk;
-use storage::jobs::dir::HeldDir;
+use storage::jobs::dir::LockedDir;
 
-use crate::assemble::{AssembleError, METADATA_DIR, refuse_tiered};
+use crate::assemble::{AssembleError, METADATA_DIR, reject_tiered};
 use crate::sys;
 
 /// See the module's comment.
@@ -39,13 +39,13 @@ pub fn raise_descriptor_limit() {
 pub fn examine(
     config: StaticConfig,
     cluster: String,
-    dirs: Vec<HeldDir>,
+    dirs: Vec<LockedDir>,
     disk: &dyn Disk,
     wall: Timestamp,
 ) -> Examined {
     let (mut refusals, mut said) = (Vec::new(), Vec::new());
     let mut image = image(disk, Path::new(&config.node.metadata_log_dir));
-    refusals.extend(refuse_tiered(disk, &config).err().map(|why| why.to_string()));
+    refusals.extend(reject_tiered(disk, &config).err().map(|why| why.to_string()));
     let host = "localhost".to_owned();
     let origin = Origin {
         config,

@@ -13,14 +13,14 @@
 //! - allocations are started in that order too: a disk that is nearly full grants the first ones;
 //! - every effect with a token ends in exactly one event.
 
-pub mod stalls;
-pub mod volume;
-pub mod disk;
-pub mod direct;
-pub mod reads;
 pub mod background;
+pub mod direct;
+pub mod disk;
 mod opens;
 mod pacing;
+pub mod reads;
+pub mod stalls;
+pub mod volume;
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -38,14 +38,14 @@ use storage::{Disk, FileRef};
 
 use crate::backend::{Backend, FileOp, FileTask, gather};
 use crate::net::output::FileLoad;
-use reads::{Read, Reads};
-use stalls::{Slowness, Stalls};
-use crate::sys::file::SLICES_MAX;
-use volume::{Access, Volume};
 use crate::sys;
+use crate::sys::file::SLICES_MAX;
 use background::Background;
 use opens::{Opens, Pending};
 use pacing::Pacing;
+use reads::{Read, Reads};
+use stalls::{StallThresholds, Stalls};
+use volume::{Access, Volume};
 
 /// How often detours are checked for their end. All files of a device may have one.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(20);
@@ -103,7 +103,7 @@ impl Files {
     pub fn new(
         disk: Arc<dyn Disk>,
         background: Arc<Background>,
-        slowness: Slowness,
+        slowness: StallThresholds,
         log: Box<dyn Fn(LogLine)>,
     ) -> Self {
         Self {

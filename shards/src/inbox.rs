@@ -14,7 +14,7 @@ use storage::store::StoreResult;
 
 use crate::backend::Bell;
 use crate::net::transport::Transport;
-use crate::observer::Look;
+use crate::observer::PendingReport;
 
 /// Something for the core to do.
 pub enum Command {
@@ -37,7 +37,7 @@ pub enum Command {
     /// Say that you turn.
     Pulse(mpsc::Sender<()>),
     /// Tell whoever looks at the node.
-    Look(Look),
+    Report(PendingReport),
     /// Begin the controlled shutdown.
     Stop,
     /// End now.

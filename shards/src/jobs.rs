@@ -45,7 +45,7 @@ fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dy
         let (cpus, disk) = (cpus.to_vec(), Arc::clone(disk));
         pool.spawn(name.to_owned(), move |orders| {
             if !cpus.is_empty() {
-                let _ = sys::thread::keep_on(&cpus);
+                let _ = sys::thread::set_affinity(&cpus);
             }
             work(orders, nice, &*disk);
         })?;
@@ -126,7 +126,7 @@ impl Jobs {
     }
 
     /// A job came back.
-    pub fn came_back(&mut self) {
+    pub fn on_completed(&mut self) {
         self.running -= 1;
     }
 

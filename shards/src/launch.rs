@@ -29,9 +29,9 @@ use crate::files::Files;
 use crate::files::background::Background;
 use crate::inbox::Inbox;
 use crate::jobs::{self, Jobs};
-use crate::net::acceptor::{Controls, Host, Load, TurnedAway};
-use crate::setup::{Notice, Runtime, Seat, Setup, StartError};
+use crate::net::acceptor::{Controls, Host, Load, RejectedConnections};
 use crate::net::sockets::{Releases, SocketLimits, Sockets};
+use crate::setup::{CoreContext, Notice, Runtime, Setup, StartError};
 use crate::stats::Stats;
 use crate::{clock, sys};
 
@@ -169,7 +169,7 @@ struct Shared<F> {
 pub fn launch<M, F>(runtime: Runtime, ring: RingSize, plan: &Arc<Plan<F>>) -> Result<Launched, StartError>
 where
     M: Machine + 'static,
-    F: Fn(Seat) -> M + Send + Sync + 'static,
+    F: Fn(CoreContext) -> M + Send + Sync + 'static,
 {
     let setup = &plan.setup;
     let count = usize::from(setup.shards) + usize::from(setup.quorum);
@@ -182,17 +182,17 @@ where
         is_stopped: AtomicBool::new(false),
         configured: Mutex::new(None),
         listeners: Mutex::new(Vec::new()),
-        turned_away: TurnedAway::default(),
+        rejected_connections: RejectedConnections::default(),
     });
     // Spinning only helps whoever has a CPU to itself.
     let has_room = !setup.pinned.is_empty() || plan.cpus_count > usize::from(setup.shards);
     // A CPU that was taken away meanwhile is not worth failing for.
-    let keep_on = |cpus: &[usize]| drop(sys::thread::keep_on(cpus));
+    let set_affinity = |cpus: &[usize]| drop(sys::thread::set_affinity(cpus));
     let mut all_cpus = Vec::new();
     if !setup.others.is_empty() {
         // File threads and long jobs work for all shards. Long jobs yield to the shards by their priority.
         all_cpus = [&setup.others[..], &setup.pinned].concat();
-        keep_on(&all_cpus);
+        set_affinity(&all_cpus);
     }
     let (shard_threads, quorum_threads) = match runtime {
         // These open the shards' files.
@@ -208,7 +208,7 @@ where
     let node_pools =
         jobs::NodePools::start(&setup.disk, all_cpus, plan.cpus_count).map_err(StartError::Thread)?;
     if !setup.others.is_empty() {
-        keep_on(&setup.others);
+        set_affinity(&setup.others);
     }
     let shared = Arc::new(Shared {
         plan: plan.clone(),
@@ -319,7 +319,7 @@ impl Drop for Fuse {
     }
 }
 
-impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
+impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
     /// The life of one core's thread.
     fn core(&self, runtime: Runtime, post: Post) {
         let _fuse = Fuse;
@@ -327,7 +327,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
         let setup = &self.plan.setup;
         if let Some(cpu) = setup.pinned.get(usize::from(core.0)) {
             // With its thread for file jobs, which is started from here.
-            let _ = sys::thread::keep_on(&[*cpu]);
+            let _ = sys::thread::set_affinity(&[*cpu]);
         }
         let pools =
             Arc::clone(if Some(core) == self.quorum { &self.quorum_pools } else { &self.shard_pools });
@@ -374,7 +374,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
         let (core, setup) = (post.core, &self.plan.setup);
         sys::thread::run_as_soon_as_awake();
         self.background.close_for_this_thread();
-        let machine = (self.plan.machine)(Seat {
+        let machine = (self.plan.machine)(CoreContext {
             core,
             shards: setup.shards,
             quorum: self.quorum,

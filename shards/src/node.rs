@@ -17,25 +17,25 @@ use broker::machine::Machine;
 use broker::messages::ids::CoreId;
 use broker::node::Identity;
 
-use crate::backend::ring::{Ring, RingRefused};
+use crate::backend::ring::{Ring, RingUnavailable};
 use crate::cpus::SHARDS_MAX;
 use crate::inbox::{Command, Inbox};
 use crate::launch::{Ended, Plan, launch};
 use crate::net::acceptor::{Acceptor, Controls, Secured};
+use crate::net::connection_quotas::{ConnectionLimits, Quotas};
 use crate::net::limits;
 use crate::net::listeners::Listeners;
+use crate::net::rates::AddressRates;
 use crate::net::stores::Stores;
 use crate::observer::Observer;
-use crate::net::connection_quotas::{ConnectionLimits, Quotas};
-use crate::net::rates::AddressRates;
-use crate::setup::{Configured, Runtime, Seat, Setup, StartError};
+use crate::setup::{Configured, CoreContext, Runtime, Setup, StartError};
 use crate::stats::{Snapshot, Stats};
 use crate::sys;
 
 /// A node that runs.
 pub struct Running {
     runtime: Runtime,
-    fallback: Option<RingRefused>,
+    fallback: Option<RingUnavailable>,
     pinned: Vec<usize>,
     addresses: Vec<SocketAddr>,
     stats: Vec<Arc<Stats>>,
@@ -99,7 +99,7 @@ impl Running {
 
     /// Why the ring is not in use although nothing else was asked for.
     #[must_use]
-    pub fn fallback(&self) -> Option<RingRefused> {
+    pub fn fallback(&self) -> Option<RingUnavailable> {
         self.fallback
     }
 
@@ -192,7 +192,7 @@ impl Drop for Running {
 pub fn run<M, F>(setup: Setup, machine: F) -> Result<Running, StartError>
 where
     M: Machine + 'static,
-    F: Fn(Seat) -> M + Send + Sync + 'static,
+    F: Fn(CoreContext) -> M + Send + Sync + 'static,
 {
     if setup.shards == 0 || setup.shards > SHARDS_MAX {
         return Err(StartError::Shards(setup.shards));
@@ -213,7 +213,7 @@ where
     let launched = loop {
         // One small ring was allowed, but maybe not all that are needed: the limit of locked memory is for all together.
         match (launch(runtime, ring, &plan), ring.smaller()) {
-            (Err(StartError::Ring(_, RingRefused::NoMemory)), Some(smaller)) => {
+            (Err(StartError::Ring(_, RingUnavailable::NoMemory)), Some(smaller)) => {
                 ring = smaller;
                 std::thread::sleep(RING_TEARDOWN);
             }
@@ -269,7 +269,7 @@ where
 /// The kernel frees the memory of closed rings in the background.
 const RING_TEARDOWN: Duration = Duration::from_millis(200);
 
-fn choose(wanted: Option<Runtime>) -> Result<(Runtime, Option<RingRefused>), StartError> {
+fn choose(wanted: Option<Runtime>) -> Result<(Runtime, Option<RingUnavailable>), StartError> {
     match wanted {
         Some(Runtime::Epoll) => Ok((Runtime::Epoll, None)),
         Some(runtime) => {

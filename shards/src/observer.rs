@@ -10,24 +10,24 @@ use std::sync::{Arc, PoisonError};
 
 use broker::messages::ids::CoreId;
 use broker::node::Identity;
-use broker::report::{self, Question, Report};
+use broker::report::{self, Report, ReportRequest};
 use metadata::image::Image;
 
 use crate::inbox::{Command, Inbox};
-use crate::net::acceptor::{Controls, TurnedAway};
+use crate::net::acceptor::{Controls, RejectedConnections};
 use crate::net::sockets::Traffic;
 use crate::stats::{Snapshot, Stats};
 
 /// A question on its way to a core.
-pub struct Look {
+pub struct PendingReport {
     /// What.
-    pub question: Question,
+    pub question: ReportRequest,
     /// Is handed the answer, on the core's thread.
-    pub tell: Box<dyn FnOnce(Seen) + Send>,
+    pub tell: Box<dyn FnOnce(Observation) + Send>,
 }
 
 /// What a core answers.
-pub struct Seen {
+pub struct Observation {
     /// Its machine's answer.
     pub report: Report,
     /// What went over its connections, by the number of their listener.
@@ -53,21 +53,22 @@ impl Observer {
     }
 
     /// Asks a core. `tell` is dropped uncalled if the core has nothing to say to that, or has ended.
-    pub fn ask(&self, core: usize, question: Question, tell: impl FnOnce(Seen) + Send + 'static) {
-        self.inboxes[core].put(Command::Look(Look { question, tell: Box::new(tell) }));
+    pub fn ask(&self, core: usize, question: ReportRequest, tell: impl FnOnce(Observation) + Send + 'static) {
+        self.inboxes[core].put(Command::Report(PendingReport { question, tell: Box::new(tell) }));
     }
 
     /// The questions after all partitions of this broker, each with the core that it is for.
     #[must_use]
-    pub fn partitions_of(&self, image: &Image) -> Vec<(usize, Question)> {
-        let questions = report::partition_questions(image, &self.identity);
+    pub fn partitions_of(&self, image: &Image) -> Vec<(usize, ReportRequest)> {
+        let questions = report::partition_report_requests(image, &self.identity);
         questions.into_iter().map(|(CoreId(core), question)| (usize::from(core), question)).collect()
     }
 
     /// Connections that were not let in, or had to go for others: each reason, and how many.
     #[must_use]
-    pub fn turned_away(&self) -> [(&'static str, u64); 4] {
-        let TurnedAway { of_address, over_rate, without_descriptor, evicted } = &self.controls.turned_away;
+    pub fn rejected_connections(&self) -> [(&'static str, u64); 4] {
+        let RejectedConnections { of_address, over_rate, without_descriptor, evicted } =
+            &self.controls.rejected_connections;
         let count = |count: &AtomicU64| count.load(Ordering::Relaxed);
         [
             ("address-limit", count(of_address)),

@@ -15,7 +15,7 @@ use broker::messages::peer::{Peer, PeerError, PeerRequest};
 use storage::store::{ClientWait, StoreError, StoreRequest};
 
 use crate::backend::Backend;
-use crate::channels::Parcel;
+use crate::channels::ChannelMessage;
 use crate::event_loop::Loop;
 use crate::inbox::Command;
 use crate::net::{limits, listeners};
@@ -65,11 +65,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             Effect::Close { conn } => self.sockets.close_when_flushed(conn, now),
             Effect::Move { conn, to, moved } => {
                 if let Some(moving) = self.sockets.depart(conn, moved, &mut self.backend, &mut self.events) {
-                    let is_known = self.channels.send(to, Parcel::Connection(moving));
+                    let is_known = self.channels.send(to, ChannelMessage::Connection(moving));
                     debug_assert!(is_known, "a move to a core that does not exist");
                 }
             }
-            Effect::Drain { conn } => self.sockets.tell_drained(conn, &mut self.events),
+            Effect::Drain { conn } => self.sockets.notify_drained(conn, &mut self.events),
             Effect::LimitFrames { conn, size_max } => self.sockets.limit_frames(conn, size_max),
             Effect::SetReading { conn, on } => self.sockets.set_reading(conn, on),
             Effect::Append { token, file, position, buffers } => {
@@ -97,7 +97,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.events.push(Event::Mesh { from: to, message });
             }
             Effect::Mesh { to, message } => {
-                let is_known = self.channels.send(to, Parcel::Mesh(message));
+                let is_known = self.channels.send(to, ChannelMessage::Mesh(message));
                 debug_assert!(is_known, "a message to a core that does not exist");
             }
             Effect::PeerRequest { token, peer, request } => self.ask(token, peer, request),
@@ -105,7 +105,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.events.push(Event::PeerResponse { token, result });
             }
             Effect::PeerResponse { to, token, result } => {
-                self.channels.send(to, Parcel::PeerResponse(token, result));
+                self.channels.send(to, ChannelMessage::PeerResponse(token, result));
             }
             Effect::Log(line) => self.tell(Notice::Log(line)),
             Effect::Reconfigure(layers, rates, peers) => {
@@ -136,7 +136,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         let me = self.channels.me();
         match to {
             Some(to) if to == me => self.events.push(Event::PeerRequest { from: me, token, request }),
-            Some(to) if self.channels.send(to, Parcel::PeerRequest(token, request)) => {}
+            Some(to) if self.channels.send(to, ChannelMessage::PeerRequest(token, request)) => {}
             _ => self.events.push(Event::PeerResponse { token, result: Err(PeerError::Unreachable) }),
         }
     }

@@ -31,7 +31,7 @@ pub fn start(config: &StaticConfig, setup: &Setup) -> Result<Option<Arc<Store>>,
             sys::thread::run_in_background();
             if !cpus.is_empty() {
                 // If a CPU has been removed from the process, the thread keeps its inherited affinity.
-                let _ = sys::thread::keep_on(&cpus);
+                let _ = sys::thread::set_affinity(&cpus);
             }
         }),
     };

@@ -37,7 +37,7 @@ impl Reserve {
     /// An empty reserve on the file system of `dir`.
     pub fn create(dir: &Path) -> io::Result<Self> {
         let file = fs::File::options().write(true).custom_flags(libc::O_TMPFILE).mode(0o600).open(dir)?;
-        let target_bytes = (sys::file::room(dir)?.total_bytes / SIZE_PART).min(SIZE_BYTES_MAX);
+        let target_bytes = (sys::file::space(dir)?.total_bytes / SIZE_PART).min(SIZE_BYTES_MAX);
         Ok(Self {
             file,
             target_bytes: target_bytes.next_multiple_of(PIECE_BYTES),

@@ -10,12 +10,12 @@ use broker::messages::log::{Level, LogLine};
 use protocol::Now;
 use storage::Disk;
 
-use crate::backend::ring::{RingRefused, RingSize};
+use crate::backend::ring::{RingSize, RingUnavailable};
 use crate::cpus;
 use crate::event_loop::Notify;
-use crate::net::stores::Stores;
+use crate::files::stalls::StallThresholds;
 use crate::net::connection_quotas::ConnectionLimits;
-use crate::files::stalls::Slowness;
+use crate::net::stores::Stores;
 
 /// The backends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -72,7 +72,7 @@ pub struct Tuning {
     /// How long a core looks for work before it sleeps, where there are CPUs to spare.
     pub spin: Duration,
     /// When appends leave the core.
-    pub slowness: Slowness,
+    pub slowness: StallThresholds,
     /// The size of a core's ring.
     pub ring: RingSize,
     /// Threads for each device's file operations without a ring; a node with more shards has more.
@@ -83,7 +83,7 @@ impl Default for Tuning {
     fn default() -> Self {
         Self {
             spin: Duration::from_micros(30),
-            slowness: Slowness::default(),
+            slowness: StallThresholds::default(),
             ring: RingSize { submissions: 256, completions: 4096 },
             file_threads: 4,
         }
@@ -164,7 +164,7 @@ impl Setup {
 }
 
 /// What a machine is made for.
-pub struct Seat {
+pub struct CoreContext {
     /// Its core.
     pub core: CoreId,
     /// How many shards there are; their cores come first.
@@ -211,7 +211,7 @@ pub enum StartError {
     /// No such number of shards.
     Shards(u16),
     /// A runtime was asked for whose ring is refused.
-    Ring(Runtime, RingRefused),
+    Ring(Runtime, RingUnavailable),
     /// A listener's host has no address.
     Resolve { listener: String, host: String, error: io::Error },
     /// A listener's address cannot be listened on.

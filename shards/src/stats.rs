@@ -19,9 +19,9 @@ pub struct Stats {
     wake: AtomicU64,
     other: AtomicU64,
     connections: AtomicU64,
-    lane_backlog: AtomicU64,
-    lane_backlog_max: AtomicU64,
-    lane_pauses: AtomicU64,
+    channel_backlog: AtomicU64,
+    channel_backlog_max: AtomicU64,
+    channel_pauses: AtomicU64,
     closed_idle: AtomicU64,
     closed_bad_length: AtomicU64,
     closed_short_file: AtomicU64,
@@ -43,11 +43,11 @@ pub struct Snapshot {
     /// Open connections.
     pub connections: u64,
     /// Messages to other cores that wait for room in a lane.
-    pub lane_backlog: u64,
+    pub channel_backlog: u64,
     /// The most that have waited in one lane.
-    pub lane_backlog_max: u64,
+    pub channel_backlog_max: u64,
     /// Turns that ended with so many waiting that no connection is read from.
-    pub lane_pauses: u64,
+    pub channel_pauses: u64,
     /// Connections ended because they were idle.
     pub closed_idle: u64,
     /// Connections ended because of a frame length that nobody may announce.
@@ -82,9 +82,9 @@ impl Stats {
             (&self.wake, now.calls.wake),
             (&self.other, now.calls.other),
             (&self.connections, now.connections),
-            (&self.lane_backlog, now.lane_backlog),
-            (&self.lane_backlog_max, now.lane_backlog_max),
-            (&self.lane_pauses, now.lane_pauses),
+            (&self.channel_backlog, now.channel_backlog),
+            (&self.channel_backlog_max, now.channel_backlog_max),
+            (&self.channel_pauses, now.channel_pauses),
             (&self.closed_idle, now.closed_idle),
             (&self.closed_bad_length, now.closed_bad_length),
             (&self.closed_short_file, now.closed_short_file),
@@ -117,9 +117,9 @@ impl Stats {
                 other: get(&self.other),
             },
             connections: get(&self.connections),
-            lane_backlog: get(&self.lane_backlog),
-            lane_backlog_max: get(&self.lane_backlog_max),
-            lane_pauses: get(&self.lane_pauses),
+            channel_backlog: get(&self.channel_backlog),
+            channel_backlog_max: get(&self.channel_backlog_max),
+            channel_pauses: get(&self.channel_pauses),
             closed_idle: get(&self.closed_idle),
             closed_bad_length: get(&self.closed_bad_length),
             closed_short_file: get(&self.closed_short_file),

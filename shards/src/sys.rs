@@ -3,9 +3,9 @@
 //! Knows nothing of connections, logs or turns. Every `unsafe` of the edge that is not about the kernel ring or the
 //! lanes between cores stands in one of these files.
 
+pub mod aligned_buffers;
 pub mod file;
 pub mod net;
-pub mod aligned_buffers;
 pub mod thread;
 pub mod wait;
 

@@ -106,14 +106,14 @@ fn what_waits_for_a_core_that_does_not_listen_is_bounded() {
         let burst: Vec<u8> = (0..MESSAGES).flat_map(|_| frame(b'M', &cores[1])).collect();
         let writer = std::thread::spawn(move || std::io::Write::write_all(&mut socket, &burst));
         let here = usize::from(u16::from_be_bytes([cores[0][0], cores[0][1]]));
-        eventually("reading pauses", || node.running.stats()[here].lane_pauses > 0);
+        eventually("reading pauses", || node.running.stats()[here].channel_pauses > 0);
         drop(closed);
         for _ in 0..MESSAGES {
             assert_eq!(asking.reply().expect("alive"), cores[1]);
         }
         assert_eq!(holding.reply().expect("alive"), b"open");
         writer.join().expect("no panic").expect("all of it was read");
-        let most = node.running.stats()[here].lane_backlog_max;
+        let most = node.running.stats()[here].channel_backlog_max;
         // The bound, and what one turn adds.
         assert!((4096..=4096 + 1024).contains(&most), "{most}");
         node.stop();

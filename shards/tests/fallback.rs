@@ -2,7 +2,7 @@
 
 mod support;
 
-use shards::{RingRefused, Runtime, StartError};
+use shards::{RingUnavailable, Runtime, StartError};
 use support::*;
 
 /// Has the kernel refuse `io_uring_setup` to this thread and the threads it starts, as container engines do.
@@ -44,9 +44,9 @@ fn filtered(errno: i32, allowed: u32, what: impl FnOnce() + Send + 'static) {
 #[test]
 fn a_seccomp_profile_leads_to_epoll_with_the_reason() {
     for (errno, why) in [
-        (libc::EPERM, RingRefused::ByPolicy(libc::EPERM)),
-        (libc::ENOSYS, RingRefused::NotInKernel),
-        (libc::ENOMEM, RingRefused::NoMemory),
+        (libc::EPERM, RingUnavailable::ByPolicy(libc::EPERM)),
+        (libc::ENOSYS, RingUnavailable::NotInKernel),
+        (libc::ENOMEM, RingUnavailable::NoMemory),
     ] {
         filtered(errno, 0, move || {
             let node = start(Runtime::Epoll, 2, |setup| setup.runtime = None);
@@ -66,7 +66,7 @@ fn a_limit_that_allows_the_trial_but_not_all_rings_leads_to_epoll_too() {
     filtered(libc::ENOMEM, 8, || {
         let node = start(Runtime::Epoll, 3, |setup| setup.runtime = None);
         assert_eq!(node.running.runtime(), Runtime::Epoll);
-        assert_eq!(node.running.fallback(), Some(RingRefused::NoMemory));
+        assert_eq!(node.running.fallback(), Some(RingUnavailable::NoMemory));
         assert_eq!(node.connect().call(b'E', b"x"), b"x");
         node.stop();
     });
@@ -76,7 +76,7 @@ fn a_limit_that_allows_the_trial_but_not_all_rings_leads_to_epoll_too() {
 fn smaller_rings_are_tried_before_epoll() {
     filtered(libc::ENOMEM, 16, || {
         let node = start(Runtime::Epoll, 3, |setup| setup.runtime = None);
-        assert_ne!(node.running.fallback(), Some(RingRefused::NoMemory));
+        assert_ne!(node.running.fallback(), Some(RingUnavailable::NoMemory));
         assert_eq!(node.connect().call(b'E', b"x"), b"x");
         node.stop();
     });
@@ -96,7 +96,7 @@ fn asking_for_the_ring_where_it_is_refused_is_an_error_that_says_what_to_change(
         let Err(error) = shards::run(setup, move |seat| TestMachine::new(seat, &dir)) else {
             panic!("the ring is refused");
         };
-        assert!(matches!(error, StartError::Ring(_, RingRefused::ByPolicy(_))));
+        assert!(matches!(error, StartError::Ring(_, RingUnavailable::ByPolicy(_))));
         assert!(error.to_string().contains("io_uring_setup"), "{error}");
     });
 }

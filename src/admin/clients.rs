@@ -32,7 +32,7 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
     let mut room = TEXT_SIZE_MAX;
     // The node may not know yet that a client has lost a connection: what it has told last counts.
     let mut clients: Vec<&ClientReport> = clients.iter().collect();
-    clients.sort_by_key(|client| Reverse(client.told_at));
+    clients.sort_by_key(|client| Reverse(client.pushed_at));
     for client in clients {
         let mut who = String::new();
         // Its port would make another series of it whenever it connects.

@@ -110,7 +110,7 @@ pub static TABLE: &[Metric] = table! {
     /// Size of requests in bytes.
     histogram("kafka.network:type=RequestMetrics,name=RequestBytes,request=*", |v, out| times(v, out, |api| api.sizes.clone(), 1.0));
     /// Messages that wait for space in a channel between shards.
-    gauge("kafka.network:type=RequestChannel,name=RequestQueueSize", |v, out| one(out, sum(v, |core| core.loop_.lane_backlog)));
+    gauge("kafka.network:type=RequestChannel,name=RequestQueueSize", |v, out| one(out, sum(v, |core| core.loop_.channel_backlog)));
     /// Always 0: there is no response queue.
     gauge("kafka.network:type=RequestChannel,name=ResponseQueueSize", |_, out| one(out, 0_u64));
     /// Produce, Fetch and ShareFetch requests that await their response, and partitions of Fetch and ListOffsets that wait for remote storage.
@@ -670,9 +670,9 @@ pub static TABLE: &[Metric] = table! {
     /// Jobs of each core that are queued or running on worker threads.
     gauge("corelog.shards:type=Core,name=Jobs,core=*", |v, out| cores(v, out, |core| core.loop_.jobs.into()));
     /// Messages of each core that wait for space in a channel to another core.
-    gauge("corelog.shards:type=Core,name=LaneBacklog,core=*", |v, out| cores(v, out, |core| core.loop_.lane_backlog.into()));
+    gauge("corelog.shards:type=Core,name=LaneBacklog,core=*", |v, out| cores(v, out, |core| core.loop_.channel_backlog.into()));
     /// Turns after which a core stopped reading requests because a channel to another core was full.
-    meter("corelog.shards:type=Core,name=LanePausesPerSec,core=*", "turns", |v, out| cores(v, out, |core| core.loop_.lane_pauses.into()));
+    meter("corelog.shards:type=Core,name=LanePausesPerSec,core=*", "turns", |v, out| cores(v, out, |core| core.loop_.channel_pauses.into()));
     /// Files that each core appends to through worker threads, because writing inline would block.
     gauge("corelog.shards:type=Core,name=DetouredFiles,core=*", |v, out| cores(v, out, |core| core.loop_.detours.into()));
     /// Connections, requests and other items dropped or rejected at a limit, by item and reason.
@@ -681,23 +681,23 @@ pub static TABLE: &[Metric] = table! {
         out(&["connection", "frame-length"], sum(v, |core| core.loop_.closed_bad_length).into());
         out(&["connection", "short-file"], sum(v, |core| core.loop_.closed_short_file).into());
         out(&["connection", "stalled"], sum(v, |core| core.loop_.closed_stalled).into());
-        out(&["connection", "no-answer"], sum(v, |core| core.report.closed_unanswered).into());
+        out(&["connection", "no-answer"], sum(v, |core| core.report.closed_without_response).into());
         out(&["write", "no-room"], sum(v, |core| core.report.faults.without_room).into());
-        out(&["peer-request", "queue-full"], sum(v, |core| core.report.refused.peer_requests).into());
-        out(&["peer-connection", "no-room"], sum(v, |core| core.report.refused.peer_connections).into());
-        out(&["controller-request", "queue-full"], sum(v, |core| core.report.refused.controller_requests).into());
-        out(&["share-state-request", "queue-full"], sum(v, |core| core.report.refused.share_state_requests).into());
-        out(&["transaction-request", "queue-full"], sum(v, |core| core.report.refused.transaction_requests).into());
-        out(&["listing", "queue-full"], sum(v, |core| core.report.refused.listings).into());
-        out(&["topic-creation", "queue-full"], sum(v, |core| core.report.refused.topic_creations).into());
-        out(&["fetch-wait", "no-room"], sum(v, |core| core.report.refused.fetch_waits).into());
+        out(&["peer-request", "queue-full"], sum(v, |core| core.report.rejected.peer_requests).into());
+        out(&["peer-connection", "no-room"], sum(v, |core| core.report.rejected.peer_connections).into());
+        out(&["controller-request", "queue-full"], sum(v, |core| core.report.rejected.controller_requests).into());
+        out(&["share-state-request", "queue-full"], sum(v, |core| core.report.rejected.share_state_requests).into());
+        out(&["transaction-request", "queue-full"], sum(v, |core| core.report.rejected.transaction_requests).into());
+        out(&["listing", "queue-full"], sum(v, |core| core.report.rejected.listings).into());
+        out(&["topic-creation", "queue-full"], sum(v, |core| core.report.rejected.topic_creations).into());
+        out(&["fetch-wait", "no-room"], sum(v, |core| core.report.rejected.fetch_waits).into());
         out(&["share-fetch", "no-room"], of_shards(v, |s| s.share.rejected).into());
         out(&["share-record", "corrupt"], of_shards(v, |s| s.share.corrupt_skipped).into());
         out(&["dead-letter", "unwritable"], of_shards(v, |s| s.share.dead_letters_dropped).into());
         out(&["controller-request", "backlog"], sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.backlog_refusals)).into());
         out(&["quota-usage", "no-room"], of_shards(v, |s| s.quotas_uncounted).into());
         out(&["fetch-session", "no-room"], of_shards(v, |s| s.fetch_session_evictions).into());
-        out(&["client-series", "no-room"], of_shards(v, |s| s.telemetry_without_room).into());
+        out(&["client-series", "no-room"], of_shards(v, |s| s.telemetry_over_capacity).into());
         out(&["client-series", "left-out"], of_shards(v, |s| s.telemetry_left_out).into());
         v.drops.iter().for_each(|(what, reason, count)| out(&[what, reason], (*count).into()));
         out(&["producer", "no-room"], v.producers_dropped.into());

@@ -9,8 +9,8 @@ use crate::log;
 use crate::settings::wall_clock;
 use metadata::image::Image;
 use shards::metrics::{ApiCounts, TopicCounts};
-use shards::report::{ClientReport, CoreReport, GroupCount, PartitionReport, Question, Report};
-use shards::{Observer, Seen, Snapshot, Traffic};
+use shards::report::{ClientReport, CoreReport, GroupCount, PartitionReport, Report, ReportRequest};
+use shards::{Observation, Observer, Snapshot, Traffic};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -147,7 +147,8 @@ impl View {
         before: Option<&View>,
     ) -> Result<View, Silent> {
         let (at, process) = (Instant::now(), Process::read());
-        let seen = ask_all(observer, (0..observer.cores_count()).map(|core| (core, Question::Core))).await?;
+        let seen =
+            ask_all(observer, (0..observer.cores_count()).map(|core| (core, ReportRequest::Core))).await?;
         let mut cores = Vec::new();
         for ((number, seen), loop_) in seen.into_iter().zip(observer.stats()) {
             let Report::Core(report) = seen.report else { return Err(Silent(number)) };
@@ -182,7 +183,7 @@ impl View {
         }
         let newest = cores.iter().max_by_key(|core| core.report.image.provenance.last);
         let image = Arc::clone(&newest.expect("a node has cores").report.image);
-        let away = observer.turned_away().map(|(reason, count)| ("connection", reason, count));
+        let away = observer.rejected_connections().map(|(reason, count)| ("connection", reason, count));
         let drops = away.into_iter().chain([("log-line", "slow-reader", log::dropped_count())]).collect();
         let mut view = View {
             facts: Arc::clone(facts),
@@ -214,25 +215,31 @@ impl View {
         }
         let shards = 0..observer.cores_count() - 1;
         if parts.topics {
-            view.walk(observer, shards.clone().map(|core| (core, Question::Topics(0))).collect()).await?;
+            view.walk(observer, shards.clone().map(|core| (core, ReportRequest::Topics(0))).collect())
+                .await?;
         }
         if parts.partitions {
             view.walk(observer, observer.partitions_of(&view.image)).await?;
             view.producers_dropped = view.partitions.iter().map(|p| p.producers_dropped).sum();
         }
         if parts.groups {
-            view.walk(observer, shards.clone().map(|core| (core, Question::Groups(None))).collect()).await?;
+            view.walk(observer, shards.clone().map(|core| (core, ReportRequest::Groups(None))).collect())
+                .await?;
         }
         if parts.clients {
-            view.walk(observer, shards.map(|core| (core, Question::Clients(None))).collect()).await?;
+            view.walk(observer, shards.map(|core| (core, ReportRequest::Clients(None))).collect()).await?;
         }
         Ok(view)
     }
 
     /// Asks these questions and all that follow from their answers, one at a time of each core.
-    async fn walk(&mut self, observer: &Observer, mut open: Vec<(usize, Question)>) -> Result<(), Silent> {
+    async fn walk(
+        &mut self,
+        observer: &Observer,
+        mut open: Vec<(usize, ReportRequest)>,
+    ) -> Result<(), Silent> {
         while !open.is_empty() {
-            let mut round: Vec<(usize, Question)> = Vec::new();
+            let mut round: Vec<(usize, ReportRequest)> = Vec::new();
             open.retain(|(core, question)| {
                 let is_free = round.iter().all(|(other, _)| other != core);
                 if is_free {
@@ -250,7 +257,7 @@ impl View {
     }
 
     /// Takes a slice in; the question after the next one.
-    fn add(&mut self, report: Report) -> Option<Question> {
+    fn add(&mut self, report: Report) -> Option<ReportRequest> {
         match report {
             Report::Alive | Report::Core(_) | Report::GroupEvents(_) => None,
             Report::Positions { .. } | Report::Brokers(_) => None,
@@ -261,7 +268,7 @@ impl View {
                         self.topics.entry(name).or_default().add(&counts);
                     }
                 }
-                next.map(Question::Topics)
+                next.map(ReportRequest::Topics)
             }
             Report::Partitions(rows) => {
                 self.partitions.extend(rows);
@@ -277,11 +284,11 @@ impl View {
                         None => self.groups.push(row),
                     }
                 }
-                next.is_some().then_some(Question::Groups(next))
+                next.is_some().then_some(ReportRequest::Groups(next))
             }
             Report::Clients { rows, next } => {
                 self.clients.extend(rows);
-                next.is_some().then_some(Question::Clients(next))
+                next.is_some().then_some(ReportRequest::Clients(next))
             }
         }
     }
@@ -305,8 +312,8 @@ impl View {
 /// Asks several cores at once; what they answer, in the order of the questions' cores.
 async fn ask_all(
     observer: &Observer,
-    questions: impl Iterator<Item = (usize, Question)>,
-) -> Result<Vec<(usize, Seen)>, Silent> {
+    questions: impl Iterator<Item = (usize, ReportRequest)>,
+) -> Result<Vec<(usize, Observation)>, Silent> {
     let mut asked = JoinSet::new();
     for (core, question) in questions {
         let (tell, told) = oneshot::channel();
@@ -329,7 +336,7 @@ async fn ask_all(
 
 /// Whether every core takes its turns.
 pub async fn all_answer(observer: &Observer) -> Result<(), Silent> {
-    ask_all(observer, (0..observer.cores_count()).map(|core| (core, Question::Alive))).await.map(drop)
+    ask_all(observer, (0..observer.cores_count()).map(|core| (core, ReportRequest::Alive))).await.map(drop)
 }
 
 fn days_until(time_s: i64) -> f64 {

@@ -1,6 +1,6 @@
 //! The host under examination: its files, below a root that tests replace, and the two facts that only a system call gives.
 
-use shards::RingRefused;
+use shards::RingUnavailable;
 use std::path::{Path, PathBuf};
 
 pub struct Host {
@@ -8,7 +8,7 @@ pub struct Host {
     pub root: PathBuf,
     /// The directory in `/proc` of the process whose limits and CPU set count.
     pub process: String,
-    pub ring: Result<(), RingRefused>,
+    pub ring: Result<(), RingUnavailable>,
     pub is_clock_synchronised: Option<bool>,
 }
 

@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use protocol::Timestamp;
 use storage::file::{DirEntry, read_full};
 use storage::jobs::disk::StdDisk;
-use storage::{Disk, File, OpenMode, Room};
+use storage::{Disk, DiskSpace, File, OpenMode};
 
 /// Larger files are cut, or written over with what they hold, and never changed otherwise when a log is opened.
 const COPY_BYTES_MAX: u64 = 256 << 20;
@@ -201,7 +201,7 @@ impl Disk for Overlay {
         Ok(())
     }
 
-    fn room(&self, _: &Path) -> io::Result<Room> {
+    fn space(&self, _: &Path) -> io::Result<DiskSpace> {
         Err(ErrorKind::Unsupported.into())
     }
 }

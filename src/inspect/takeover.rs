@@ -14,7 +14,7 @@ use metadata::image::Image;
 use protocol::{Offset, Uuid};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use storage::jobs::dir::{HeldDir, LogDir, PartitionDir, open_log_dir};
+use storage::jobs::dir::{LockedDir, LogDir, PartitionDir, open_log_dir};
 use storage::jobs::disk::StdDisk;
 use storage::jobs::log_start;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
@@ -63,7 +63,7 @@ pub fn report(dirs: &[&Path]) -> (String, u8) {
 fn look(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
     let absolute = |dir: &&Path| dir.canonicalize().map_err(|error| format!("{}: {error}", dir.display()));
     let dirs = dirs.iter().map(absolute).collect::<Result<Vec<PathBuf>, String>>()?;
-    let mut held: Vec<HeldDir> = Vec::new();
+    let mut held: Vec<LockedDir> = Vec::new();
     let mut first: Option<MetaProperties> = None;
     for dir in &dirs {
         if LogDirs::is_in_use(dir) {
@@ -92,7 +92,7 @@ fn look(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
                 dir.display()
             ));
         }
-        held.push(HeldDir { path: dir.clone(), id, restarted: None });
+        held.push(LockedDir { path: dir.clone(), id, restarted: None });
     }
     let first = first.ok_or("no directory was named")?;
     let (disk, now) = (Overlay::default(), settings::wall_clock());

@@ -14,7 +14,7 @@ pub const PREFIX_BYTES: usize = 12;
 /// What of a batch must be at hand to know its format.
 pub const FORMAT_BYTES: usize = MAGIC_AT + 1;
 /// What of a batch must be at hand to place it, in any format.
-pub const PLACE_BYTES: usize = 27;
+pub const EXTENT_BYTES: usize = 27;
 /// The header of a format 2 batch.
 pub const HEADER_BYTES: usize = 61;
 /// The smallest set of format 0: prefix, checksum, magic, attributes, null key, null value.
@@ -130,7 +130,7 @@ impl Place {
     #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, Broken> {
         if bytes.len() < FORMAT_BYTES {
-            return Err(Broken::Short(PLACE_BYTES));
+            return Err(Broken::Short(EXTENT_BYTES));
         }
         let base = i64_at(bytes, 0);
         let length = i32_at(bytes, 8);
@@ -142,8 +142,8 @@ impl Place {
             return Err(Broken::Invalid);
         }
         let last = if magic == 2 {
-            if bytes.len() < PLACE_BYTES {
-                return Err(Broken::Short(PLACE_BYTES));
+            if bytes.len() < EXTENT_BYTES {
+                return Err(Broken::Short(EXTENT_BYTES));
             }
             let delta = i32_at(bytes, LAST_DELTA_AT);
             if delta < 0 {
@@ -231,7 +231,7 @@ impl Header {
 
     /// Whether the stored checksum fits; `batch` is the whole batch. Also false when `batch` has another length.
     #[must_use]
-    pub fn crc_fits(&self, batch: &[u8]) -> bool {
+    pub fn crc_matches(&self, batch: &[u8]) -> bool {
         batch.len() == self.size as usize
             && self.crc_append(0, &batch[self.checked_from()..]) == self.stored_crc(batch)
     }
@@ -398,7 +398,7 @@ mod tests {
             let cut = rng.below(97) as usize;
             if let Ok(header) = Header::parse(&bytes[..cut]) {
                 let whole = &bytes[..cut.min(header.size as usize)];
-                let _ = header.crc_fits(whole);
+                let _ = header.crc_matches(whole);
                 let _ = header.info(whole);
             }
             let _ = read_marker(&bytes[..cut]);

@@ -7,7 +7,7 @@
 use protocol::Offset;
 
 use crate::batch::{Broken, FORMAT_BYTES, HEADER_BYTES, Header};
-use crate::lookup::Spot;
+use crate::lookup::BatchLocation;
 use crate::segment::SegmentId;
 
 /// See the module's comment.
@@ -35,7 +35,7 @@ pub struct Checker {
 #[derive(Clone, Copy, Debug)]
 struct Jump {
     header: Header,
-    at: Unsound,
+    at: CorruptBatch,
     /// The batch before it ends here, or later.
     floor: Offset,
 }
@@ -50,7 +50,7 @@ struct Body {
 
 /// The batch that begins here is none, or is not what was written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Unsound {
+pub struct CorruptBatch {
     /// Where it begins.
     pub position: u64,
     /// The offset expected there, at least.
@@ -75,7 +75,7 @@ impl Checker {
     }
 
     /// Takes the next bytes.
-    pub fn take(&mut self, mut bytes: &[u8]) -> Result<(), Unsound> {
+    pub fn take(&mut self, mut bytes: &[u8]) -> Result<(), CorruptBatch> {
         while !bytes.is_empty() {
             let Some(body) = &mut self.body else {
                 let count = bytes.len().min(self.wanted - self.filled);
@@ -97,14 +97,14 @@ impl Checker {
     }
 
     /// Judges the last whole batch by the bytes `behind` those taken, a header's worth if the file has them. They are not taken.
-    pub fn confirm(&self, behind: &[u8]) -> Result<(), Unsound> {
+    pub fn confirm(&self, behind: &[u8]) -> Result<(), CorruptBatch> {
         match self.jump {
             Some(jump) if self.clone().take(behind) == Err(jump.at) => Err(jump.at),
             _ => Ok(()),
         }
     }
 
-    fn on_head(&mut self) -> Result<(), Unsound> {
+    fn on_head(&mut self) -> Result<(), CorruptBatch> {
         let head = &self.head[..self.filled];
         let header = match Header::parse(head) {
             Ok(header) => header,
@@ -130,7 +130,7 @@ impl Checker {
     }
 
     /// Goes on to the next batch if the one under way is whole.
-    fn on_body(&mut self) -> Result<(), Unsound> {
+    fn on_body(&mut self) -> Result<(), CorruptBatch> {
         let Some(Body { header, crc, left: 0 }) = self.body else { return Ok(()) };
         if crc != header.stored_crc(&self.head) {
             return Err(self.here());
@@ -148,8 +148,8 @@ impl Checker {
 
     /// The batch under way.
     #[must_use]
-    pub fn here(&self) -> Unsound {
-        Unsound { position: self.position, from: self.next }
+    pub fn here(&self) -> CorruptBatch {
+        CorruptBatch { position: self.position, from: self.next }
     }
 
     /// Where the batch under way begins: everything before it is sound.
@@ -166,9 +166,9 @@ impl Checker {
 
     /// The batch under way, if its header has come: where the next reader begins.
     #[must_use]
-    pub fn spot(&self, segment: SegmentId) -> Option<Spot> {
+    pub fn spot(&self, segment: SegmentId) -> Option<BatchLocation> {
         let header = self.body?.header;
-        Some(Spot {
+        Some(BatchLocation {
             segment,
             from: if self.is_first { header.base } else { self.next },
             last: header.last,
@@ -202,7 +202,7 @@ mod tests {
         (bytes, starts)
     }
 
-    fn check(bytes: &[u8], piece: usize) -> Result<Checker, Unsound> {
+    fn check(bytes: &[u8], piece: usize) -> Result<Checker, CorruptBatch> {
         let mut checker = Checker::new(1000, Offset(10), Offset(20));
         bytes.chunks(piece).try_for_each(|piece| checker.take(piece))?;
         Ok(checker)
@@ -217,7 +217,7 @@ mod tests {
             let cut = check(&bytes[..starts[3] + HEADER_BYTES], piece).expect("sound as far as it goes");
             let position = 1000 + starts[3] as u32;
             let size = (bytes.len() - starts[3]) as u32;
-            let spot = Spot { segment: FILE, from: Offset(16), last: Offset(19), position, size };
+            let spot = BatchLocation { segment: FILE, from: Offset(16), last: Offset(19), position, size };
             assert_eq!(cut.spot(FILE), Some(spot));
         }
     }
@@ -267,7 +267,10 @@ mod tests {
         bytes[starts[1] + 7] += 4;
         for cut in starts[2]..with_gap.len() {
             let judge = |bytes: &[u8]| check(&bytes[..cut], 7)?.confirm(&bytes[cut..]);
-            assert_eq!(judge(&bytes), Err(Unsound { position: 1000 + starts[1] as u64, from: Offset(11) }));
+            assert_eq!(
+                judge(&bytes),
+                Err(CorruptBatch { position: 1000 + starts[1] as u64, from: Offset(11) })
+            );
             assert_eq!(judge(&with_gap), Ok(()));
         }
     }
@@ -276,10 +279,10 @@ mod tests {
     fn batches_that_reach_the_end_or_go_back_are_none() {
         let (bytes, starts) = batches();
         let mut checker = Checker::new(0, Offset(10), Offset(19));
-        let unsound = Unsound { position: starts[3] as u64, from: Offset(16) };
+        let unsound = CorruptBatch { position: starts[3] as u64, from: Offset(16) };
         assert_eq!(checker.take(&bytes), Err(unsound));
         let mut checker = Checker::new(0, Offset(10), Offset(20));
         assert_eq!(checker.take(&bytes[..starts[2]]), Ok(()));
-        assert_eq!(checker.take(&bytes), Err(Unsound { position: starts[2] as u64, from: Offset(13) }));
+        assert_eq!(checker.take(&bytes), Err(CorruptBatch { position: starts[2] as u64, from: Offset(13) }));
     }
 }

@@ -115,7 +115,7 @@ impl Epochs {
 
     /// Drops epochs that begin above `end`, as after a write that failed: the one at the end stays, it was assigned when
     /// its leader was elected.
-    pub fn take_back(&mut self, end: Offset) {
+    pub fn roll_back(&mut self, end: Offset) {
         let before = self.entries.len();
         self.entries.retain(|entry| entry.start <= end);
         self.changes += u64::from(self.entries.len() != before);

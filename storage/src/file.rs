@@ -79,7 +79,7 @@ pub struct DirEntry {
 
 /// The room of a filesystem.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Room {
+pub struct DiskSpace {
     /// How large it is.
     pub total_bytes: u64,
     /// What an ordinary process may still write.
@@ -129,7 +129,7 @@ pub trait Disk: Send + Sync {
         self.sync_dir(path)
     }
     /// How much room there is where `path` lies.
-    fn room(&self, path: &Path) -> io::Result<Room>;
+    fn space(&self, path: &Path) -> io::Result<DiskSpace>;
     /// The device under `path`, told without I/O; 0 if it is not known.
     fn device_of(&self, _path: &Path) -> u64 {
         0

@@ -25,6 +25,6 @@ pub mod txn_index;
 pub mod work;
 
 pub use config::LogConfig;
-pub use file::{Disk, File, FileHandle, FileRef, OpenMode, Room};
-pub use log::{AppendError, Loaded, Located, Log, Placement, ReadError, ReadRange, TakeBack};
+pub use file::{Disk, DiskSpace, File, FileHandle, FileRef, OpenMode};
+pub use log::{AppendError, Loaded, Located, Log, Placement, ReadError, ReadRange, Rollback};
 pub use segment::SegmentId;

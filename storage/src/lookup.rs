@@ -16,9 +16,9 @@ use crate::file::FileRef;
 use crate::index::{ByPosition, Found, Index, OffsetEntry, PageSearch, TimeEntry};
 use crate::segment::SegmentId;
 
-/// Bytes wanted by a look-up, or by whoever reads a [`Spot`].
+/// Bytes wanted by a look-up, or by whoever reads a [`BatchLocation`].
 #[derive(Clone, Debug)]
-pub struct ReadWanted {
+pub struct ReadRequest {
     /// From this file.
     pub file: FileRef,
     /// From here.
@@ -29,7 +29,7 @@ pub struct ReadWanted {
 
 /// A batch that has been found.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Spot {
+pub struct BatchLocation {
     /// The file it lies in.
     pub segment: SegmentId,
     /// Offsets from here to `last` are answered by this batch.
@@ -46,7 +46,7 @@ pub struct Spot {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
     /// The batch.
-    Found(Spot),
+    Found(BatchLocation),
     /// No batch of the segment answers: all end before the target.
     Past {
         /// The segment.
@@ -111,7 +111,7 @@ pub struct Lookup {
 }
 
 /// What the log hands over about a segment.
-pub(crate) struct Ground {
+pub(crate) struct SegmentView {
     pub segment: SegmentId,
     pub log: FileRef,
     pub index_file: FileRef,
@@ -124,14 +124,14 @@ pub(crate) struct Ground {
 const SCAN_BYTES: u32 = 8192;
 
 impl Lookup {
-    pub(crate) fn by_offset(ground: Ground, index: &Index<OffsetEntry>, target: Offset) -> Self {
+    pub(crate) fn by_offset(ground: SegmentView, index: &Index<OffsetEntry>, target: Offset) -> Self {
         let mut lookup = Self::new(ground, Target::Offset(target));
         lookup.on_index_answer(index.lookup(target));
         lookup
     }
 
     pub(crate) fn by_time(
-        ground: Ground,
+        ground: SegmentView,
         times: &Index<TimeEntry>,
         index: &Index<OffsetEntry>,
         target: Timestamp,
@@ -147,7 +147,7 @@ impl Lookup {
     }
 
     /// Finds the batch that holds the byte at `position`.
-    pub(crate) fn by_position(ground: Ground, index: &Index<OffsetEntry>, position: u32) -> Self {
+    pub(crate) fn by_position(ground: SegmentView, index: &Index<OffsetEntry>, position: u32) -> Self {
         let mut lookup = Self::new(ground, Target::Position(position, Offset::ZERO));
         match index.lookup_as(position, ByPosition) {
             Found::Entry(entry) => lookup.on_index_entry(entry.map(|entry| entry.0)),
@@ -157,20 +157,20 @@ impl Lookup {
     }
 
     /// The same by a walk from `start`, where a batch is known to begin.
-    pub(crate) fn up_to_position(ground: Ground, start: u32, position: u32) -> Self {
+    pub(crate) fn up_to_position(ground: SegmentView, start: u32, position: u32) -> Self {
         Self { position: start, trusted: true, ..Self::new(ground, Target::Position(position, Offset::ZERO)) }
     }
 
     /// Walks from a position where a batch is known to begin.
-    pub(crate) fn from_position(ground: Ground, target: Offset, position: u32) -> Self {
+    pub(crate) fn from_position(ground: SegmentView, target: Offset, position: u32) -> Self {
         let mut lookup = Self::new(ground, Target::Offset(target));
         lookup.position = position;
         lookup.trusted = true;
         lookup
     }
 
-    fn new(ground: Ground, target: Target) -> Self {
-        let Ground { segment, log, index_file, timeindex_file, upto, floor, holes } = ground;
+    fn new(ground: SegmentView, target: Target) -> Self {
+        let SegmentView { segment, log, index_file, timeindex_file, upto, floor, holes } = ground;
         Self {
             target,
             segment,
@@ -197,23 +197,23 @@ impl Lookup {
 
     /// The bytes wanted next.
     #[must_use]
-    pub fn wanted(&self) -> ReadWanted {
+    pub fn wanted(&self) -> ReadRequest {
         match &self.stage {
             Stage::Time(search) => {
                 let (position, len) = search.wanted();
-                ReadWanted { file: self.timeindex_file.clone(), position, len }
+                ReadRequest { file: self.timeindex_file.clone(), position, len }
             }
             Stage::Index(search) => {
                 let (position, len) = search.wanted();
-                ReadWanted { file: self.index_file.clone(), position, len }
+                ReadRequest { file: self.index_file.clone(), position, len }
             }
             Stage::Position(search) => {
                 let (position, len) = search.wanted();
-                ReadWanted { file: self.index_file.clone(), position, len }
+                ReadRequest { file: self.index_file.clone(), position, len }
             }
             Stage::Scan => {
                 let len = self.want_bytes.min(self.upto.saturating_sub(self.position));
-                ReadWanted { file: self.log.clone(), position: u64::from(self.position), len }
+                ReadRequest { file: self.log.clone(), position: u64::from(self.position), len }
             }
         }
     }
@@ -245,7 +245,7 @@ impl Lookup {
 
     /// After `Found` for a time: goes on behind that batch, because no record in it was late enough.
     #[must_use]
-    pub fn behind(mut self, spot: &Spot) -> Self {
+    pub fn behind(mut self, spot: &BatchLocation) -> Self {
         self.stage = Stage::Scan;
         self.position = spot.position + spot.size;
         self.next = Offset(spot.last.0 + 1);
@@ -312,7 +312,7 @@ impl Lookup {
                             Target::Offset(target) => target.min(header.base),
                             Target::Time(..) | Target::Position(..) => header.base,
                         };
-                        return Some(Outcome::Found(Spot {
+                        return Some(Outcome::Found(BatchLocation {
                             segment: self.segment,
                             from,
                             last: header.last,

@@ -5,7 +5,7 @@
 //! Knows nothing of transaction coordinators; a marker is believed.
 //!
 //! Invariants:
-//! - The state covers all offsets below `end`, planned ones too; `take_back` returns it to any offset at or above the
+//! - The state covers all offsets below `end`, planned ones too; `roll_back` returns it to any offset at or above the
 //!   one last confirmed.
 //! - `ongoing` and `unreplicated` are in the order of first offsets.
 
@@ -37,7 +37,7 @@ pub enum Origin {
 
 /// One batch of a producer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct BatchSeen {
+pub struct BatchMetadata {
     /// Sequence of its last record.
     pub last_sequence: i32,
     /// Offset of its last record.
@@ -48,7 +48,7 @@ pub struct BatchSeen {
     pub timestamp: Timestamp,
 }
 
-impl BatchSeen {
+impl BatchMetadata {
     /// A data batch that ends at `last`.
     #[must_use]
     pub fn new(info: &BatchInfo, last: Offset) -> Self {
@@ -84,7 +84,7 @@ pub struct ProducerEntry {
     pub last_timestamp: Timestamp,
     /// First offset of its open transaction.
     pub txn_first: Option<Offset>,
-    batches: [BatchSeen; BATCHES_MAX],
+    batches: [BatchMetadata; BATCHES_MAX],
     batches_count: u8,
 }
 
@@ -94,7 +94,7 @@ impl ProducerEntry {
         coordinator_epoch: -1,
         last_timestamp: Timestamp::NONE,
         txn_first: None,
-        batches: [BatchSeen {
+        batches: [BatchMetadata {
             last_sequence: 0,
             last_offset: Offset(0),
             offset_delta: 0,
@@ -110,7 +110,7 @@ impl ProducerEntry {
         coordinator_epoch: i32,
         last_timestamp: Timestamp,
         txn_first: Option<Offset>,
-        last_batch: Option<BatchSeen>,
+        last_batch: Option<BatchMetadata>,
     ) -> Self {
         let mut entry = Self { epoch, coordinator_epoch, last_timestamp, txn_first, ..Self::EMPTY };
         if let Some(batch) = last_batch {
@@ -121,7 +121,7 @@ impl ProducerEntry {
 
     /// The remembered batches, oldest first.
     #[must_use]
-    pub fn batches(&self) -> &[BatchSeen] {
+    pub fn batches(&self) -> &[BatchMetadata] {
         &self.batches[..usize::from(self.batches_count)]
     }
 
@@ -131,7 +131,7 @@ impl ProducerEntry {
         self.batches().last().map_or(-1, |batch| batch.last_sequence)
     }
 
-    fn push(&mut self, batch: BatchSeen) {
+    fn push(&mut self, batch: BatchMetadata) {
         if usize::from(self.batches_count) == BATCHES_MAX {
             self.batches.copy_within(1.., 0);
             self.batches_count -= 1;
@@ -141,7 +141,7 @@ impl ProducerEntry {
     }
 
     /// Puts a batch in front of the oldest one, if it leads to it and there is room.
-    fn recall(&mut self, batch: BatchSeen) -> bool {
+    fn recall(&mut self, batch: BatchMetadata) -> bool {
         let count = usize::from(self.batches_count);
         let leads = self.batches().first().is_some_and(|oldest| {
             batch.last_sequence != NO_SEQUENCE
@@ -173,7 +173,7 @@ impl ProducerEntry {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProducerError {
     /// It is in the log already; this is where.
-    Duplicate(BatchSeen),
+    Duplicate(BatchMetadata),
     /// Its sequence does not follow the last one.
     OutOfOrderSequence,
     /// A newer epoch of the producer has been seen.
@@ -301,7 +301,7 @@ impl Producers {
 
     /// Puts a batch of its epoch in front of those remembered of a producer: one that was in its snapshot's log, but not in
     /// the snapshot. Whether it belongs there, and was taken.
-    pub fn recall(&mut self, id: ProducerId, batch: BatchSeen) -> bool {
+    pub fn recall(&mut self, id: ProducerId, batch: BatchMetadata) -> bool {
         self.entries.get_mut(&id).is_some_and(|entry| entry.recall(batch))
     }
 
@@ -329,7 +329,7 @@ impl Producers {
 
     /// Where the open transaction that begins at `first` lies, if known.
     #[must_use]
-    pub fn place_of_first(&self, first: Offset) -> Option<(Offset, u32)> {
+    pub fn position_of_first(&self, first: Offset) -> Option<(Offset, u32)> {
         let at = self.ongoing.binary_search_by_key(&first, |txn| txn.first).ok()?;
         self.ongoing[at].place
     }
@@ -343,7 +343,7 @@ impl Producers {
 
     /// The remembered batch that has exactly the epoch and sequences of `info`.
     #[must_use]
-    pub fn duplicate(&self, info: &BatchInfo) -> Option<BatchSeen> {
+    pub fn duplicate(&self, info: &BatchInfo) -> Option<BatchMetadata> {
         let entry = self.entries.get(&info.producer_id)?;
         duplicate_in(entry, info)
     }
@@ -443,7 +443,7 @@ impl Producers {
             }
             None => {
                 entry.set_epoch(info.producer_epoch);
-                entry.push(BatchSeen::new(info, last));
+                entry.push(BatchMetadata::new(info, last));
                 entry.last_timestamp = info.max_timestamp;
                 if info.transactional && entry.txn_first.is_none() {
                     entry.txn_first = Some(base);
@@ -474,7 +474,7 @@ impl Producers {
         }
     }
 
-    /// The records that [`Self::take_back`] would forget. The ranges of a producer may overlap.
+    /// The records that [`Self::roll_back`] would forget. The ranges of a producer may overlap.
     pub fn sequences_from(&self, end: Offset) -> impl Iterator<Item = Sequences> {
         self.undo.iter().filter(move |undo| undo.base >= end).filter_map(move |undo| {
             let entry = self.entries.get(&undo.producer_id)?;
@@ -491,7 +491,7 @@ impl Producers {
     }
 
     /// Forgets what was applied at or above `end`.
-    pub fn take_back(&mut self, end: Offset) {
+    pub fn roll_back(&mut self, end: Offset) {
         while let Some(undo) = self.undo.pop_back_if(|undo| undo.base >= end) {
             if undo.started {
                 self.remove_ongoing(undo.base);
@@ -577,7 +577,7 @@ impl Producers {
     }
 }
 
-fn duplicate_in(entry: &ProducerEntry, info: &BatchInfo) -> Option<BatchSeen> {
+fn duplicate_in(entry: &ProducerEntry, info: &BatchInfo) -> Option<BatchMetadata> {
     if entry.epoch != info.producer_epoch || info.control {
         return None;
     }
@@ -733,7 +733,7 @@ mod tests {
         append(&mut state, &marker(1, 1, false, 0)).unwrap();
         append(&mut state, &data(1, 1, 0, 5, true)).unwrap();
         append(&mut state, &data(3, 0, 0, 5, true)).unwrap();
-        state.take_back(Offset(10));
+        state.roll_back(Offset(10));
         assert_eq!(before, format!("{:?} {:?}", state.get(ProducerId(1)), state.ongoing));
         assert_eq!(state.end(), Offset(10));
         assert_eq!(state.first_unstable(), Some(Offset(0)));
@@ -743,7 +743,7 @@ mod tests {
     fn nothing_comes_before_a_first_batch_that_was_not_written() {
         let mut state = Producers::new(Offset(0), 100);
         append(&mut state, &data(1, 3, 0, 5, false)).unwrap();
-        state.take_back(Offset(0));
+        state.roll_back(Offset(0));
         assert_eq!(append(&mut state, &data(1, 3, 5, 1, false)), Err(ProducerError::OutOfOrderSequence));
         assert!(append(&mut state, &data(1, 3, 0, 5, false)).is_ok());
         assert!(append(&mut state, &data(1, 3, 5, 1, false)).is_ok());

@@ -244,7 +244,7 @@ impl Segment {
     }
 
     /// Planned becomes what is written: after a failed write.
-    pub fn take_back(&mut self, end: Offset) {
+    pub fn roll_back(&mut self, end: Offset) {
         self.tip = self.written;
         self.index.truncate(self.tip.index_entries);
         self.timeindex.truncate(self.tip.time_entries);

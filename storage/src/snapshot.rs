@@ -5,7 +5,7 @@
 
 use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
 
-use crate::producers::{BatchSeen, ProducerEntry, Producers};
+use crate::producers::{BatchMetadata, ProducerEntry, Producers};
 
 const VERSION: i16 = 1;
 const CRC_AT: usize = 2;
@@ -58,7 +58,7 @@ fn decode_entry(bytes: &[u8; ENTRY_BYTES]) -> (ProducerId, ProducerEntry) {
     let timestamp = Timestamp(long(26));
     let (last_offset, offset_delta) = (long(14), int(22));
     let seen =
-        BatchSeen { last_sequence: int(10), last_offset: Offset(last_offset), offset_delta, timestamp };
+        BatchMetadata { last_sequence: int(10), last_offset: Offset(last_offset), offset_delta, timestamp };
     // A delta that no batch can have would break the arithmetic of sequences; such a batch is not remembered.
     let last_batch =
         (last_offset >= 0 && offset_delta >= 0 && i64::from(offset_delta) <= last_offset).then_some(seen);

@@ -124,7 +124,7 @@ pub struct Preallocate {
 
 /// Damage that was met while reading, to be measured: where do good batches begin again?
 #[derive(Clone, Debug)]
-pub struct Survey {
+pub struct CorruptionScan {
     /// The file that was read.
     pub segment: SegmentId,
     /// Its records.
@@ -157,7 +157,7 @@ pub struct SyncPlan {
 pub enum Work {
     /// Finish a rolled segment; report with `Log::finished`.
     Finish(Finish),
-    /// Write gathered index entries; report with `Log::sidecars_written`.
+    /// Write gathered index entries; report with `Log::on_sidecars_written`.
     Sidecars(SidecarWrite),
     /// Replace `leader-epoch-checkpoint`; report with `Log::epochs_written`.
     Epochs {

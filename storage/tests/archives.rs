@@ -10,7 +10,7 @@ use storage::batch::Header;
 use storage::file::read_full;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
 use storage::jobs::perform::run_lookup;
-use storage::log::TimeAnswer;
+use storage::log::TimestampSearch;
 use storage::lookup::Outcome;
 use storage::{Disk, Log};
 use support::archive::Archive;
@@ -210,8 +210,8 @@ fn look_ups_by_time_find_the_batch_kafka_finds() {
             let asked: i64 = row[2].parse().unwrap();
             let expected: Option<i64> = row[3].parse().ok().filter(|&offset| offset >= 0);
             let found = match log.offset_for_timestamp(Timestamp(asked)) {
-                TimeAnswer::None => None,
-                TimeAnswer::Lookup(mut lookup) => loop {
+                TimestampSearch::None => None,
+                TimestampSearch::Lookup(mut lookup) => loop {
                     match run_lookup(&disk, &mut lookup).unwrap() {
                         // The record that has the batch's largest timestamp may lie below the log start, or be compacted away.
                         Outcome::Found(spot)
@@ -456,7 +456,7 @@ fn damage_without_the_clean_marker_is_cut_at_the_tail_and_kept_as_a_hole_inside(
             let mut at = 0;
             while at < bytes.len() {
                 let header = Header::parse(&bytes[at..]).expect("a range stops before a hole");
-                assert!(header.crc_fits(&bytes[at..at + header.size as usize]), "{partition} {offset}");
+                assert!(header.crc_matches(&bytes[at..at + header.size as usize]), "{partition} {offset}");
                 at += header.size as usize;
             }
             assert_eq!(Header::parse(&bytes).unwrap().base.0, offset / 5 * 5);
@@ -487,7 +487,7 @@ fn formats_of_old_are_read_as_they_are() {
         while offset < log.end() {
             let (bytes, _) = support::read(&mut log, &disk, offset, 1, true).unwrap();
             let header = Header::parse(&bytes).unwrap();
-            assert!(header.crc_fits(&bytes) && header.last >= offset);
+            assert!(header.crc_matches(&bytes) && header.last >= offset);
             old += usize::from(header.magic < 2);
             offset = Offset(header.last.0 + 1);
         }

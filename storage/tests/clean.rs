@@ -168,7 +168,7 @@ impl World {
         loop {
             let (bytes, _) = read(&mut self.log, &self.disk, offset, 1, true).unwrap();
             let Ok(header) = Header::parse(&bytes) else { return batches };
-            assert!(header.crc_fits(&bytes[..header.size as usize]));
+            assert!(header.crc_matches(&bytes[..header.size as usize]));
             batches.push(bytes[..header.size as usize].to_vec());
             offset = header.last.plus(1);
         }
@@ -435,7 +435,7 @@ fn a_read_that_was_planned_before_goes_on_in_the_old_file() {
     let from = Offset(2);
     let position = range.position as u32;
     world.log.learn(&Outcome::Damaged { segment: range.segment, position, from, target: from });
-    assert!(world.log.survey(range.segment, position, from).is_none());
+    assert!(world.log.scan_corruption(range.segment, position, from).is_none());
     let new = place(&mut world);
     assert!(new.segment != range.segment && new.position == 0 && !new.resident);
     assert_eq!(bytes_of(&world, &new), old);

@@ -61,7 +61,7 @@ fn an_append_and_a_read_at_the_tail_allocate_nothing() {
         println!("{} ns per append and read", start.elapsed().as_nanos() / u128::from(count.max(1)));
         counted = ALLOCATIONS.load(Ordering::Relaxed) - before;
         if let Some(write) = log.gathered_sidecars() {
-            log.sidecars_written(&write.done());
+            log.on_sidecars_written(&write.done());
         }
     };
     // Rings grow to their bounds, index tails to what is written in one go.

@@ -15,7 +15,7 @@ use storage::batch::{BatchInfo, Header};
 use storage::jobs::dir::create_partition;
 use storage::jobs::open::{OpenRules, open_log};
 use storage::jobs::perform;
-use storage::producers::{BatchSeen, Origin};
+use storage::producers::{BatchMetadata, Origin};
 use storage::work::Work;
 use storage::{AppendError, Log, LogConfig, ReadError};
 use support::mem::MemDisk;
@@ -142,7 +142,7 @@ impl World {
                 if fail_at != Some(at) {
                     return Err(());
                 }
-                let back = self.log.take_back();
+                let back = self.log.roll_back();
                 self.sequences = before;
                 for (placement, bytes) in &planned[..at] {
                     let info = BatchInfo::parse(bytes).unwrap();
@@ -152,7 +152,7 @@ impl World {
                     }
                 }
                 self.batches.split_off(&self.log.end().0);
-                back.file.get(&self.disk).and_then(|file| file.set_len(back.cut_to)).map_err(drop)?;
+                back.file.get(&self.disk).and_then(|file| file.set_len(back.truncate_to)).map_err(drop)?;
                 for file in back.remove {
                     perform_remove(&self.disk, file.path())?;
                 }
@@ -174,7 +174,7 @@ impl World {
                 }
                 Work::Sidecars(write) => {
                     perform::write_sidecars(&self.disk, &write).map_err(drop)?;
-                    self.log.sidecars_written(&write.done());
+                    self.log.on_sidecars_written(&write.done());
                 }
                 Work::Epochs { path, text, .. } => {
                     storage::Disk::write_atomic(&self.disk, &path, &text).map_err(drop)?;
@@ -209,7 +209,7 @@ impl World {
             15 => {
                 if let Some(write) = self.log.gathered_sidecars() {
                     perform::write_sidecars(&self.disk, &write).map_err(drop)?;
-                    self.log.sidecars_written(&write.done());
+                    self.log.on_sidecars_written(&write.done());
                 }
             }
             16 => {
@@ -262,13 +262,13 @@ impl World {
                 };
             let header = Header::parse(&bytes).ok();
             let sound = header.filter(|header| {
-                bytes.get(..header.size as usize).is_some_and(|whole| header.crc_fits(whole))
+                bytes.get(..header.size as usize).is_some_and(|whole| header.crc_matches(whole))
             });
             let Some(header) = sound else {
                 // What a cold read does about bytes that are no batch, or whose checksum is wrong.
                 let from = header.map_or(offset, |header| header.base);
-                let survey = self.log.survey(segment, at, from).unwrap();
-                let hole = perform::survey(&self.disk, &survey).unwrap().expect("the batch is bad");
+                let survey = self.log.scan_corruption(segment, at, from).unwrap();
+                let hole = perform::scan_corruption(&self.disk, &survey).unwrap().expect("the batch is bad");
                 self.log.mark_hole(hole);
                 assert!(support::read(&mut self.log, &self.disk, offset, max, true).is_err());
                 continue;
@@ -313,7 +313,7 @@ impl World {
     }
 
     /// Of a producer that has written nothing since, every batch that still lies in the log is remembered.
-    fn check_remembered(&self, before: &[(ProducerId, Vec<BatchSeen>)]) {
+    fn check_remembered(&self, before: &[(ProducerId, Vec<BatchMetadata>)]) {
         let oldest = self.log.segments().next().unwrap().0;
         for (id, batches) in before {
             let Some(now) = self.log.producers().get(*id) else { continue };
@@ -387,7 +387,7 @@ fn sorted(log: &Log) -> Vec<(ProducerId, i32)> {
     all
 }
 
-fn remembered(log: &Log) -> Vec<(ProducerId, Vec<BatchSeen>)> {
+fn remembered(log: &Log) -> Vec<(ProducerId, Vec<BatchMetadata>)> {
     log.producers().iter().map(|(id, entry)| (id, entry.batches().to_vec())).collect()
 }
 

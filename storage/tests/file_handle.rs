@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use storage::file::{DirEntry, FileHandle};
-use storage::{Disk, File, OpenMode, Room};
+use storage::{Disk, DiskSpace, File, OpenMode};
 use support::mem::MemDisk;
 
 /// A disk on which the log gives up the handle just before an `open` takes effect.
@@ -38,8 +38,8 @@ impl Disk for Racing<'_> {
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.0.link(from, to)
     }
-    fn room(&self, path: &Path) -> io::Result<Room> {
-        self.0.room(path)
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
+        self.0.space(path)
     }
 }
 

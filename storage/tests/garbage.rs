@@ -10,7 +10,7 @@ use protocol::{Offset, Rng, Timestamp};
 use storage::batch::Header;
 use storage::jobs::open::{OpenRules, open_log};
 use storage::jobs::perform::run_lookup;
-use storage::log::TimeAnswer;
+use storage::log::TimestampSearch;
 use support::archive::Archive;
 use support::mem::MemDisk;
 use support::{append, batch, close, log_of, now, perform};
@@ -83,7 +83,7 @@ fn run(archive: &Archive, partition: &str, seed: u64) {
             let header = match support::read(&mut log, &disk, offset, max, true) {
                 Ok((bytes, _)) => Header::parse(&bytes).ok().filter(|header| {
                     let whole = bytes.get(..header.size as usize);
-                    let sound = whole.is_some_and(|whole| header.crc_fits(whole));
+                    let sound = whole.is_some_and(|whole| header.crc_matches(whole));
                     // The checksum covers neither offset nor epoch.
                     assert!(
                         !sound || known.iter().any(|batch| batch[12 + 4..] == whole.unwrap()[12 + 4..]),
@@ -96,7 +96,7 @@ fn run(archive: &Archive, partition: &str, seed: u64) {
             offset = header.map_or(Offset(offset.0 + 1), |header| Offset(header.last.0 + 1));
         }
         for time in [0, 1_700_000_000_000, i64::MAX] {
-            if let TimeAnswer::Lookup(mut lookup) = log.offset_for_timestamp(Timestamp(time)) {
+            if let TimestampSearch::Lookup(mut lookup) = log.offset_for_timestamp(Timestamp(time)) {
                 run_lookup(&disk, &mut lookup).unwrap();
             }
         }
@@ -114,7 +114,7 @@ fn run(archive: &Archive, partition: &str, seed: u64) {
                     for at in 0..bytes.len() {
                         if let Ok(header) = Header::parse(&bytes[at..])
                             && let Some(whole) = bytes.get(at..at + header.size as usize)
-                            && header.crc_fits(whole)
+                            && header.crc_matches(whole)
                         {
                             found.push(whole.to_vec());
                         }

@@ -9,7 +9,7 @@ use protocol::{Offset, Timestamp};
 use storage::checker::Checker;
 use storage::jobs::dir::create_partition;
 use storage::jobs::open::open_log;
-use storage::jobs::perform::{run_lookup, survey};
+use storage::jobs::perform::{run_lookup, scan_corruption};
 use storage::jobs::truncate::truncate_log;
 use storage::log::Hole;
 use storage::{Located, Log, LogConfig};
@@ -74,8 +74,8 @@ fn a_flipped_header_does_not_mislead_a_reader_behind_it() {
             let fetch = |log: &mut Log| read_range(log, &disk, Offset(from), 1 << 20, true).expect(&what);
             let (mut got, _, (segment, position)) = fetch(&mut log);
             if let Err(unsound) = Checker::new(position.into(), Offset(from), log.end()).take(&got) {
-                let work = log.survey(segment, unsound.position as u32, unsound.from).unwrap();
-                log.mark_hole(survey(&disk, &work).unwrap().expect(&what));
+                let work = log.scan_corruption(segment, unsound.position as u32, unsound.from).unwrap();
+                log.mark_hole(scan_corruption(&disk, &work).unwrap().expect(&what));
                 got = fetch(&mut log).0;
             }
             assert!(got == sound[from as usize / 3 * sound.len() / 30..], "{what} from {from}");

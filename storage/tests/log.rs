@@ -13,7 +13,7 @@ use storage::jobs::dir::create_partition;
 use storage::jobs::open::open_log;
 use storage::jobs::perform::run_lookup;
 use storage::jobs::truncate::truncate_log;
-use storage::log::{Deleted, TimeAnswer};
+use storage::log::{Deleted, TimestampSearch};
 use storage::lookup::Outcome;
 use storage::producers::Origin;
 use storage::{Disk, Located, Log, LogConfig, OpenMode, names};
@@ -116,8 +116,8 @@ fn a_failed_write_leaves_nothing_behind() {
     let (first, bytes) = &planned[0];
     assert!(first.file.get(&disk).unwrap().write_at(bytes, first.position).is_err());
     disk.fail_writes(false);
-    let back = log.take_back();
-    back.file.get(&disk).unwrap().set_len(back.cut_to).unwrap();
+    let back = log.roll_back();
+    back.file.get(&disk).unwrap().set_len(back.truncate_to).unwrap();
     for file in back.remove {
         let _ = disk.remove_file(file.path());
     }
@@ -154,13 +154,13 @@ fn a_look_up_in_a_large_index_reads_pages_of_its_file() {
         assert_eq!(read(&mut log, &disk, Offset(offset), 1, true).unwrap().1, 0);
     }
     for time in (1000..4000).step_by(61) {
-        let TimeAnswer::Lookup(mut lookup) = log.offset_for_timestamp(Timestamp(time)) else {
+        let TimestampSearch::Lookup(mut lookup) = log.offset_for_timestamp(Timestamp(time)) else {
             panic!("{time}")
         };
         let Outcome::Found(spot) = run_lookup(&disk, &mut lookup).unwrap() else { panic!("{time}") };
         assert_eq!(spot.from.0, (time - 1000) * 2);
     }
-    assert!(matches!(log.offset_for_timestamp(Timestamp(4000)), TimeAnswer::None));
+    assert!(matches!(log.offset_for_timestamp(Timestamp(4000)), TimestampSearch::None));
     assert_eq!(log.max_timestamp(), Some((Timestamp(3999), Offset(5999))));
     assert_eq!(read_all(&mut log, &disk, Offset(0), 50_000), expected);
 }
@@ -339,12 +339,12 @@ fn a_deletion_that_a_later_one_has_done_as_well_is_owed_no_more() {
         works.into_iter().find(|work| matches!(work, storage::work::Work::Delete(_))).expect("it is owed")
     };
     let (first, second) = (delete_all(1000), delete_all(2000));
-    assert!(log.is_owed(&first) && log.is_owed(&second));
+    assert!(log.is_pending(&first) && log.is_pending(&second));
     let storage::work::Work::Delete(delete) = &second else { unreachable!("it was looked for") };
     storage::jobs::perform::rename_deleted(&disk, delete).unwrap();
     log.deleted(delete);
     // Done now, it would make the segment anew that was empty between the two.
-    assert!(!log.is_owed(&first));
+    assert!(!log.is_pending(&first));
 }
 
 #[test]

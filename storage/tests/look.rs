@@ -5,9 +5,9 @@ mod support;
 use std::path::Path;
 
 use protocol::{LeaderEpoch, Offset, Uuid};
+use storage::jobs::create::{NewPartition, create_partitions};
 use storage::jobs::dir::create_partition;
-use storage::jobs::create::{NewPartition, make_partitions};
-use storage::jobs::open::{look_at_log, open_log};
+use storage::jobs::open::{open_log, try_open_log_quickly};
 use storage::{Disk, LogConfig, OpenMode};
 use support::mem::MemDisk;
 use support::{append, batch, close, log_of, options};
@@ -31,7 +31,7 @@ fn closed() -> (MemDisk, LogConfig) {
 fn a_look_lists_the_directory_once_and_opens_each_file_once() {
     let (disk, config) = closed();
     let before = disk.operations();
-    let looked = look_at_log(&disk, Path::new(DIR), &options(&config, true, Offset(1))).unwrap();
+    let looked = try_open_log_quickly(&disk, Path::new(DIR), &options(&config, true, Offset(1))).unwrap();
     // The list; epochs, time index, log, producer snapshot. The offset index is empty.
     assert_eq!(disk.operations() - before, 5);
     let (loaded, report) = looked.expect("nothing is wrong with it");
@@ -52,7 +52,7 @@ fn a_log_that_must_be_read_is_given_back_and_can_be_opened_still() {
         *bytes.last_mut().unwrap() ^= 0xff;
         disk.open(&path, OpenMode::Truncate).unwrap().write_at(&bytes, 0).unwrap();
         let rules = options(&config, true, Offset(1));
-        assert!(look_at_log(&disk, Path::new(DIR), &rules).unwrap().is_none(), "{name}");
+        assert!(try_open_log_quickly(&disk, Path::new(DIR), &rules).unwrap().is_none(), "{name}");
         let (loaded, report) = open_log(&disk, Path::new(DIR), &rules).unwrap();
         assert_eq!(loaded.recovery_point, loaded.end);
         assert_ne!(report.to_string(), "", "{name}");
@@ -65,8 +65,8 @@ fn a_log_without_records_owes_nothing_when_it_is_opened() {
     let path = Path::new(DIR).to_owned();
     disk.create_dir(Path::new("/data")).unwrap();
     let new = NewPartition { path, topic_id: Uuid::ZERO, epoch: Some(LeaderEpoch(3)) };
-    make_partitions(&disk, Path::new("/data"), &[new]).pop().unwrap().unwrap();
-    let looked = look_at_log(&disk, Path::new(DIR), &options(&config, true, Offset(0))).unwrap();
+    create_partitions(&disk, Path::new("/data"), &[new]).pop().unwrap().unwrap();
+    let looked = try_open_log_quickly(&disk, Path::new(DIR), &options(&config, true, Offset(0))).unwrap();
     let mut log = log_of(looked.expect("nothing is wrong with it").0, &config);
     assert!(log.next_work().is_none());
 }

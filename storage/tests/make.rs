@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use protocol::{LeaderEpoch, Offset, Rng, Uuid};
 use storage::file::DirEntry;
-use storage::jobs::create::{self, NewPartition, make_partitions};
+use storage::jobs::create::{self, NewPartition, create_partitions};
 use storage::jobs::{dir, open};
-use storage::{Disk, File, LogConfig, OpenMode, Room};
+use storage::{Disk, DiskSpace, File, LogConfig, OpenMode};
 use support::mem::MemDisk;
 use support::{list, options};
 
@@ -37,7 +37,7 @@ fn partitions_of_a_topic_share_the_files_that_say_the_same() {
     let taken = Path::new("/data/t1-7/something");
     disk.put(taken, b"of somebody else".to_vec());
     let before = disk.operations();
-    let made = make_partitions(&disk, Path::new(ROOT), &new);
+    let made = create_partitions(&disk, Path::new(ROOT), &new);
     assert!(disk.operations() - before < 5 * 200, "no partition costs a sync");
     for (partition, made) in new.iter().zip(made) {
         if taken.starts_with(&partition.path) {
@@ -60,7 +60,7 @@ fn a_stop_anywhere_leaves_whole_files_or_none() {
         let (disk, new) = (disk(), partitions(3));
         disk.sync_dir(Path::new(ROOT)).unwrap();
         disk.stop_after(stop);
-        let made = make_partitions(&disk, Path::new(ROOT), &new);
+        let made = create_partitions(&disk, Path::new(ROOT), &new);
         if rng.one_in(2) {
             disk.crash(&mut rng);
         } else {
@@ -122,8 +122,8 @@ impl Disk for Starved<'_> {
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.0.link(from, to)
     }
-    fn room(&self, path: &Path) -> io::Result<Room> {
-        self.0.room(path)
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
+        self.0.space(path)
     }
 }
 
@@ -132,10 +132,10 @@ impl Disk for Starved<'_> {
 fn what_cannot_be_made_for_want_of_descriptors_leaves_its_name_free() {
     for opened in 0..8 {
         let (disk, new) = (disk(), partitions(2));
-        for made in make_partitions(&Starved(&disk, opened.into()), Path::new(ROOT), &new) {
+        for made in create_partitions(&Starved(&disk, opened.into()), Path::new(ROOT), &new) {
             assert_eq!(made.unwrap_err().raw_os_error(), Some(EMFILE), "{opened} files opened");
         }
-        let made = make_partitions(&disk, Path::new(ROOT), &new);
+        let made = create_partitions(&disk, Path::new(ROOT), &new);
         assert!(made.iter().all(Result::is_ok), "{opened} files opened: {made:?}");
     }
 }

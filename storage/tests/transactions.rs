@@ -156,7 +156,7 @@ fn an_abort_is_known_after_a_kill_in_the_middle_of_a_roll() {
     append(&mut log, &disk, client, data(1, 0, 3, 3, true)).unwrap();
     let write = log.gathered_sidecars().expect("the second batch has an entry");
     storage::jobs::perform::write_sidecars(&disk, &write).unwrap();
-    log.sidecars_written(&write.done());
+    log.on_sidecars_written(&write.done());
     append(&mut log, &disk, coordinator, marker(1, 0, false)).unwrap();
     let plan = log.sync_plan().expect("nothing was synced");
     log.synced(plan.upto, now(1_000_000));

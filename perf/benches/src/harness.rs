@@ -16,7 +16,7 @@ use broker::messages::ids::PartitionKey;
 use broker::messages::mesh::{Mesh, MetadataUpdate};
 use broker::node::found::FoundPartitions;
 use broker::node::{Identity, Listener, ListenerKind, LogDir};
-use broker::report::{Question, Report};
+use broker::report::{Report, ReportRequest};
 use broker::{ConnId, CoreId, Effects, Event, ListenerId, Shard, turn};
 use bytes::BytesMut;
 use metadata::access::Acl;
@@ -153,8 +153,8 @@ impl Harness {
     #[must_use]
     pub fn report_partitions(&self, partitions: i32) -> usize {
         let key = |index| PartitionKey { topic: TOPIC, partition: PartitionIndex(index) };
-        let question = Question::Partitions((0..partitions).map(key).collect());
-        match self.shard.look(&question) {
+        let question = ReportRequest::Partitions((0..partitions).map(key).collect());
+        match self.shard.report(&question) {
             Some(Report::Partitions(partitions)) => partitions.len(),
             _ => 0,
         }
@@ -163,7 +163,7 @@ impl Harness {
     /// The share-partitions in memory.
     #[must_use]
     pub fn share_partitions_count(&self) -> u64 {
-        match self.shard.look(&Question::Core) {
+        match self.shard.report(&ReportRequest::Core) {
             Some(Report::Core(report)) => report.shard.map_or(0, |shard| shard.share.partitions),
             _ => 0,
         }

@@ -5,10 +5,10 @@
 //! [`Machine`], hands it events and performs its effects (see [`turn`]).
 
 pub mod api;
+pub mod broker_lifecycle;
 pub mod connections;
 pub mod coordinators;
 pub mod error;
-pub mod broker_lifecycle;
 pub mod machine;
 pub mod messages;
 pub mod metrics;

@@ -8,7 +8,7 @@ use protocol::{Mono, Now};
 
 use crate::messages::effect::Effects;
 use crate::messages::event::Event;
-use crate::report::{Question, Report};
+use crate::report::{Report, ReportRequest};
 
 /// A core's deciding part. The loop is the only owner of the `&mut`.
 pub trait Machine {
@@ -27,13 +27,13 @@ pub trait Machine {
     }
 
     /// The last pass took so long.
-    fn worked(&mut self, _now: Now, _time: Duration) {}
+    fn on_pass_timed(&mut self, _now: Now, _time: Duration) {}
 
     /// The loop begins a turn at this time, or, with [`Mono::NEVER`], goes to sleep.
     fn on_turn(&mut self, _began: Mono) {}
 
     /// Answers whoever looks at the node, if it has something to tell.
-    fn look(&self, _question: &Question) -> Option<Report> {
+    fn report(&self, _question: &ReportRequest) -> Option<Report> {
         None
     }
 

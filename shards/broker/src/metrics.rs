@@ -54,7 +54,7 @@ pub struct Metrics {
     /// Produces that their replicas have not got in time.
     pub produces_expired: u64,
     /// Connections that were closed since a request had no answer: one that cannot be read, or is not served.
-    pub closed_unanswered: u64,
+    pub closed_without_response: u64,
     /// Of leaders and followers.
     pub replication: ReplicationCounts,
     /// Those of all fetches that were a follower's.
@@ -62,7 +62,7 @@ pub struct Metrics {
     /// Of bad batches, logs and disks.
     pub faults: FaultCounts,
     /// Of queues that were full.
-    pub refused: RefusedCounts,
+    pub rejected: RejectedCounts,
     pub deferred: DeferredCounts,
     pub share: ShareCounts,
     /// How long share-partitions took to load, in milliseconds.
@@ -140,7 +140,7 @@ pub struct FaultCounts {
 
 /// What has found its queue full. Whoever has asked gets an error that it may retry.
 #[derive(Clone, Copy, Default, Debug)]
-pub struct RefusedCounts {
+pub struct RejectedCounts {
     /// Requests to another node.
     pub peer_requests: u64,
     /// Connections to other nodes.
@@ -276,14 +276,14 @@ pub struct TopicCounts {
 
 /// The place of a topic among a core's counts, for as long as the topic is there.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct TopicPlace(u32);
+pub struct TopicSlot(u32);
 
 /// The counts of all topics.
 pub struct Topics {
     /// The first place is that of no topic: what is deleted, or was never there.
     counts: Vec<TopicCounts>,
     names: Vec<Option<Arc<str>>>,
-    free: Vec<TopicPlace>,
+    free: Vec<TopicSlot>,
 }
 
 /// The SASL authentications of one listener.
@@ -333,9 +333,9 @@ impl Metrics {
 
     /// A request that has waited is answered.
     #[inline]
-    pub fn answered(&mut self, key: ApiKey, since: Mono, now: Mono) {
+    pub fn record_response(&mut self, key: ApiKey, since: Mono, now: Mono) {
         self.last = Some(key);
-        self.api(key).answered(since, now);
+        self.api(key).record_response(since, now);
     }
 
     /// Whoever has asked last is to wait for what it has used.
@@ -365,14 +365,14 @@ impl Metrics {
     }
 
     /// A batch was not produced.
-    pub fn produce_failed(&mut self, place: TopicPlace, code: ErrorCode) {
-        self.api(ApiKey::Produce).said(code);
+    pub fn produce_failed(&mut self, place: TopicSlot, code: ErrorCode) {
+        self.api(ApiKey::Produce).record_error(code);
         self.topics.of(place).failed_produces += u64::from(!is_expected(code));
     }
 
     /// Something could not be fetched.
-    pub fn fetch_failed(&mut self, place: TopicPlace, code: ErrorCode) {
-        self.api(ApiKey::Fetch).said(code);
+    pub fn fetch_failed(&mut self, place: TopicSlot, code: ErrorCode) {
+        self.api(ApiKey::Fetch).record_error(code);
         self.topics.of(place).failed_fetches += u64::from(!is_expected(code));
     }
 
@@ -460,9 +460,9 @@ impl ApiCounts {
         self.waits += u64::from(waits);
     }
 
-    /// See [`Metrics::answered`].
+    /// See [`Metrics::record_response`].
     #[inline]
-    pub fn answered(&mut self, since: Mono, now: Mono) {
+    pub fn record_response(&mut self, since: Mono, now: Mono) {
         self.times.record(now.0.saturating_sub(since.0) >> TIME_SHIFT);
     }
 
@@ -495,12 +495,12 @@ impl ApiCounts {
     }
 
     /// The same of a code as it stands on the wire.
-    pub fn said_code(&mut self, code: i16) {
-        self.said(ErrorCode::try_from(code).unwrap_or(ErrorCode::UnknownServerError));
+    pub fn record_error_code(&mut self, code: i16) {
+        self.record_error(ErrorCode::try_from(code).unwrap_or(ErrorCode::UnknownServerError));
     }
 
     /// An answer, or a row of one, says this.
-    pub fn said(&mut self, code: ErrorCode) {
+    pub fn record_error(&mut self, code: ErrorCode) {
         if code == ErrorCode::None {
             self.successes += 1;
         } else if let Some((_, count)) = self.errors.iter_mut().find(|(other, _)| *other == code) {
@@ -540,18 +540,18 @@ impl Default for Topics {
 
 impl Topics {
     /// A topic is there.
-    pub fn enter(&mut self, name: &Arc<str>) -> TopicPlace {
+    pub fn enter(&mut self, name: &Arc<str>) -> TopicSlot {
         let place = self.free.pop().unwrap_or_else(|| {
             self.counts.push(TopicCounts::default());
             self.names.push(None);
-            TopicPlace(self.counts.len() as u32 - 1)
+            TopicSlot(self.counts.len() as u32 - 1)
         });
         self.names[place.0 as usize] = Some(Arc::clone(name));
         place
     }
 
     /// A topic is no more.
-    pub fn leave(&mut self, place: TopicPlace) {
+    pub fn leave(&mut self, place: TopicSlot) {
         let counts = std::mem::take(&mut self.counts[place.0 as usize]);
         self.counts[0].add(&counts);
         self.names[place.0 as usize] = None;
@@ -559,7 +559,7 @@ impl Topics {
     }
 
     /// The counts of a topic.
-    pub fn of(&mut self, place: TopicPlace) -> &mut TopicCounts {
+    pub fn of(&mut self, place: TopicSlot) -> &mut TopicCounts {
         &mut self.counts[place.0 as usize]
     }
 
@@ -571,7 +571,7 @@ impl Topics {
 
     /// How many places there are.
     #[must_use]
-    pub fn places_count(&self) -> usize {
+    pub fn slots_count(&self) -> usize {
         self.counts.len()
     }
 }

@@ -1,6 +1,6 @@
 //! What a core tells whoever looks at the node: the admin plane, on a thread of its own.
 //!
-//! A [`Question`] is answered at once and changes nothing. What there may be much of is told in slices, each of which says where the
+//! A [`ReportRequest`] is answered at once and changes nothing. What there may be much of is told in slices, each of which says where the
 //! next one begins; so no look holds a core up, however many partitions, topics and groups it has.
 
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::messages::ids::{ConnId, CoreId, PartitionKey};
 use crate::messages::series::Series;
 use crate::messages::telemetry::ClientAttributes;
 use crate::metrics::{
-    ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RefusedCounts, ReplicationCounts, ShareCounts,
+    ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RejectedCounts, ReplicationCounts, ShareCounts,
     TopicCounts,
 };
 pub use crate::node::group_events::GroupEvent;
@@ -27,7 +27,7 @@ pub const SLICE_COUNT: usize = 256;
 
 /// What a core can be asked.
 #[derive(Clone, Debug)]
-pub enum Question {
+pub enum ReportRequest {
     /// Whether it takes its turns.
     Alive,
     /// Its counts, and how it stands.
@@ -104,13 +104,13 @@ pub struct CoreReport {
     /// See [`Metrics`].
     pub follower_fetches: ApiCounts,
     /// See [`Metrics`].
-    pub closed_unanswered: u64,
+    pub closed_without_response: u64,
     /// `None` without an authorizer.
     pub authorizer: Option<crate::metrics::AuthorizerCounts>,
     /// See [`Metrics`].
     pub faults: FaultCounts,
     /// See [`Metrics`].
-    pub refused: RefusedCounts,
+    pub rejected: RejectedCounts,
     /// The log dirs that are out of service, by their places in `log.dirs`.
     pub failed_dirs: Vec<u16>,
     /// Those in which nothing new is to lie.
@@ -140,7 +140,7 @@ pub struct ShardReport {
     /// Series of theirs that are not shown: too many of one client, or nothing that can be shown.
     pub telemetry_left_out: u64,
     /// Others that were not kept, for want of room.
-    pub telemetry_without_room: u64,
+    pub telemetry_over_capacity: u64,
     /// Uses of a quota that were not counted, for want of room.
     pub quotas_uncounted: u64,
     /// What it has compacted.
@@ -187,7 +187,7 @@ pub struct ClientReport {
     /// What it measures.
     pub series: Arc<Series>,
     /// When it has told that.
-    pub told_at: Mono,
+    pub pushed_at: Mono,
 }
 
 /// How the node stands in the quorum.
@@ -328,7 +328,7 @@ impl CoreReport {
     /// What every core has.
     #[must_use]
     pub fn of(node: &Node) -> Box<Self> {
-        let Metrics { syncs, fetches_expired, produces_expired, closed_unanswered, .. } = &node.metrics;
+        let Metrics { syncs, fetches_expired, produces_expired, closed_without_response, .. } = &node.metrics;
         let dirs = 0..node.identity.dirs.len() as u16;
         Box::new(Self {
             apis: node.metrics.apis().map(|(key, api)| (key, node.metrics.whole(key, api))).collect(),
@@ -338,11 +338,11 @@ impl CoreReport {
             produces_expired: *produces_expired,
             replication: node.metrics.replication,
             follower_fetches: node.metrics.whole(ApiKey::Fetch, &node.metrics.follower_fetches),
-            closed_unanswered: *closed_unanswered,
+            closed_without_response: *closed_without_response,
             authorizer: node.identity.config.authorizer.as_ref().map(|_| node.audit.counts()),
             authentications: node.metrics.authentications.clone(),
             faults: node.metrics.faults,
-            refused: node.metrics.refused,
+            rejected: node.metrics.rejected,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),
             cordoned_dirs: dirs.filter(|dir| node.is_cordoned(*dir)).collect(),
             image: Arc::clone(&node.image),
@@ -353,14 +353,13 @@ impl CoreReport {
 }
 
 impl Report {
-
     /// What is counted of topics, from a place on.
     #[must_use]
     pub fn topics(node: &Node, from: usize) -> Self {
         let topics = &node.metrics.topics;
         let rows = topics.from(from, SLICE_COUNT).map(|(name, counts)| (name.cloned(), counts)).collect();
         let next = from + SLICE_COUNT;
-        Self::Topics { rows, next: (next < topics.places_count()).then_some(next) }
+        Self::Topics { rows, next: (next < topics.slots_count()).then_some(next) }
     }
 }
 
@@ -373,7 +372,7 @@ pub fn log_dir_name(path: &Path) -> String {
 
 /// The questions after all partitions of a broker, each for the core that owns them and with no more than a slice of them.
 #[must_use]
-pub fn partition_questions(image: &Image, identity: &Identity) -> Vec<(CoreId, Question)> {
+pub fn partition_report_requests(image: &Image, identity: &Identity) -> Vec<(CoreId, ReportRequest)> {
     let mut slices: Vec<Vec<PartitionKey>> = vec![Vec::new(); usize::from(identity.shards)];
     let mut questions = Vec::new();
     let own = image.partitions().filter(|(_, _, partition)| partition.replicas.contains(&identity.id));
@@ -384,10 +383,10 @@ pub fn partition_questions(image: &Image, identity: &Identity) -> Vec<(CoreId, Q
         let slice = &mut slices[usize::from(core.0)];
         slice.push(key);
         if slice.len() == SLICE_COUNT {
-            questions.push((core, Question::Partitions(std::mem::take(slice))));
+            questions.push((core, ReportRequest::Partitions(std::mem::take(slice))));
         }
     }
     let rest = (0..).map(CoreId).zip(slices).filter(|(_, slice)| !slice.is_empty());
-    questions.extend(rest.map(|(core, slice)| (core, Question::Partitions(slice))));
+    questions.extend(rest.map(|(core, slice)| (core, ReportRequest::Partitions(slice))));
     questions
 }

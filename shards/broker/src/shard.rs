@@ -15,9 +15,9 @@ use storage::remote::records::METADATA_TOPIC;
 
 use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
-use crate::coordinators::{Coordinators, SHARE_STATE_TOPIC};
 use crate::broker_lifecycle::Lifecycle;
 use crate::broker_lifecycle::producer_ids::ProducerIds;
+use crate::coordinators::{Coordinators, SHARE_STATE_TOPIC};
 use crate::machine::Machine;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::event::Event;
@@ -31,10 +31,10 @@ use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::partitions::maintenance::checkpoints::Dirs;
-use crate::partitions::partition::Answers;
+use crate::partitions::partition::Responses;
 use crate::peers::links::Links;
 use crate::replicas::Replicas;
-use crate::report::{Question, Report};
+use crate::report::{Report, ReportRequest};
 use crate::share::Shares;
 use crate::tiered::Tiered;
 use crate::turn::Turn;
@@ -54,7 +54,7 @@ pub struct Shard {
     links: Links,
     lifecycle: Option<Lifecycle>,
     due: Vec<Timer>,
-    answers: Answers,
+    responses: Responses,
     fired: Vec<Requester>,
 }
 
@@ -79,7 +79,7 @@ impl Shard {
             links: Links::default(),
             node,
             due: Vec::new(),
-            answers: Vec::new(),
+            responses: Vec::new(),
             fired: Vec::new(),
         }
     }
@@ -190,28 +190,32 @@ impl Shard {
                 self.tell_requests(now, effects, conn, Requests::resume_login);
             }
             JobResult::FileWork(token, result) => {
-                self.partitions.worked(now, &mut self.node, token, result, effects);
+                self.partitions.on_file_work(now, &mut self.node, token, result, effects);
             }
             JobResult::HoleMeasured(token, hole) => {
-                self.partitions.surveyed(&mut self.node, token, hole, effects)
+                self.partitions.on_hole_measured(&mut self.node, token, hole, effects)
             }
             JobResult::RecordSearched(token, found) => {
-                self.partitions.found(&mut self.node, token, found, effects)
+                self.partitions.on_record_searched(&mut self.node, token, found, effects)
             }
             JobResult::Cleaned(token, stepped) => {
-                self.partitions.cleaned(now, &mut self.node, token, *stepped, effects);
+                self.partitions.on_cleaned(now, &mut self.node, token, *stepped, effects);
             }
             JobResult::Moved(token, moved) => {
-                self.partitions.moved(now, &mut self.node, token, *moved, effects)
+                self.partitions.on_moved(now, &mut self.node, token, *moved, effects)
             }
             JobResult::Truncated(token, left) => {
-                self.partitions.truncated(now, &mut self.node, token, left, effects);
+                self.partitions.on_truncated(now, &mut self.node, token, left, effects);
             }
-            JobResult::LogsOpened(opened) => self.partitions.opened(now, &mut self.node, opened, effects),
-            JobResult::LogsClosed(closed) => self.partitions.closed(&mut self.node, closed, effects),
-            JobResult::DirsRenamed(left) => self.partitions.left(now, &mut self.node, left, effects),
+            JobResult::LogsOpened(opened) => {
+                self.partitions.on_logs_opened(now, &mut self.node, opened, effects)
+            }
+            JobResult::LogsClosed(closed) => self.partitions.on_logs_closed(&mut self.node, closed, effects),
+            JobResult::DirsRenamed(left) => {
+                self.partitions.on_dirs_renamed(now, &mut self.node, left, effects)
+            }
             JobResult::SetAside(_) => self.partitions.set_aside(&mut self.node),
-            JobResult::FreeSpace(dir, room) => self.partitions.measured(&mut self.node, dir, room),
+            JobResult::FreeSpace(dir, room) => self.partitions.on_free_space(&mut self.node, dir, room),
             JobResult::Probed(dir, result) => {
                 self.partitions.on_probed(now, &mut self.node, dir, result, effects)
             }
@@ -245,7 +249,7 @@ impl Shard {
             Issuer::Partition => self.partitions.read(&mut self.node, token, result, effects),
             Issuer::Request => {
                 let (requests, mut turn) = self.requests(now, effects);
-                requests.read(&mut turn, token, result);
+                requests.on_read(&mut turn, token, result);
             }
             // These start no reads on a shard.
             Issuer::Coordinator
@@ -269,7 +273,7 @@ impl Shard {
         match token.issuer() {
             Issuer::Lifecycle | Issuer::Assignments => {
                 if let Some(lifecycle) = &mut self.lifecycle {
-                    lifecycle.answered(now, &mut self.node, token, &result, effects);
+                    lifecycle.on_response(now, &mut self.node, token, &result, effects);
                 }
             }
             Issuer::Coordinator => self.coordinators.remote.on_peer_response(&mut self.node, token, &result),
@@ -278,7 +282,7 @@ impl Shard {
             }
             Issuer::Request | Issuer::AutoCreate | Issuer::ProducerIds => {
                 let (requests, mut turn) = self.requests(now, effects);
-                requests.answered(&mut turn, token, result);
+                requests.on_peer_response(&mut turn, token, result);
                 if token.issuer() == Issuer::ProducerIds {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.on_producer_ids(&mut turn);
@@ -293,7 +297,7 @@ impl Shard {
             }
             Issuer::Replicas => {
                 let (replicas, mut turn) = self.replicas(now, effects);
-                replicas.answered(&mut turn, token, &result);
+                replicas.on_response(&mut turn, token, &result);
             }
             Issuer::Untracked
             | Issuer::Partition
@@ -326,16 +330,16 @@ impl Machine for Shard {
             }
             Event::Frame { conn, frame } => {
                 let (requests, mut turn) = self.requests(now, effects);
-                requests.arrived(&mut turn, conn, frame);
+                requests.on_frame(&mut turn, conn, frame);
             }
-            Event::InputClosed { conn } => self.tell_requests(now, effects, conn, Requests::finished),
-            Event::Closed { conn } => self.tell_requests(now, effects, conn, Requests::closed),
-            Event::Drained { conn } => self.tell_requests(now, effects, conn, Requests::drained),
+            Event::InputClosed { conn } => self.tell_requests(now, effects, conn, Requests::on_input_closed),
+            Event::Closed { conn } => self.tell_requests(now, effects, conn, Requests::on_closed),
+            Event::Drained { conn } => self.tell_requests(now, effects, conn, Requests::on_drained),
             Event::Appended { token, result, buffers } => {
-                self.partitions.appended(now, &mut self.node, token, result, buffers, effects);
+                self.partitions.on_appended(now, &mut self.node, token, result, buffers, effects);
             }
             Event::Synced { token, result } => {
-                self.partitions.synced(now, &mut self.node, token, result, effects);
+                self.partitions.on_synced(now, &mut self.node, token, result, effects);
             }
             Event::Read { token, result } => self.on_read(now, token, result, effects),
             Event::CacheChecked { token, cached } => {
@@ -376,7 +380,7 @@ impl Machine for Shard {
                 }
                 Timer::Unmute(conn) => {
                     let (requests, mut turn) = self.requests(now, effects);
-                    requests.unmuted(&mut turn, conn);
+                    requests.on_unmute_timer(&mut turn, conn);
                 }
                 // The end of this pass cancels the move.
                 Timer::ConnectionMove => {}
@@ -413,8 +417,8 @@ impl Machine for Shard {
     }
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
-        if self.partitions.has_cuts() {
-            self.partitions.begin_cuts(now, &mut self.node, effects);
+        if self.partitions.has_truncations() {
+            self.partitions.begin_truncations(now, &mut self.node, effects);
             self.deliver(now, effects);
         }
         // Whoever is refused may ask again at once.
@@ -449,7 +453,7 @@ impl Machine for Shard {
         self.node.quotas.are_set(QuotaKind::Request)
     }
 
-    fn look(&self, question: &Question) -> Option<Report> {
+    fn report(&self, question: &ReportRequest) -> Option<Report> {
         let Self { node, requests, partitions, coordinators, shares, .. } = self;
         let mut report = Report::of_shard(question, node, requests, partitions, coordinators, shares);
         if let (Report::Partitions(rows), Some(tiered)) = (&mut report, &self.tiered) {
@@ -462,8 +466,8 @@ impl Machine for Shard {
         self.node.identity.loads.set_turn(self.node.core, began);
     }
 
-    fn worked(&mut self, now: Now, time: Duration) {
-        self.requests.worked(now.mono, &mut self.node, time);
+    fn on_pass_timed(&mut self, now: Now, time: Duration) {
+        self.requests.on_pass_timed(now.mono, &mut self.node, time);
     }
 
     fn deadline(&self) -> Mono {

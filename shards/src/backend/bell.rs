@@ -25,13 +25,13 @@ impl Bell {
     }
 
     /// Announces that the core is about to sleep. It must look at everything once more before it does.
-    pub fn lie_down(&self) {
+    pub fn begin_sleep(&self) {
         self.sleeping.store(true, Ordering::SeqCst);
         fence(Ordering::SeqCst);
     }
 
     /// The core is up.
-    pub fn get_up(&self) {
+    pub fn end_sleep(&self) {
         self.sleeping.store(false, Ordering::Relaxed);
     }
 

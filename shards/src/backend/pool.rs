@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::{Bell, FileOp, FileTask, gather};
-use crate::workers::{Tasks, Workers};
 use crate::files::disk;
 use crate::sys;
+use crate::workers::{Tasks, Workers};
 
 /// Where finished operations wait for their core.
 pub struct Finished {
@@ -147,7 +147,7 @@ mod tests {
         let (stuck, free) = (Finished::new(Arc::new(Bell::new().unwrap())), Finished::new(bell.clone()));
         // The only thread of device 1 cannot hand its operation back.
         let hang = stuck.list.lock().unwrap();
-        bell.lie_down();
+        bell.begin_sleep();
         sync("1/a", &stuck);
         sync("2/a", &free);
         sys::wait::poll_readable(&[bell.event()], &mut Vec::new(), 60_000).unwrap();

@@ -26,7 +26,7 @@ use crate::sys::wait;
 
 /// Why there is no ring here.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum RingRefused {
+pub enum RingUnavailable {
     /// `kernel.io_uring_disabled` is set, to this value.
     BySysctl(u8),
     /// EPERM or EACCES without the sysctl: a seccomp profile or a security module.
@@ -41,7 +41,7 @@ pub enum RingRefused {
     Other(i32),
 }
 
-impl RingRefused {
+impl RingUnavailable {
     fn from_errno(error: &io::Error) -> Self {
         match error.raw_os_error().unwrap_or(0) {
             libc::EPERM | libc::EACCES => match sysctl() {
@@ -56,7 +56,7 @@ impl RingRefused {
     }
 }
 
-impl std::fmt::Display for RingRefused {
+impl std::fmt::Display for RingUnavailable {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::BySysctl(value) => write!(
@@ -81,7 +81,7 @@ impl std::fmt::Display for RingRefused {
 }
 
 /// Whether a node in this process could use io_uring.
-pub fn probe_ring() -> Result<(), RingRefused> {
+pub fn probe_ring() -> Result<(), RingUnavailable> {
     Ring::probe()
 }
 
@@ -151,10 +151,10 @@ const REST: u64 = (1 << KIND_SHIFT) - 1;
 
 impl Ring {
     /// Whether this process may have a ring with everything that is needed.
-    pub fn probe() -> Result<(), RingRefused> {
+    pub fn probe() -> Result<(), RingUnavailable> {
         let ring = build(RingSize { submissions: 8, completions: 16 })?;
         let mut probe = io_uring::register::Probe::new();
-        ring.submitter().register_probe(&mut probe).map_err(|error| RingRefused::from_errno(&error))?;
+        ring.submitter().register_probe(&mut probe).map_err(|error| RingUnavailable::from_errno(&error))?;
         let needed = [
             opcode::PollAdd::CODE,
             opcode::AsyncCancel::CODE,
@@ -168,12 +168,12 @@ impl Ring {
         if has_all && ring.params().is_feature_ext_arg() && ring.params().is_feature_nodrop() {
             Ok(())
         } else {
-            Err(RingRefused::TooOld)
+            Err(RingUnavailable::TooOld)
         }
     }
 
     /// A ring for the calling thread, which must be the one that uses it.
-    pub fn new(bell: Arc<Bell>, size: RingSize, reserve: Reserve) -> Result<Self, RingRefused> {
+    pub fn new(bell: Arc<Bell>, size: RingSize, reserve: Reserve) -> Result<Self, RingUnavailable> {
         let ring = build(size)?;
         bell.set_ring_fd(ring.as_raw_fd());
         let wait_flags =
@@ -236,7 +236,7 @@ impl Ring {
                     changed.ended = !goes_on;
                     ready.push(Ready::Socket(WatchKey(data & REST), changed));
                 }
-                _ => ready.extend(self.take_back((data & REST) as u32, result)),
+                _ => ready.extend(self.roll_back((data & REST) as u32, result)),
             }
         }
     }
@@ -279,7 +279,7 @@ impl Ring {
         self.reserve.pools.start(task, self.finished.clone());
     }
 
-    fn take_back(&mut self, index: u32, result: i32) -> Option<Ready> {
+    fn roll_back(&mut self, index: u32, result: i32) -> Option<Ready> {
         let slot = self.slots.get_mut(index as usize)?;
         let mut task = slot.task.take()?;
         slot.iovecs.clear();
@@ -304,7 +304,7 @@ impl Ring {
     }
 }
 
-fn build(size: RingSize) -> Result<IoUring, RingRefused> {
+fn build(size: RingSize) -> Result<IoUring, RingUnavailable> {
     IoUring::builder()
         .setup_single_issuer()
         .setup_defer_taskrun()
@@ -312,7 +312,7 @@ fn build(size: RingSize) -> Result<IoUring, RingRefused> {
         .setup_clamp()
         .setup_cqsize(size.completions)
         .build(size.submissions)
-        .map_err(|error| RingRefused::from_errno(&error))
+        .map_err(|error| RingUnavailable::from_errno(&error))
 }
 
 impl Backend for Ring {
@@ -527,10 +527,10 @@ mod tests {
         let index = ring.slot();
         let task = FileTask::new(broker::messages::ids::Token::NONE, file, open.as_raw_fd(), FileOp::Sync);
         (ring.slots[index as usize].task, ring.in_flight) = (Some(task), 1);
-        assert!(ring.take_back(index, -libc::ECANCELED).is_none());
+        assert!(ring.roll_back(index, -libc::ECANCELED).is_none());
         let mut ready = Vec::new();
         while ring.in_flight() > 0 {
-            ring.bell.lie_down();
+            ring.bell.begin_sleep();
             ring.enter(Wait::Until(Mono::NEVER), &mut ready).expect("the ring works");
         }
         assert!(matches!(ready[..], [Ready::File(_, Ok(0))]));
@@ -541,7 +541,7 @@ mod tests {
     fn a_wake_up_is_unsubmitted_until_the_next_enter() {
         let (Some((mut ring, _a, _b)), Some((other, _c, _d))) = (watching(), watching()) else { return };
         assert!(!ring.has_unsubmitted());
-        other.bell.lie_down();
+        other.bell.begin_sleep();
         ring.wake(&other.bell);
         assert!(ring.has_unsubmitted());
         ring.enter(Wait::No, &mut Vec::new()).expect("the ring works");

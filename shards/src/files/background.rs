@@ -12,9 +12,9 @@ use std::{fs, io};
 
 use storage::FileRef;
 
-use crate::workers::{Tasks, Workers};
 use crate::files::disk;
 use crate::sys;
+use crate::workers::{Tasks, Workers};
 
 const QUEUE_COUNT_MAX: usize = 256;
 

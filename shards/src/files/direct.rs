@@ -16,8 +16,8 @@ use bytes::Bytes;
 use protocol::{Map, Mono};
 use storage::FileRef;
 
+use crate::sys::aligned_buffers::{ALIGNED_BUFFER_SIZE, AlignedBuffer, AlignedBuffers};
 use crate::sys::file::{self, cached, open_direct, read_direct};
-use crate::sys::aligned_buffers::{PLACE_SIZE, Place, Places};
 
 /// Direct reads begin and end at multiples of this, which suits every sector size. The kernel's pages may be larger.
 const PAGE_SIZE: u64 = 4096;
@@ -36,7 +36,7 @@ const SLOW_COUNT: u32 = 32;
 const REST: Duration = Duration::from_secs(5);
 
 /// How a range is best read.
-pub enum Way {
+pub enum ReadMethod {
     /// All of it lies in the page cache.
     Cached,
     /// By a kernel thread, through the page cache.
@@ -50,7 +50,7 @@ pub struct DirectRead {
     file: Arc<OwnedFd>,
     /// Its key among those that are open.
     key: usize,
-    place: Place,
+    place: AlignedBuffer,
     position: u64,
     len: usize,
     /// Where the file ended when it began.
@@ -72,7 +72,7 @@ impl DirectRead {
     }
 
     /// The whole pages that hold the range, and where they go.
-    pub fn pages(&mut self) -> (u64, usize, &mut Place) {
+    pub fn pages(&mut self) -> (u64, usize, &mut AlignedBuffer) {
         let (begin, len) = pages(self.position, self.len);
         (begin, len, &mut self.place)
     }
@@ -127,7 +127,7 @@ struct Opened {
 /// What a core has for such reads.
 #[derive(Default)]
 pub struct Direct {
-    places: Places,
+    places: AlignedBuffers,
     opened: Map<usize, Opened>,
     in_flight: u64,
     slow_count: u32,
@@ -142,29 +142,38 @@ pub struct Direct {
 
 impl Direct {
     /// How a range of a file is best read now.
-    pub fn way(&mut self, file: &FileRef, fd: i32, position: u64, len: usize, now: Mono) -> Way {
-        if pages(position, len).1 > PLACE_SIZE {
-            return Way::Kernel;
+    pub fn way(&mut self, file: &FileRef, fd: i32, position: u64, len: usize, now: Mono) -> ReadMethod {
+        if pages(position, len).1 > ALIGNED_BUFFER_SIZE {
+            return ReadMethod::Kernel;
         }
         let end = match self.locate(fd, position, len as u64 + AHEAD_SIZE) {
-            Location::Cached => return Way::Cached,
+            Location::Cached => return ReadMethod::Cached,
             Location::Disk { end, is_dirty: false } if now >= self.rests_until => end,
-            Location::Disk { .. } | Location::Unknown => return Way::Kernel,
+            Location::Disk { .. } | Location::Unknown => return ReadMethod::Kernel,
         };
         let key = Arc::as_ptr(file) as usize;
         if !self.opened.contains_key(&key) && self.opened.len() == FILES_MAX {
-            return Way::Kernel;
+            return ReadMethod::Kernel;
         }
         let opened = self.opened.entry(key).or_insert_with(|| {
             let direct = open_direct(fd).ok().map(Arc::new);
             Opened { _file: file.clone(), direct, used_at: now }
         });
         opened.used_at = now;
-        let Some(file) = opened.direct.clone() else { return Way::Kernel };
-        let Some(place) = self.places.take() else { return Way::Kernel };
+        let Some(file) = opened.direct.clone() else { return ReadMethod::Kernel };
+        let Some(place) = self.places.take() else { return ReadMethod::Kernel };
         self.in_flight += 1;
         self.used_at = now;
-        Way::Direct(DirectRead { file, key, place, position, len, end, began: now, beside: self.in_flight })
+        ReadMethod::Direct(DirectRead {
+            file,
+            key,
+            place,
+            position,
+            len,
+            end,
+            began: now,
+            beside: self.in_flight,
+        })
     }
 
     /// Whether the page cache has a range, as far as the file goes.

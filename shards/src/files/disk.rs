@@ -14,12 +14,12 @@ use std::sync::{Arc, Mutex};
 use storage::file::{DirEntry, ReserveUse};
 use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
-use storage::{Disk, File, FileRef, OpenMode, Room};
+use storage::{Disk, DiskSpace, File, FileRef, OpenMode};
 
 use crate::files::background;
+use crate::files::volume::{Access, LockUse, LockUsers, Volume};
 use crate::reserve::Reserve;
 use crate::sys;
-use crate::files::volume::{Access, LockUse, LockUsers, Volume};
 
 /// The filesystem of this machine.
 #[derive(Default, Debug)]
@@ -285,7 +285,7 @@ impl Disk for RealDisk {
         reserve.as_deref_mut().and_then(Option::as_mut).ok_or(io::ErrorKind::StorageFull)?.lend(usage, write)
     }
 
-    fn room(&self, path: &Path) -> io::Result<Room> {
-        sys::file::room(path)
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
+        sys::file::space(path)
     }
 }

@@ -16,7 +16,7 @@ use storage::{Disk, FileRef};
 
 use crate::backend::{Backend, FileOp, FileTask};
 use crate::buffers::{Budget, Buffers};
-use crate::files::direct::{Direct, Way};
+use crate::files::direct::{Direct, ReadMethod};
 
 /// A read that is wanted.
 pub struct Read {
@@ -110,17 +110,17 @@ impl Reads {
     fn start_one<B: Backend>(&mut self, read: Read, fd: i32, backend: &mut B) {
         let way = match read.len > SMALL_SIZE_MAX {
             // The machine uses `sendfile` only for cached ranges.
-            _ if read.conn.is_some() => Way::Cached,
+            _ if read.conn.is_some() => ReadMethod::Cached,
             true => self.direct.way(&read.file, fd, read.position, read.len, backend.mono()),
-            false if self.direct.is_cached(fd, read.position, read.len) => Way::Cached,
-            false => Way::Kernel,
+            false if self.direct.is_cached(fd, read.position, read.len) => ReadMethod::Cached,
+            false => ReadMethod::Kernel,
         };
         match way {
-            Way::Direct(direct) => {
+            ReadMethod::Direct(direct) => {
                 backend.start(FileTask::new(read.token, read.file, fd, FileOp::Direct(direct)))
             }
-            Way::Cached => self.start_buffered(read, fd, true, backend),
-            Way::Kernel => self.start_buffered(read, fd, false, backend),
+            ReadMethod::Cached => self.start_buffered(read, fd, true, backend),
+            ReadMethod::Kernel => self.start_buffered(read, fd, false, backend),
         }
     }
 

@@ -15,14 +15,14 @@ use protocol::Mono;
 
 /// When appends leave the core and when they come back.
 #[derive(Clone, Copy, Debug)]
-pub struct Slowness {
+pub struct StallThresholds {
     /// An inline write that takes longer may have been throttled by the kernel.
     pub write_ns_max: u64,
     /// The shortest time for which appends then go through the backend.
     pub detour: Duration,
 }
 
-impl Default for Slowness {
+impl Default for StallThresholds {
     fn default() -> Self {
         Self { write_ns_max: 2_000_000, detour: Duration::from_millis(200) }
     }
@@ -38,14 +38,14 @@ const HOLD_MAX: Duration = Duration::from_secs(30);
 
 /// The stalls that one core has seen.
 pub struct Stalls {
-    slowness: Slowness,
+    slowness: StallThresholds,
     watched_until: Mono,
     /// Devices and the ends of their holds.
     held: Vec<(u64, Mono)>,
 }
 
 impl Stalls {
-    pub fn new(slowness: Slowness) -> Self {
+    pub fn new(slowness: StallThresholds) -> Self {
         Self { slowness, watched_until: Mono(0), held: Vec::new() }
     }
 
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn a_write_that_only_lost_its_cpu_holds_no_device() {
-        let mut stalls = Stalls::new(Slowness::default());
+        let mut stalls = Stalls::new(StallThresholds::default());
         assert!(!stalls.is_watching(ms(0)));
         stalls.on_slow_inline_write(1, ms(0), ms(5), None);
         assert!(stalls.is_empty() && stalls.is_watching(ms(6)));
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn a_hold_grows_with_the_stall_and_lasts_while_backend_writes_are_slow() {
-        let mut stalls = Stalls::new(Slowness::default());
+        let mut stalls = Stalls::new(StallThresholds::default());
         stalls.on_slow_inline_write(1, ms(0), ms(500), None);
         assert_eq!(stalls.held_until(1), Some(ms(10_500)));
         stalls.on_backend_write(1, ms(10_400), ms(10_410));

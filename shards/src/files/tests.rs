@@ -10,9 +10,9 @@ use storage::FileHandle;
 use super::*;
 use crate::backend::{Bell, Calls, Ready, Wait, WatchKey, pool};
 use crate::files::disk::RealDisk;
+use crate::files::volume::{Volume, XFS};
 use crate::net::conn::Conn;
 use crate::net::output::Flushed;
-use crate::files::volume::{Volume, XFS};
 
 const EXT4: u32 = 0xef53;
 
@@ -94,7 +94,7 @@ impl Core {
         let files = Files::new(
             disk.clone(),
             Background::start(&[]).unwrap(),
-            Slowness::default(),
+            StallThresholds::default(),
             Box::new(move |line| sink.lock().unwrap().push(line)),
         );
         let bell = Arc::new(Bell::new().unwrap());
@@ -178,7 +178,7 @@ fn appends_wait_off_the_core_for_a_cold_read_only_on_xfs() {
         let mut reader = Files::new(
             core.disk.clone(),
             Background::start(&[]).unwrap(),
-            Slowness::default(),
+            StallThresholds::default(),
             Box::new(drop),
         );
         reader.read(Token::NONE, file.clone(), 0, 3);

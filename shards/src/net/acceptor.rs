@@ -25,15 +25,15 @@ use crate::backend::Bell;
 use crate::clock;
 use crate::event_loop::Notify;
 use crate::inbox::{Command, Inbox};
-use crate::net::names::{self, Names};
+use crate::net::connection_quotas::{Gate, ListenerLimits, Quotas, Verdict};
 use crate::net::handshakes::{Accepted, Handshakes};
 use crate::net::limits;
 use crate::net::listeners::Listeners;
-use crate::net::stores::{SecuredListener, Stores};
-use crate::net::connection_quotas::{Gate, ListenerLimits, Quotas, Verdict};
+use crate::net::names::{self, Names};
 use crate::net::rates::AddressRates;
-use crate::setup::{Configured, ListenerSetup, StartError};
 use crate::net::sockets::Releases;
+use crate::net::stores::{SecuredListener, Stores};
+use crate::setup::{Configured, ListenerSetup, StartError};
 use crate::sys;
 
 /// A core as the acceptor sees it.
@@ -82,12 +82,12 @@ pub struct Controls {
     /// The names of the listeners, by number.
     pub listeners: Mutex<Vec<String>>,
     /// What the acceptor has counted.
-    pub turned_away: TurnedAway,
+    pub rejected_connections: RejectedConnections,
 }
 
 /// Connections that a limit has cost.
 #[derive(Default)]
-pub struct TurnedAway {
+pub struct RejectedConnections {
     /// Their address had enough.
     pub of_address: AtomicU64,
     /// Their address connected too often.
@@ -281,7 +281,7 @@ impl Acceptor {
                     Some(libc::EMFILE | libc::ENFILE) => {
                         *reserve = None;
                         let _ = sys::net::accept(listening.as_fd());
-                        self.controls.turned_away.without_descriptor.fetch_add(1, Ordering::Relaxed);
+                        self.controls.rejected_connections.without_descriptor.fetch_add(1, Ordering::Relaxed);
                         *reserve = std::fs::File::open("/dev/null").ok();
                         return Err(error);
                     }
@@ -302,19 +302,19 @@ impl Acceptor {
                 },
             };
             if socket.as_raw_fd() >= self.descriptor_max {
-                self.controls.turned_away.without_descriptor.fetch_add(1, Ordering::Relaxed);
+                self.controls.rejected_connections.without_descriptor.fetch_add(1, Ordering::Relaxed);
                 return Err(io::Error::from_raw_os_error(libc::EMFILE));
             }
             let now = clock::mono();
             if let Some(wait) = self.rates.connected(now, address.ip()) {
-                self.controls.turned_away.over_rate.fetch_add(1, Ordering::Relaxed);
-                self.rates.turn_away(now.after(wait), socket);
+                self.controls.rejected_connections.over_rate.fetch_add(1, Ordering::Relaxed);
+                self.rates.reject(now.after(wait), socket);
                 continue;
             }
             sys::net::prepare(&socket, self.send_buffer);
             match self.quotas_of(id).accepted(id, address.ip()) {
                 Verdict::TooManyOfAddress => {
-                    self.controls.turned_away.of_address.fetch_add(1, Ordering::Relaxed);
+                    self.controls.rejected_connections.of_address.fetch_add(1, Ordering::Relaxed);
                 }
                 Verdict::Admit => {
                     // The one that is let in is not the one that goes.
@@ -357,11 +357,11 @@ impl Acceptor {
     fn make_room(&mut self) {
         let spared = self.protected();
         let of_shards = evict(&self.shards, self.quotas.surplus(), spared);
-        self.quotas.told_to_go(of_shards);
+        self.quotas.record_evictions(of_shards);
         let of_quorum = evict(self.quorum.as_slice(), self.controller_quotas.surplus(), spared);
-        self.controller_quotas.told_to_go(of_quorum);
+        self.controller_quotas.record_evictions(of_quorum);
         let told = u64::from(of_shards + of_quorum);
-        self.controls.turned_away.evicted.fetch_add(told, Ordering::Relaxed);
+        self.controls.rejected_connections.evicted.fetch_add(told, Ordering::Relaxed);
     }
 
     /// Opens and closes listeners to match the config. One whose port cannot be bound is retried at the

@@ -47,9 +47,9 @@ pub struct Conn {
     /// The machine wants no more frames for now.
     pub paused: bool,
     /// Too much waits to be sent: no more frames until it drains.
-    pub choked: bool,
+    pub is_backpressured: bool,
     /// The machine wants to know when little is left unsent.
-    pub tell_drained: bool,
+    pub notify_drained: bool,
     /// The other side has finished and that was seen: there is nothing more to read.
     pub finished: bool,
     /// To be closed once everything is sent.
@@ -61,9 +61,9 @@ pub struct Conn {
     /// When bytes last moved either way.
     pub active_at: Mono,
     /// When the last frame was handed over, and when something was last queued to be sent.
-    pub asked_at: Mono,
-    /// See `asked_at`.
-    pub answered_at: Mono,
+    pub requested_at: Mono,
+    /// See `requested_at`.
+    pub responded_at: Mono,
     /// When a frame last began, ended, grew by much, or had to wait for room.
     pub progress_at: Mono,
     /// Bytes since then.
@@ -90,15 +90,15 @@ impl Conn {
             address,
             writable: true,
             paused: false,
-            choked: false,
-            tell_drained: false,
+            is_backpressured: false,
+            notify_drained: false,
             finished: false,
             closing: false,
             to_read: false,
             to_flush: false,
             active_at: now,
-            asked_at: now,
-            answered_at: now,
+            requested_at: now,
+            responded_at: now,
             progress_at: now,
             received_since: 0,
             is_bulky: false,
@@ -113,7 +113,7 @@ impl Conn {
 
     /// Whether nothing is read from it whatever it brings.
     pub fn is_held_up(&self) -> bool {
-        self.paused || self.choked || self.finished || self.closing
+        self.paused || self.is_backpressured || self.finished || self.closing
     }
 
     pub fn receive<B: Backend>(

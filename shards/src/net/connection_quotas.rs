@@ -241,7 +241,7 @@ impl Quotas {
     }
 
     /// So many connections were told to go.
-    pub fn told_to_go(&mut self, count: u32) {
+    pub fn record_evictions(&mut self, count: u32) {
         self.leaving = (self.leaving + count).min(self.total);
     }
 
@@ -347,7 +347,7 @@ mod tests {
         assert_eq!(quotas.gate(BROKERS, at(0)), Gate::Open);
         assert_eq!(quotas.accepted(BROKERS, HERE), Verdict::Admit);
         assert_eq!(quotas.surplus(), 1);
-        quotas.told_to_go(1);
+        quotas.record_evictions(1);
         assert_eq!(quotas.surplus(), 0, "one is told once");
         quotas.released(CLIENTS, HERE);
         assert_eq!(quotas.gate(CLIENTS, at(0)), Gate::Full);

@@ -22,7 +22,7 @@ pub const RECEIVE_SIZE_MIN: usize = 16 << 10;
 /// only the last one may exceed.
 pub const RECEIVE_SIZE_MAX: usize = 256 << 10;
 /// The largest allocation for a frame of which little has been received.
-pub const FRAME_ROOM_MAX: usize = 1 << 20;
+pub const FRAME_ALLOCATION_MAX: usize = 1 << 20;
 /// The initial limit of frames delivered per turn.
 const FRAME_SHARE_MIN: usize = 16;
 const FRAME_SHARE_MAX: usize = 256;
@@ -49,7 +49,7 @@ pub struct Input {
     /// The peer has shut down its sending side: read until end of stream.
     pub hung_up: bool,
     /// The current frame may exceed the memory budget.
-    pub is_passing: bool,
+    pub has_overdraft: bool,
     /// The current frame uses a slot of the budget's reserve.
     pub is_reserved: bool,
     /// Bytes received or delivered by the last read, whichever is larger.
@@ -81,7 +81,7 @@ impl Input {
             unauthenticated_size_max: None,
             readable,
             hung_up: false,
-            is_passing: false,
+            has_overdraft: false,
             is_reserved: false,
             moved: 0,
             cost: 0,
@@ -138,12 +138,12 @@ impl Input {
     }
 
     /// Whether the next read is likely to cost more than a small request.
-    pub fn brings_much(&self) -> bool {
+    pub fn expects_large_read(&self) -> bool {
         self.receive_size.max(self.needed).max(self.cost) > SMALL_SIZE_MAX
     }
 
     /// Under memory pressure: resets the next buffer to the minimum size.
-    pub fn be_modest(&mut self) {
+    pub fn shrink_buffer(&mut self) {
         self.receive_size = RECEIVE_SIZE_MIN;
         self.frame_room = RECEIVE_SIZE_MIN;
         self.last_frame_size = 0;
@@ -189,7 +189,7 @@ impl Input {
         self.make_room(id, buffers);
         let buffer = self.buffer.as_mut().expect("there is room now");
         let mut room = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
-        let is_beyond_budget = self.is_passing || self.is_reserved;
+        let is_beyond_budget = self.has_overdraft || self.is_reserved;
         if (self.needed > RECEIVE_SIZE_MAX || is_beyond_budget) && self.needed > buffer.bytes.len() {
             // Stop at the frame's end, or the start of the next frame would pin this large buffer.
             room = room.min(self.needed - buffer.bytes.len());
@@ -304,7 +304,7 @@ impl Input {
             handed += len;
             self.moved = self.moved.max(handed);
             if self.needed > self.frame_room {
-                self.frame_room = self.needed.next_power_of_two().min(FRAME_ROOM_MAX);
+                self.frame_room = self.needed.next_power_of_two().min(FRAME_ALLOCATION_MAX);
             }
             (self.is_whole, self.last_frame_size) = (false, self.needed);
             buffer.bytes.advance(4);

@@ -9,8 +9,8 @@ use broker::messages::meter::Window;
 use metadata::config::broker_config::BrokerConfig;
 use metadata::config::dynamic::Layers;
 
-use crate::net::names;
 use crate::net::connection_quotas::{ConnectionLimits, ListenerLimits};
+use crate::net::names;
 use crate::net::rates::AddressLimits;
 
 /// Reads them. Listeners have the numbers of their places in `listeners`.

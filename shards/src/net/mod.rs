@@ -1,18 +1,18 @@
 //! Connections: accepting and opening them, their two sides, their transport, and TLS.
 
-pub mod sockets;
-pub mod table;
-pub mod names;
-pub mod rates;
-pub mod connection_quotas;
 pub mod acceptor;
 pub mod conn;
+pub mod connection_quotas;
 pub mod dialer;
 pub mod handshakes;
 pub mod input;
 pub mod limits;
 pub mod listeners;
+pub mod names;
 pub mod output;
+pub mod rates;
 mod renewal;
+pub mod sockets;
 pub mod stores;
+pub mod table;
 pub mod transport;

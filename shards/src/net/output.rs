@@ -16,8 +16,8 @@ use tls::Session;
 use super::conn::{Ended, SMALL_SIZE_MAX};
 use super::transport::{Sender, Transport, with_scratch};
 use crate::backend::Backend;
-use crate::files::volume::Access;
 use crate::files::disk;
+use crate::files::volume::Access;
 use crate::sys;
 
 /// Bytes per `sendmsg` or `sendfile` call.
@@ -93,7 +93,7 @@ impl Output {
     }
 
     /// Whether more than a small response is queued.
-    pub fn is_owed_much(&self) -> bool {
+    pub fn has_large_backlog(&self) -> bool {
         self.queued + self.in_files > SMALL_SIZE_MAX
     }
 

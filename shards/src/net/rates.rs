@@ -76,7 +76,7 @@ impl AddressRates {
     }
 
     /// Closes a connection when its time has come.
-    pub fn turn_away(&mut self, until: Mono, socket: OwnedFd) {
+    pub fn reject(&mut self, until: Mono, socket: OwnedFd) {
         if self.waiting.len() < WAITING_COUNT_MAX {
             self.waiting.push((until, socket));
         }

@@ -31,8 +31,8 @@ use crate::net::acceptor::Load;
 use crate::net::conn::{Conn, Ended};
 use crate::net::input::Received;
 use crate::net::output::{FileLoad, Flushed};
-use crate::net::transport::Transport;
 use crate::net::table::Table;
+use crate::net::transport::Transport;
 pub use moves::Moving;
 use pressure::Pressure;
 
@@ -317,7 +317,7 @@ impl Sockets {
             }
             let Some(id) = self.to_read.pop_front() else { break };
             let Some(conn) = self.table.get(id) else { continue };
-            if moved >= RECEIVED_PER_TURN_MAX && conn.input.brings_much() {
+            if moved >= RECEIVED_PER_TURN_MAX && conn.input.expects_large_read() {
                 self.put_off.push(id);
                 continue;
             }
@@ -330,7 +330,7 @@ impl Sockets {
                 conn.progress_at = now;
             }
             let has_room = !over && self.buffers.has_room(conn.input.memory_wanted());
-            if !has_room && !self.pressure.lets_go_on(conn, &self.buffers, now) {
+            if !has_room && !self.pressure.allows_read(conn, &self.buffers, now) {
                 continue;
             }
             reads += 1;
@@ -343,7 +343,7 @@ impl Sockets {
             }
             let has_asked = events.len() > frames_before;
             if has_asked {
-                conn.asked_at = now;
+                conn.requested_at = now;
             }
             let is_done = has_asked || !conn.input.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
             self.pressure.note_received(conn, is_done, now);
@@ -364,7 +364,7 @@ impl Sockets {
         for id in self.put_off.drain(..).rev() {
             self.to_read.push_front(id);
         }
-        self.pressure.tell_other_cores(&self.buffers);
+        self.pressure.publish_pressure(&self.buffers);
     }
 
     /// Queues a copy of bytes to be sent.
@@ -430,12 +430,12 @@ impl Sockets {
     }
 
     /// Says when little is left unsent on a connection, which may be at once.
-    pub fn tell_drained(&mut self, id: ConnId, events: &mut Vec<Event>) {
+    pub fn notify_drained(&mut self, id: ConnId, events: &mut Vec<Event>) {
         let Some(conn) = self.table.get(id) else { return };
         if is_drained(conn) {
             events.push(Event::Drained { conn: id });
         } else {
-            conn.tell_drained = true;
+            conn.notify_drained = true;
         }
     }
 
@@ -496,7 +496,7 @@ impl Sockets {
         for index in 0..list.len() {
             let id = list[index];
             let Some(conn) = self.table.get(id) else { continue };
-            if share == 0 && conn.output.is_owed_much() {
+            if share == 0 && conn.output.has_large_backlog() {
                 list[again] = id;
                 again += 1;
                 continue;
@@ -506,7 +506,7 @@ impl Sockets {
                 continue;
             }
             let mut little = usize::MAX;
-            let left = if conn.output.is_owed_much() { &mut share } else { &mut little };
+            let left = if conn.output.has_large_backlog() { &mut share } else { &mut little };
             let before = *left;
             let outcome = conn.flush(backend, left, &mut self.spare);
             if let Some(listener) = conn.listener {
@@ -515,12 +515,12 @@ impl Sockets {
             conn.active_at = now;
             conn.input.adapt_share(outcome == Flushed::All);
             let is_drained = is_drained(conn);
-            if conn.tell_drained && is_drained {
-                conn.tell_drained = false;
+            if conn.notify_drained && is_drained {
+                conn.notify_drained = false;
                 events.push(Event::Drained { conn: id });
             }
-            if conn.choked && is_drained {
-                conn.choked = false;
+            if conn.is_backpressured && is_drained {
+                conn.is_backpressured = false;
                 if conn.wants_read() && !conn.to_read {
                     conn.to_read = true;
                     self.to_read.push_back(id);
@@ -608,7 +608,7 @@ impl Sockets {
             let Some(conn) = self.table.get(id) else { continue };
             // One that was asked something and has not answered yet gets twice the time. A request without an
             // answer looks the same, so it cannot be spared for ever.
-            let allowed = if conn.asked_at > conn.answered_at { idle * 2 } else { idle };
+            let allowed = if conn.requested_at > conn.responded_at { idle * 2 } else { idle };
             let over_at = conn.active_at.after(allowed);
             if over_at <= now {
                 self.closed_idle += 1;
@@ -652,11 +652,11 @@ fn is_drained(conn: &Conn) -> bool {
 
 /// After something was queued: send it in this turn, and read no more if too much waits.
 fn queued(conn: &mut Conn, now: Mono, to_flush: &mut Vec<ConnId>) {
-    conn.answered_at = now;
+    conn.responded_at = now;
     let (unsent, pieces) = conn.backlog();
     let unsent_max = if conn.writable { UNSENT_SIZE_MAX } else { UNSENT_BLOCKED_SIZE_MAX };
     if unsent > unsent_max || pieces > UNSENT_PIECES_MAX {
-        conn.choked = true;
+        conn.is_backpressured = true;
     }
     if conn.writable && !conn.to_flush {
         conn.to_flush = true;

@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Bytes of a place: a piece of 256 KiB that begins anywhere, with a header behind it, lies in so many whole pages.
-pub const PLACE_SIZE: usize = 264 << 10;
+pub const ALIGNED_BUFFER_SIZE: usize = 264 << 10;
 /// A huge page, and how many places there are in it.
 const BLOCK_SIZE: usize = 2 << 20;
-const PLACES: u32 = (BLOCK_SIZE / PLACE_SIZE) as u32;
+const PLACES: u32 = (BLOCK_SIZE / ALIGNED_BUFFER_SIZE) as u32;
 const LAYOUT: Layout = match Layout::from_size_align(BLOCK_SIZE, BLOCK_SIZE) {
     Ok(layout) => layout,
     Err(_) => panic!("the size is a power of two"),
@@ -42,7 +42,7 @@ impl Block {
         Some(Arc::new(Self { memory, free: AtomicU32::new((1 << PLACES) - 1) }))
     }
 
-    fn take(self: &Arc<Self>) -> Option<Place> {
+    fn take(self: &Arc<Self>) -> Option<AlignedBuffer> {
         // One thread takes; any may give back meanwhile, which only sets bits.
         let free = self.free.load(Ordering::Acquire);
         let number = free.trailing_zeros();
@@ -50,7 +50,7 @@ impl Block {
             return None;
         }
         self.free.fetch_and(!(1 << number), Ordering::Relaxed);
-        Some(Place { block: self.clone(), number, filled: 0..0 })
+        Some(AlignedBuffer { block: self.clone(), number, filled: 0..0 })
     }
 }
 
@@ -63,16 +63,16 @@ impl Drop for Block {
 
 /// The places of one core.
 #[derive(Default)]
-pub struct Places {
+pub struct AlignedBuffers {
     blocks: Vec<Arc<Block>>,
 }
 
 /// Huge pages of a core at most.
 const BLOCKS_MAX: usize = 8;
 
-impl Places {
+impl AlignedBuffers {
     /// A place, unless all are taken.
-    pub fn take(&mut self) -> Option<Place> {
+    pub fn take(&mut self) -> Option<AlignedBuffer> {
         if let Some(place) = self.blocks.iter().find_map(Block::take) {
             return Some(place);
         }
@@ -97,41 +97,45 @@ impl Places {
 }
 
 /// Room for one read; empty at first.
-pub struct Place {
+pub struct AlignedBuffer {
     block: Arc<Block>,
     number: u32,
     filled: Range<usize>,
 }
 
-impl Place {
-    /// Where the kernel writes to: [`PLACE_SIZE`] bytes that begin with a page.
+impl AlignedBuffer {
+    /// Where the kernel writes to: [`ALIGNED_BUFFER_SIZE`] bytes that begin with a page.
     pub fn memory(&mut self) -> *mut u8 {
         // SAFETY: every number below `PLACES` lies within the block.
-        unsafe { self.block.memory.as_ptr().add(self.number as usize * PLACE_SIZE) }
+        unsafe { self.block.memory.as_ptr().add(self.number as usize * ALIGNED_BUFFER_SIZE) }
     }
 
     /// The bytes of `range`, which lie within the first `filled`.
     ///
     /// # Safety
-    /// So many bytes were written to [`Place::memory`].
+    /// So many bytes were written to [`AlignedBuffer::memory`].
     pub unsafe fn filled(mut self, filled: usize, range: Range<usize>) -> Self {
-        assert!(range.start <= range.end && range.end <= filled && filled <= PLACE_SIZE);
+        assert!(range.start <= range.end && range.end <= filled && filled <= ALIGNED_BUFFER_SIZE);
         self.filled = range;
         self
     }
 }
 
-impl AsRef<[u8]> for Place {
+impl AsRef<[u8]> for AlignedBuffer {
     fn as_ref(&self) -> &[u8] {
         // SAFETY: the range lies within the place, was filled, and nobody writes to it while it has this owner.
         unsafe {
-            let begin = self.block.memory.as_ptr().add(self.number as usize * PLACE_SIZE + self.filled.start);
+            let begin = self
+                .block
+                .memory
+                .as_ptr()
+                .add(self.number as usize * ALIGNED_BUFFER_SIZE + self.filled.start);
             std::slice::from_raw_parts(begin, self.filled.len())
         }
     }
 }
 
-impl Drop for Place {
+impl Drop for AlignedBuffer {
     fn drop(&mut self) {
         self.block.free.fetch_or(1 << self.number, Ordering::Release);
     }
@@ -141,22 +145,23 @@ impl Drop for Place {
 mod tests {
     use super::*;
 
-    fn fill(place: &mut Place, byte: u8) {
+    fn fill(place: &mut AlignedBuffer, byte: u8) {
         // SAFETY: the place has so many bytes.
-        unsafe { place.memory().write_bytes(byte, PLACE_SIZE) };
+        unsafe { place.memory().write_bytes(byte, ALIGNED_BUFFER_SIZE) };
     }
 
     #[test]
     fn places_lie_apart_and_come_home_from_other_threads() {
-        let mut places = Places::default();
-        let mut all: Vec<Place> = std::iter::from_fn(|| places.take()).collect();
+        let mut places = AlignedBuffers::default();
+        let mut all: Vec<AlignedBuffer> = std::iter::from_fn(|| places.take()).collect();
         assert_eq!(all.len(), BLOCKS_MAX * PLACES as usize);
         all.iter_mut().zip(0..).for_each(|(place, byte)| fill(place, byte));
         // SAFETY: the loop above has filled them.
-        let read = |place: Place| unsafe { place.filled(PLACE_SIZE, 7..PLACE_SIZE) };
-        let all: Vec<Place> = all.into_iter().map(read).collect();
+        let read =
+            |place: AlignedBuffer| unsafe { place.filled(ALIGNED_BUFFER_SIZE, 7..ALIGNED_BUFFER_SIZE) };
+        let all: Vec<AlignedBuffer> = all.into_iter().map(read).collect();
         for (place, byte) in all.iter().zip(0..) {
-            assert_eq!(place.as_ref().len(), PLACE_SIZE - 7);
+            assert_eq!(place.as_ref().len(), ALIGNED_BUFFER_SIZE - 7);
             assert!(place.as_ref().iter().all(|&other| other == byte), "place {byte}");
         }
         std::thread::spawn(move || drop(all)).join().expect("nothing panics");
@@ -166,11 +171,11 @@ mod tests {
 
     #[test]
     fn what_is_held_outlives_its_core() {
-        let mut places = Places::default();
+        let mut places = AlignedBuffers::default();
         let mut place = places.take().expect("there is room");
         fill(&mut place, 9);
         // SAFETY: filled in the line above.
-        let place = unsafe { place.filled(PLACE_SIZE, 0..10) };
+        let place = unsafe { place.filled(ALIGNED_BUFFER_SIZE, 0..10) };
         places.clear();
         assert_eq!(places.size(), BLOCK_SIZE, "it still counts");
         drop(places);

@@ -8,10 +8,10 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 
 use bytes::BytesMut;
-use storage::Room;
+use storage::DiskSpace;
 
+use super::aligned_buffers::{ALIGNED_BUFFER_SIZE, AlignedBuffer};
 use super::check;
-use super::aligned_buffers::{PLACE_SIZE, Place};
 
 /// Slices of one vectored write. The kernel takes 1024; beyond 64 they cost more than they save.
 pub const SLICES_MAX: usize = 64;
@@ -74,8 +74,8 @@ pub fn page_size() -> u64 {
 
 /// Reads into a place past the page cache, `position` and `len` being those of whole pages. Does not wait for whoever writes to
 /// the file.
-pub fn read_direct(file: i32, place: &mut Place, len: usize, position: u64) -> io::Result<usize> {
-    let slice = libc::iovec { iov_base: place.memory().cast(), iov_len: len.min(PLACE_SIZE) };
+pub fn read_direct(file: i32, place: &mut AlignedBuffer, len: usize, position: u64) -> io::Result<usize> {
+    let slice = libc::iovec { iov_base: place.memory().cast(), iov_len: len.min(ALIGNED_BUFFER_SIZE) };
     // SAFETY: the slice lies within memory that `place` owns and nobody reads meanwhile.
     check(unsafe { libc::preadv2(file, &raw const slice, 1, position as libc::off_t, libc::RWF_NOWAIT) })
 }
@@ -149,7 +149,7 @@ pub fn allocate_keeping_size(file: i32, from: u64, len: u64) -> io::Result<()> {
 }
 
 /// How much room there is where `path` lies.
-pub fn room(path: &std::path::Path) -> io::Result<Room> {
+pub fn space(path: &std::path::Path) -> io::Result<DiskSpace> {
     use std::os::unix::ffi::OsStrExt;
     let path = std::ffi::CString::new(path.as_os_str().as_bytes())
         .map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, "path holds a zero byte"))?;
@@ -158,7 +158,7 @@ pub fn room(path: &std::path::Path) -> io::Result<Room> {
     check(unsafe { libc::statvfs(path.as_ptr(), stat.as_mut_ptr()) as isize })?;
     // SAFETY: zeroed memory is a valid statvfs, and the call has filled it.
     let stat = unsafe { stat.assume_init() };
-    Ok(Room {
+    Ok(DiskSpace {
         total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
         free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
     })

@@ -105,7 +105,7 @@ pub fn is_pod_without_cpu_limit() -> bool {
 }
 
 /// Keeps the calling thread, and those it starts from now on, on these CPUs.
-pub fn keep_on(cpus: &[usize]) -> io::Result<()> {
+pub fn set_affinity(cpus: &[usize]) -> io::Result<()> {
     let mut mask: CpuMask = [0; _];
     for cpu in cpus.iter().filter(|cpu| **cpu < NUMBERS_END) {
         mask[cpu / WORD_BITS] |= 1 << (cpu % WORD_BITS);

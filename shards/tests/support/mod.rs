@@ -23,7 +23,7 @@ use broker::messages::mesh::Mesh;
 use broker::messages::peer::{Peer, PeerError, PeerRequest};
 use bytes::{Bytes, BytesMut};
 use protocol::{BrokerId, Mono, Now};
-use shards::{ListenerSetup, Notice, RealDisk, Running, Runtime, Seat, Setup, run};
+use shards::{CoreContext, ListenerSetup, Notice, RealDisk, Running, Runtime, Setup, run};
 use storage::{FileHandle, FileRef};
 
 pub const BOTH: [Runtime; 2] = [Runtime::Ring, Runtime::Epoll];
@@ -39,7 +39,7 @@ enum Waiting {
 
 /// The machine. `quorum` answers what is asked over the peer seam with the same bytes.
 pub struct TestMachine {
-    seat: Seat,
+    seat: CoreContext,
     file: FileRef,
     end: u64,
     planned: Vec<Bytes>,
@@ -94,7 +94,7 @@ const MESH_ANSWER: u32 = 1 << 31;
 pub const DRAINED_SIZE: usize = 8 << 20;
 
 impl TestMachine {
-    pub fn new(seat: Seat, dir: &Path) -> Self {
+    pub fn new(seat: CoreContext, dir: &Path) -> Self {
         let file = FileHandle::new(dir.join(format!("core-{}.log", seat.core.0)));
         Self {
             seat,

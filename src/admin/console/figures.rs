@@ -12,7 +12,7 @@ use console::permissions::Permissions;
 use serde_json::{Map, Value, json};
 use shards::Observer;
 use shards::metrics::{Histogram, TIME_NS};
-use shards::report::{GroupEvent, Question, Report};
+use shards::report::{GroupEvent, Report, ReportRequest};
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -208,7 +208,7 @@ impl Figures {
         if image(&self.observer)?.topic_named("__consumer_offsets").is_some() {
             coordinator = permissions.coordinator(group)?;
             for shard in 0..self.observer.cores_count() - 1 {
-                let question = Question::GroupEvents(group.into());
+                let question = ReportRequest::GroupEvents(group.into());
                 if let Report::GroupEvents(of_shard) = query(&self.observer, shard, question)?.report {
                     events.extend(of_shard);
                 }

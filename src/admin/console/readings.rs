@@ -9,8 +9,8 @@ use console::call::Failure;
 use metadata::image::Image;
 use protocol::ApiKey;
 use shards::metrics::Histogram;
-use shards::report::{CoreReport, PartitionReport, Question, Report};
-use shards::{Observer, Seen};
+use shards::report::{CoreReport, PartitionReport, Report, ReportRequest};
+use shards::{Observation, Observer};
 use std::collections::BTreeMap;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
@@ -108,7 +108,9 @@ impl Counters {
             cordoned_dirs: Vec::new(),
         };
         for (shard, stats) in stats.iter().enumerate().take(cores_count - 1) {
-            let Seen { report: Report::Core(core), traffic } = query(observer, shard, Question::Core)? else {
+            let Observation { report: Report::Core(core), traffic } =
+                query(observer, shard, ReportRequest::Core)?
+            else {
                 return Err(silent(shard));
             };
             counters.shards.push(ShardCounters {
@@ -135,7 +137,8 @@ impl Counters {
     fn add_topics(&mut self, observer: &Observer, shard: usize) -> Result<(), Failure> {
         let mut position = Some(0);
         while let Some(from) = position {
-            let Report::Topics { rows, next } = query(observer, shard, Question::Topics(from))?.report else {
+            let Report::Topics { rows, next } = query(observer, shard, ReportRequest::Topics(from))?.report
+            else {
                 return Err(silent(shard));
             };
             for (name, counts) in rows {
@@ -195,7 +198,7 @@ impl Replica {
 }
 
 /// One query at a time, so that a reading takes only a slice of any shard's turn.
-pub fn query(observer: &Observer, core: usize, question: Question) -> Result<Seen, Failure> {
+pub fn query(observer: &Observer, core: usize, question: ReportRequest) -> Result<Observation, Failure> {
     let (sender, result) = mpsc::sync_channel(1);
     observer.ask(core, question, move |seen| drop(sender.try_send(seen)));
     result.recv_timeout(QUERY_TIMEOUT).map_err(|_| silent(core))
@@ -204,7 +207,7 @@ pub fn query(observer: &Observer, core: usize, question: Question) -> Result<See
 /// The committed metadata.
 pub fn image(observer: &Observer) -> Result<Arc<Image>, Failure> {
     let quorum = observer.cores_count() - 1;
-    match query(observer, quorum, Question::Core)?.report {
+    match query(observer, quorum, ReportRequest::Core)?.report {
         Report::Core(core) => Ok(core.image),
         _ => Err(silent(quorum)),
     }

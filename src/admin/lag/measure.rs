@@ -9,7 +9,7 @@ use metadata::image::Image;
 use protocol::{BrokerId, PartitionIndex};
 use shards::Observer;
 use shards::report::positions::Positions;
-use shards::report::{Question, Report};
+use shards::report::{Report, ReportRequest};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, mpsc};
@@ -51,7 +51,7 @@ impl Measurer {
 
     /// `None` if a shard does not respond.
     pub fn measure(&mut self) -> Option<Lags> {
-        let Report::Brokers(cluster) = self.query(0, Question::Brokers)? else { return None };
+        let Report::Brokers(cluster) = self.query(0, ReportRequest::Brokers)? else { return None };
         let groups = self.read_groups(&cluster.image)?;
         let mut queries = groups.queries_by_leader(&cluster.image);
         let leads_some = queries.remove(&self.node).is_some();
@@ -81,11 +81,11 @@ impl Measurer {
     fn read_groups(&self, image: &Image) -> Option<Groups> {
         let mut groups = Groups::default();
         for shard in 0..self.observer.cores_count() - 1 {
-            let mut question = Some(Question::Positions(None));
+            let mut question = Some(ReportRequest::Positions(None));
             while let Some(current) = question {
                 let Report::Positions { slice, next } = self.query(shard, current)? else { return None };
                 groups.add(slice, image);
-                question = next.is_some().then_some(Question::Positions(next));
+                question = next.is_some().then_some(ReportRequest::Positions(next));
             }
         }
         Some(groups)
@@ -106,7 +106,7 @@ impl Measurer {
         Some(bounds)
     }
 
-    fn query(&self, shard: usize, question: Question) -> Option<Report> {
+    fn query(&self, shard: usize, question: ReportRequest) -> Option<Report> {
         let (sender, receiver) = mpsc::channel();
         self.observer.ask(shard, question, move |seen| drop(sender.send(seen.report)));
         receiver.recv_timeout(SHARD_TIMEOUT).ok()

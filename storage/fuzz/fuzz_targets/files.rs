@@ -92,7 +92,7 @@ fn producers(bytes: &[u8]) {
     producers.on_high_watermark(Offset(1000));
     producers.on_log_start(Offset(10));
     let _ = (producers.first_unstable(), producers.oldest_txn_last_timestamp());
-    producers.take_back(Offset(5));
+    producers.roll_back(Offset(5));
     producers.expire(Timestamp(i64::MAX), 0);
 }
 
@@ -103,7 +103,7 @@ fn epochs(bytes: &[u8], a: i64, b: i64) {
     let _ = epochs.end_offset_for(LeaderEpoch(a as i32), Offset(b));
     let _ = epochs.epoch_for(Offset(b));
     epochs.assign(LeaderEpoch(b as i32), Offset(a));
-    epochs.take_back(Offset(b));
+    epochs.roll_back(Offset(b));
     epochs.truncate_from_start(Offset(a));
     epochs.truncate_from_end(Offset(b));
     let _ = Epochs::decode(&epochs.encode()).expect("what was written can be read");
@@ -120,7 +120,7 @@ fn batches(bytes: &[u8]) {
         assert_eq!(header.size as usize, whole.len());
         assert_eq!(header.last, batch.last_offset());
         assert_eq!(header.max_timestamp, batch.max_timestamp());
-        assert_eq!(header.crc_fits(whole), batch.check_crc().is_ok());
+        assert_eq!(header.crc_matches(whole), batch.check_crc().is_ok());
         let info = BatchInfo::parse(whole);
         if let MixedBatch::V2(view) = &batch {
             let info = info.expect("it is whole");

@@ -14,7 +14,7 @@ use storage::LogConfig;
 use storage::batch::Header;
 use storage::jobs::open::{OpenRules, open_log};
 use storage::jobs::perform::run_lookup;
-use storage::log::TimeAnswer;
+use storage::log::TimestampSearch;
 use support::mem::MemDisk;
 use support::{append, batch, close, log_of, now, perform};
 
@@ -79,7 +79,7 @@ fuzz_target!(|bytes: &[u8]| {
         offset = header.map_or(Offset(offset.0 + 1), |header| Offset(header.last.0 + 1));
     }
     for time in [0, 1_700_000_000_000, i64::MAX] {
-        if let TimeAnswer::Lookup(mut lookup) = log.offset_for_timestamp(Timestamp(time)) {
+        if let TimestampSearch::Lookup(mut lookup) = log.offset_for_timestamp(Timestamp(time)) {
             run_lookup(&disk, &mut lookup).expect("memory does not fail");
         }
     }

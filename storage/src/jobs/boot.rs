@@ -54,7 +54,7 @@ impl BootNote {
     }
 
     /// Whether `.lock` names another run of the system than this one.
-    pub fn is_owed(&self, disk: &dyn Disk) -> io::Result<bool> {
+    pub fn is_pending(&self, disk: &dyn Disk) -> io::Result<bool> {
         let mut bytes = [0; FAILED_SYNC_LEN];
         let len = read_full(self.lock.get(disk)?, &mut bytes, 0)?;
         let name = bytes[..len].split(|byte| *byte == 0).next().unwrap_or_default();
@@ -68,14 +68,14 @@ impl BootNote {
 
     /// Whether a sync has failed in this run of the system, and the logs were not written again since.
     pub fn has_failed_sync(&self, disk: &dyn Disk) -> io::Result<bool> {
-        Ok(self.lock.get(disk)?.len()? == FAILED_SYNC_LEN as u64 && !self.is_owed(disk)?)
+        Ok(self.lock.get(disk)?.len()? == FAILED_SYNC_LEN as u64 && !self.is_pending(disk)?)
     }
 }
 
 /// Looks whether the system was started anew since the log was last whole; the note that is owed then. Otherwise the run of the
 /// system is noted at once: from here on the log is written in it. Before that, what a failed sync has left in memory goes to the disk.
 pub fn restarted(disk: &dyn Disk, note: BootNote) -> io::Result<Option<BootNote>> {
-    if note.is_owed(disk)? {
+    if note.is_pending(disk)? {
         return Ok(Some(note));
     }
     if note.has_failed_sync(disk)? {

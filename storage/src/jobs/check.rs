@@ -173,7 +173,7 @@ fn walk_tail(
     }
     walk.seek(last_at);
     let sound = match walk.next_whole()? {
-        Step::Batch { header, bytes, .. } => header.crc_fits(bytes),
+        Step::Batch { header, bytes, .. } => header.crc_matches(bytes),
         Step::End | Step::Bad => false,
     };
     let known = largest_seen && tip.max_offset < end;

@@ -9,7 +9,7 @@ use protocol::{Offset, Timestamp};
 
 use super::open::Files;
 use super::recover::{Noted, walk_headers};
-use crate::checker::{Checker, Unsound};
+use crate::checker::{Checker, CorruptBatch};
 use crate::file::{Disk, FileRef, read_full};
 use crate::log::{ClosedSegment, Hole, LoadedSegment};
 use crate::producers::Producers;
@@ -32,7 +32,7 @@ pub struct SegmentCheck {
 
 pub enum CheckResult {
     Intact,
-    Corrupt(Unsound),
+    Corrupt(CorruptBatch),
     Paused(Box<SegmentCheck>),
 }
 

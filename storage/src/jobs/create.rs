@@ -29,7 +29,7 @@ pub struct NewPartition {
 
 /// Makes partitions in the log dir at `root`, which must be there. Says of each whether it was made; one whose directory is
 /// there already is left alone (`AlreadyExists`), and of one that fails nothing is left.
-pub fn make_partitions(disk: &dyn Disk, root: &Path, partitions: &[NewPartition]) -> Vec<io::Result<()>> {
+pub fn create_partitions(disk: &dyn Disk, root: &Path, partitions: &[NewPartition]) -> Vec<io::Result<()>> {
     let mut twin: Option<&NewPartition> = None;
     let mut made = Vec::with_capacity(partitions.len());
     for partition in partitions {

@@ -21,7 +21,7 @@ const TEXT_BYTES_MAX: u64 = 256 << 20;
 
 /// A log dir that this process has locked and identified.
 #[derive(Clone, Debug)]
-pub struct HeldDir {
+pub struct LockedDir {
     /// Where it lies.
     pub path: PathBuf,
     /// Its id in `meta.properties`; Kafka's `LOST` where its disk has failed.
@@ -256,7 +256,7 @@ pub fn rename_partition(disk: &dyn Disk, dir: &Path, to: &str) -> io::Result<Pat
 }
 
 /// Gives empty index files to segments that have none yet. Kafka loads a `-delete` directory as any other, and recovers those.
-pub fn make_missing_indexes(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+pub fn create_missing_indexes(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let files = disk.list(dir)?;
     for base in files.iter().filter_map(|file| names::offset_of(&file.name, names::LOG)) {
         for name in [names::INDEX, names::TIMEINDEX].map(|suffix| names::segment_file(base, suffix)) {

@@ -10,7 +10,7 @@ use std::time::UNIX_EPOCH;
 
 use protocol::Timestamp;
 
-use crate::file::{DirEntry, Disk, File, OpenMode, Room};
+use crate::file::{DirEntry, Disk, DiskSpace, File, OpenMode};
 
 /// A disk of the operating system.
 #[derive(Clone, Copy, Debug, Default)]
@@ -136,7 +136,7 @@ impl Disk for StdDisk {
         fs::File::open(path)?.sync_all()
     }
 
-    fn room(&self, _path: &Path) -> io::Result<Room> {
+    fn space(&self, _path: &Path) -> io::Result<DiskSpace> {
         Err(ErrorKind::Unsupported.into())
     }
 }

@@ -18,7 +18,7 @@ use protocol::{Offset, Uuid};
 use super::dir::write_partition_metadata;
 use super::perform::{ignore_missing, missing_as_none, rename_with_reserve};
 use super::unsynced::never_retried;
-use crate::batch::{PLACE_BYTES, Place};
+use crate::batch::{EXTENT_BYTES, Place};
 use crate::file::{Disk, File, FileRef, OpenMode, read_full};
 use crate::log::moving::Part;
 use crate::names;
@@ -170,7 +170,7 @@ impl FutureReplica {
             self.last_syncs += u32::from(is_last);
             self.segments.values_mut().for_each(|copied| copied.is_durable = copied.is_whole);
         }
-        if disk.room(&self.dir).is_ok_and(|room| room.free_bytes < missing + SPARE_BYTES) {
+        if disk.space(&self.dir).is_ok_and(|room| room.free_bytes < missing + SPARE_BYTES) {
             return Err(io::Error::from(ErrorKind::StorageFull).into());
         }
         let upto = self.moved + STEP_BYTES;
@@ -353,7 +353,7 @@ impl Copied {
             if at == self.size {
                 break;
             }
-            let mut begin = [0; PLACE_BYTES];
+            let mut begin = [0; EXTENT_BYTES];
             match bytes.get((at - from) as usize..).and_then(|rest| rest.first_chunk()) {
                 Some(whole) => begin = *whole,
                 // It is cut by the end of what was read at once.

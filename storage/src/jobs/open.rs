@@ -196,7 +196,7 @@ pub fn open_log(disk: &dyn Disk, dir: &Path, options: &OpenRules) -> io::Result<
 }
 
 /// The same for a log that others wait behind: `None` where more than a look is needed, since something does not hold.
-pub fn look_at_log(
+pub fn try_open_log_quickly(
     disk: &dyn Disk,
     dir: &Path,
     options: &OpenRules,

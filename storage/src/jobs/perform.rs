@@ -11,10 +11,10 @@ use protocol::Offset;
 use super::unsynced::never_retried;
 use super::walk::{Step, Walk};
 use crate::file::{Disk, File, OpenMode, ReserveUse, with_suffix};
-use crate::log::{Hole, TakeBack};
+use crate::log::{Hole, Rollback};
 use crate::lookup::{Lookup, Outcome};
 use crate::names;
-use crate::work::{DeleteSegments, Finish, Piece, SidecarWrite, Survey, SyncPlan, Work};
+use crate::work::{CorruptionScan, DeleteSegments, Finish, Piece, SidecarWrite, SyncPlan, Work};
 
 /// What one more name in a directory may take: ext4 splits a block, and XFS reserves blocks for its B-trees.
 const DIR_GROWTH_BYTES: u64 = 64 << 10;
@@ -169,12 +169,12 @@ pub fn work(disk: &dyn Disk, work: &Work) -> io::Result<()> {
 }
 
 /// Cuts off what a failed write left behind the written end.
-pub fn take_back(disk: &dyn Disk, back: &TakeBack) -> io::Result<()> {
+pub fn roll_back(disk: &dyn Disk, back: &Rollback) -> io::Result<()> {
     for file in &back.remove {
         ignore_missing(disk.remove_file(file.path()))?;
     }
     let file = back.file.get(disk)?;
-    file.set_len(back.cut_to)?;
+    file.set_len(back.truncate_to)?;
     if back.must_sync { file.sync_all().map_err(never_retried) } else { Ok(()) }
 }
 
@@ -200,7 +200,7 @@ pub fn run_lookup(disk: &dyn Disk, lookup: &mut Lookup) -> io::Result<Outcome> {
 /// The offset that is missing first is what the headers before it lead to, since whoever met the damage may have come with an
 /// offset far behind it; where they lead elsewhere, the offset given is taken. A wrong offset or length may be noticed
 /// only behind its batch: the hole is then the batch before the position given.
-pub fn survey(disk: &dyn Disk, work: &Survey) -> io::Result<Option<Hole>> {
+pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Option<Hole>> {
     let file = work.file.get(disk)?;
     let (mut position, upto) = (u64::from(work.position), u64::from(work.upto));
     let mut walk = Walk::new(file, 0, upto);
@@ -225,17 +225,17 @@ pub fn survey(disk: &dyn Disk, work: &Survey) -> io::Result<Option<Hole>> {
     let mut from = if is_reached { expected } else { work.from };
     walk.seek(position);
     // The checksum does not cover the base offset: the batch behind it must lie above.
-    if let Some(header) = walk.next_sound(from)?
+    if let Some(header) = walk.next_valid(from)?
         && header.last < work.end
         && walk.header_at(walk.position())?.is_none_or(|next| next.base > header.last)
     {
         return Ok(None);
     }
     walk.seek(last_at);
-    if is_reached && walk.next_sound(last_from)?.is_none() {
+    if is_reached && walk.next_valid(last_from)?.is_none() {
         (position, from) = (last_at, last_from);
     }
-    let next = walk.find_behind(position, from, work.end, work.gaps)?;
+    let next = walk.find_after(position, from, work.end, work.gaps)?;
     Ok(Some(Hole {
         from,
         end: next.map_or(work.end, |(_, header)| header.base),

@@ -97,7 +97,7 @@ pub(super) fn segment(
             Step::Bad if next_base == Some(end) => break,
             Step::Bad => false,
             Step::Batch { header, bytes, .. } => {
-                let fits = header.crc_fits(bytes) && header.last < limit && first_offset(&header) >= end;
+                let fits = header.crc_matches(bytes) && header.last < limit && first_offset(&header) >= end;
                 if fits {
                     if let Some(epochs) = epochs.as_deref_mut().filter(|_| !options.clean) {
                         epochs.drop_overtaken(header.epoch, end);
@@ -118,7 +118,7 @@ pub(super) fn segment(
         }
         let hole_allowed = task.holes_allowed || end < options.recovery_point;
         if hole_allowed
-            && let Some((next, header)) = walk.find_behind(at, end, limit, options.config.has_gaps)?
+            && let Some((next, header)) = walk.find_after(at, end, limit, options.config.has_gaps)?
         {
             holes.push(Hole {
                 from: end,
@@ -224,7 +224,7 @@ pub(super) fn walk_headers(
         if pass_hole(&mut walk, segment.base, holes) {
             continue;
         }
-        match walk.next_header_behind(size)? {
+        match walk.next_header_after(size)? {
             Step::Batch { position, header, bytes } => {
                 size = header.size;
                 see(position, &header, bytes);
@@ -272,7 +272,7 @@ fn later_is_sound(disk: &dyn Disk, files: &Files, later: &[Offset], gaps: bool) 
         let mut walk = Walk::new(&*file, 0, file.len()?);
         let first_is_sound = matches!(
             walk.next_whole()?,
-            Step::Batch { header, bytes, .. } if header.crc_fits(bytes) && header.last >= base
+            Step::Batch { header, bytes, .. } if header.crc_matches(bytes) && header.last >= base
         );
         let end = later.get(at + 1).copied().unwrap_or(Offset(i64::MAX));
         if first_is_sound || walk.find_next(1, base, end, gaps)?.is_some() {

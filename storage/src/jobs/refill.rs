@@ -29,7 +29,7 @@ use crate::file::{Disk, File, OpenMode, read_full};
 use crate::index::{Entry, OffsetEntry};
 use crate::log::Hole;
 use crate::names;
-use crate::producers::{BATCHES_MAX, BatchSeen, Producers};
+use crate::producers::{BATCHES_MAX, BatchMetadata, Producers};
 
 /// Bytes read for a partition at most, index pages and opened files included.
 const READ_BYTES_MAX: u64 = 2 << 20;
@@ -73,7 +73,7 @@ pub(super) fn refill(
 
 struct Lacking {
     epoch: ProducerEpoch,
-    oldest: BatchSeen,
+    oldest: BatchMetadata,
 }
 
 struct Search<'p> {
@@ -108,7 +108,7 @@ impl<'p> Search<'p> {
     fn is_over(&self) -> bool {
         // Sequence 0 is where a producer began, or where its sequence wrapped.
         let is_first =
-            |batch: &BatchSeen| batch.first_sequence() == 0 && batch.first_offset().0 < SEQUENCES - 1;
+            |batch: &BatchMetadata| batch.first_sequence() == 0 && batch.first_offset().0 < SEQUENCES - 1;
         self.read + OPEN_BYTES >= READ_BYTES_MAX || self.lacking.values().all(|one| is_first(&one.oldest))
     }
 
@@ -157,7 +157,7 @@ impl<'p> Search<'p> {
         walk: &mut Walk<'_>,
         base: protocol::Offset,
         holes: &[Hole],
-    ) -> io::Result<Option<Vec<(ProducerId, ProducerEpoch, BatchSeen)>>> {
+    ) -> io::Result<Option<Vec<(ProducerId, ProducerEpoch, BatchMetadata)>>> {
         let mut found = Vec::new();
         loop {
             if self.read + walk.read_bytes() > READ_BYTES_MAX {
@@ -179,7 +179,7 @@ impl<'p> Search<'p> {
                         found.push((
                             info.producer_id,
                             info.producer_epoch,
-                            BatchSeen::new(&info, header.last),
+                            BatchMetadata::new(&info, header.last),
                         ));
                     }
                 }
@@ -190,7 +190,7 @@ impl<'p> Search<'p> {
     }
 
     /// Takes over what belongs in front of the batches known, newest first.
-    fn take_in(&mut self, found: &[(ProducerId, ProducerEpoch, BatchSeen)]) {
+    fn take_in(&mut self, found: &[(ProducerId, ProducerEpoch, BatchMetadata)]) {
         for &(id, epoch, batch) in found.iter().rev() {
             let Some(one) = self.lacking.get_mut(&id) else { continue };
             if batch.last_offset >= one.oldest.first_offset() {

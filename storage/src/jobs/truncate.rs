@@ -118,9 +118,9 @@ fn cut_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io::Res
         if at == len {
             return Ok(());
         }
-        let sound = match walk.next_sound(end)? {
+        let sound = match walk.next_valid(end)? {
             Some(header) => Some((at, header)),
-            None => walk.find_behind(at, end, Offset(i64::MAX), true)?,
+            None => walk.find_after(at, end, Offset(i64::MAX), true)?,
         };
         let Some((position, kept)) = sound.filter(|(_, header)| header.last < to) else { break at };
         walk.seek(position + u64::from(kept.size));

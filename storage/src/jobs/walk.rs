@@ -74,9 +74,9 @@ impl<'f> Walk<'f> {
     }
 
     /// The header of that batch, if its checksum is right and it does not begin below `expected`.
-    pub fn next_sound(&mut self, expected: Offset) -> io::Result<Option<Header>> {
+    pub fn next_valid(&mut self, expected: Offset) -> io::Result<Option<Header>> {
         Ok(match self.next_whole_from(expected)? {
-            Step::Batch { header, bytes, .. } if header.base >= expected && header.crc_fits(bytes) => {
+            Step::Batch { header, bytes, .. } if header.base >= expected && header.crc_matches(bytes) => {
                 Some(header)
             }
             Step::Batch { .. } | Step::End | Step::Bad => None,
@@ -90,7 +90,7 @@ impl<'f> Walk<'f> {
 
     /// The same for a walk over a whole segment, where the batch before had this size. Among large batches nothing but their first
     /// bytes is read; among small ones a read for each would cost more than copying them all.
-    pub fn next_header_behind(&mut self, size: u32) -> io::Result<Step<'_>> {
+    pub fn next_header_after(&mut self, size: u32) -> io::Result<Step<'_>> {
         let is_large = size as usize >= HEADER_READ_BYTES;
         self.next(FIRST_BYTES, if is_large { FIRST_BYTES } else { 4 * HEADER_READ_BYTES }, None)
     }
@@ -191,7 +191,7 @@ impl<'f> Walk<'f> {
     ///
     /// A record's value may hold batches. So what lies within the length that the bad batch claims counts only where that length is
     /// seen to be wrong: the checksum fits up to there, or sound batches lead from there to the end of the length or of the file.
-    pub fn find_behind(
+    pub fn find_after(
         &mut self,
         position: u64,
         expected: Offset,
@@ -253,7 +253,7 @@ impl<'f> Walk<'f> {
     fn sound_at(&mut self, position: u64) -> io::Result<Option<Header>> {
         self.position = position;
         Ok(match self.next_whole()? {
-            Step::Batch { header, bytes, .. } if header.crc_fits(bytes) => Some(header),
+            Step::Batch { header, bytes, .. } if header.crc_matches(bytes) => Some(header),
             Step::Batch { .. } | Step::End | Step::Bad => None,
         })
     }

@@ -8,7 +8,7 @@ use protocol::{LeaderEpoch, Now, Offset, Timestamp};
 use super::{Log, Planned, Recent};
 use crate::batch::BatchInfo;
 use crate::file::FileRef;
-use crate::producers::{BatchSeen, Origin, ProducerError};
+use crate::producers::{BatchMetadata, Origin, ProducerError};
 use crate::segment::{Segment, Stage};
 use crate::snapshot;
 
@@ -33,7 +33,7 @@ pub struct Placement {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AppendError {
     /// It is in the log already; answer with this place.
-    Duplicate(BatchSeen),
+    Duplicate(BatchMetadata),
     /// Its sequence does not follow the producer's last one.
     OutOfOrderSequence,
     /// A newer epoch of the producer has been seen.
@@ -63,11 +63,11 @@ impl From<ProducerError> for AppendError {
 /// What to do after a write that failed: everything planned and not written is forgotten. Cut the file, give the planned
 /// writes behind it up, and answer all of them with an error.
 #[derive(Clone, Debug)]
-pub struct TakeBack {
+pub struct Rollback {
     /// The file that holds the written end.
     pub file: FileRef,
     /// Its length.
-    pub cut_to: u64,
+    pub truncate_to: u64,
     /// Files of segments that were never begun; they may not exist.
     pub remove: Vec<FileRef>,
     /// The cut is to be durable before the log goes on.
@@ -173,7 +173,7 @@ impl Log {
     }
 
     /// A write failed or came up short: whatever is not written is forgotten.
-    pub fn take_back(&mut self) -> TakeBack {
+    pub fn roll_back(&mut self) -> Rollback {
         let mut remove = Vec::new();
         while self.active().base != self.written_segment {
             let dropped = self.segments.pop_back().expect("it was there a moment ago");
@@ -184,15 +184,15 @@ impl Log {
         self.planned.clear();
         self.snapshots.clear();
         self.recent.truncate(self.recent.partition_point(|batch| batch.base < end));
-        self.producers.take_back(end);
-        self.epochs.take_back(end);
+        self.producers.roll_back(end);
+        self.epochs.roll_back(end);
         self.planned_end = end;
         let segment = self.active_mut();
-        segment.take_back(end);
-        let (file, cut_to) = (segment.log.clone(), u64::from(segment.written.size));
+        segment.roll_back(end);
+        let (file, truncate_to) = (segment.log.clone(), u64::from(segment.written.size));
         // Cutting the file gives kept space back.
-        segment.allocated = cut_to;
-        TakeBack { file, cut_to, remove, must_sync: false }
+        segment.allocated = truncate_to;
+        Rollback { file, truncate_to, remove, must_sync: false }
     }
 
     /// Rolls the active segment unless it is empty, as retention and a snapshot do. Takes effect once all that is planned is

@@ -56,7 +56,7 @@ pub struct Source {
 
 /// What a producer's next batch is measured against, as far as the cleaner may touch it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum LastOf {
+pub enum LastRecord {
     /// Its last batch ends at this offset.
     Batch(Offset),
     /// Only a marker of this epoch is known.
@@ -77,7 +77,7 @@ pub struct CleanPlan {
     /// Aborted transactions that reach into them, by rising first offsets.
     pub aborted: Vec<AbortedTxn>,
     /// Producers whose last batch or marker lies there.
-    pub producers: Map<ProducerId, LastOf>,
+    pub producers: Map<ProducerId, LastRecord>,
     /// When it begins.
     pub now: Timestamp,
     /// As in [`CleanRules`].
@@ -178,8 +178,8 @@ impl Log {
             aborted.filter(|txn| txn.first < end && txn.last < self.high_watermark).copied().collect();
         aborted.sort_unstable_by_key(|txn| txn.first);
         let producers = self.producers.iter().filter_map(|(id, entry)| match entry.batches().last() {
-            Some(batch) => (batch.last_offset < end).then_some((id, LastOf::Batch(batch.last_offset))),
-            None => Some((id, LastOf::Marker(entry.epoch))),
+            Some(batch) => (batch.last_offset < end).then_some((id, LastRecord::Batch(batch.last_offset))),
+            None => Some((id, LastRecord::Marker(entry.epoch))),
         });
         Some(CleanPlan {
             dir: self.dir.clone(),

@@ -13,10 +13,10 @@
 
 mod append;
 pub mod clean;
-mod retention;
 pub mod moving;
 mod pending_work;
 mod read;
+mod retention;
 mod rewind;
 mod tiered;
 
@@ -28,15 +28,15 @@ use protocol::{LeaderEpoch, Now, Offset, Rng, Timestamp};
 use crate::config::LogConfig;
 use crate::epochs::Epochs;
 use crate::file::FileRef;
-use crate::lookup::Spot;
+use crate::lookup::BatchLocation;
 use crate::producers::Producers;
 use crate::segment::{Segment, SegmentId, Stage, Tip};
 use crate::txn_index::AbortedTxn;
 use crate::work::Work;
 
-pub use append::{AppendError, Placement, TakeBack};
+pub use append::{AppendError, Placement, Rollback};
+pub use read::{Located, ReadError, ReadRange, TimestampSearch, UpperBound};
 pub use retention::{AboveHighWatermark, Deleted};
-pub use read::{Located, ReadError, ReadRange, TimeAnswer, UpperBound};
 pub use tiered::{ClosedSegment, RemoteSpan, RestoredEpochs};
 
 /// Part of a log that cannot be read: a gap where acknowledged records were.
@@ -170,7 +170,7 @@ pub struct Log {
     /// None where the log has no other replica.
     ends: Option<rewind::Ends>,
     recent: VecDeque<Recent>,
-    spots: VecDeque<Spot>,
+    spots: VecDeque<BatchLocation>,
     producers: Producers,
     snapshot_at: Offset,
     /// Segments that were given up and whose files may still bear their names.
@@ -319,9 +319,9 @@ impl Log {
     /// not, and before its end, where the next one will begin. Never goes back.
     #[must_use]
     pub fn recovery_point(&self) -> Offset {
-        let is_owed =
+        let is_pending =
             |segment: &Segment| segment.stage != Stage::Finished && segment.complete != Some(segment.written);
-        let Some(at) = self.segments.iter().position(is_owed) else { return self.synced_end };
+        let Some(at) = self.segments.iter().position(is_pending) else { return self.synced_end };
         let end = self.segments.get(at + 1).map_or(self.end, |next| next.base);
         self.synced_end.min(self.segments[at].base.max(Offset(end.0 - 1)))
     }

@@ -50,7 +50,7 @@ impl Log {
 
     /// Whether a piece of work that has failed is still to be done: what has taken its place undoes none of it.
     #[must_use]
-    pub fn is_owed(&self, work: &Work) -> bool {
+    pub fn is_pending(&self, work: &Work) -> bool {
         match work {
             Work::Epochs { changes, .. } => *changes == self.epochs.changes(),
             Work::Delete(segments) => segments.bases.iter().any(|base| self.given_up.contains(base)),
@@ -60,7 +60,7 @@ impl Log {
 
     /// Whether [`Log::next_work`] may have something; cheap enough to ask every turn.
     #[must_use]
-    pub fn owes_work(&self) -> bool {
+    pub fn has_pending_work(&self) -> bool {
         !self.work.is_empty()
             || self.epochs.changes() != self.epochs_owed
             || (!self.sidecars_under_way && {
@@ -87,13 +87,13 @@ impl Log {
     }
 
     /// A [`SidecarWrite`] is done; those within a [`Finish`] are reported with [`Log::finished`].
-    pub fn sidecars_written(&mut self, done: &SidecarsDone) {
+    pub fn on_sidecars_written(&mut self, done: &SidecarsDone) {
         self.sidecars_under_way = false;
         self.set_persisted(done);
     }
 
     /// A [`SidecarWrite`] has failed; its entries stay in memory.
-    pub fn sidecars_failed(&mut self) {
+    pub fn on_sidecars_failed(&mut self) {
         self.sidecars_under_way = false;
     }
 

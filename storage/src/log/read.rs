@@ -8,10 +8,10 @@ use protocol::{Offset, Timestamp};
 use super::append::segment_origin_end;
 use super::{Hole, Log, Recent, Resident};
 use crate::file::FileRef;
-use crate::lookup::{Ground, Lookup, Outcome, Spot};
+use crate::lookup::{BatchLocation, Lookup, Outcome, SegmentView};
 use crate::segment::SegmentId;
 use crate::txn_index::AbortedTxn;
-use crate::work::Survey;
+use crate::work::CorruptionScan;
 
 /// Places remembered from look-ups, per log.
 const SPOTS_MAX: usize = 32;
@@ -63,7 +63,7 @@ pub enum UpperBound {
 
 /// The answer to a question about time.
 #[derive(Clone, Debug)]
-pub enum TimeAnswer {
+pub enum TimestampSearch {
     /// No record is that late.
     None,
     /// Run this; the batch it finds holds the first record that is late enough, unless all such records lie below the log
@@ -190,7 +190,7 @@ impl Log {
     }
 
     /// The whole batches of a range that was just located, if it begins among the recent ones; otherwise none.
-    pub fn recent_batches(&self, range: &ReadRange) -> impl Iterator<Item = Spot> {
+    pub fn recent_batches(&self, range: &ReadRange) -> impl Iterator<Item = BatchLocation> {
         let (segment, end) = (range.segment, range.position + u64::from(range.len));
         let segment_end = Offset(segment.base.0.saturating_add(range.segment_span.into()));
         let size = self.index_of(segment).map_or(0, |at| self.segments[at].tip.size);
@@ -205,7 +205,7 @@ impl Log {
             let (batch, next) = (at(index)?, at(index + 1).map_or(size, |next| next.position));
             let (from, last) = (batch.base, batch.base.plus(batch.last_delta.into()));
             let size = next.checked_sub(batch.position).filter(|_| u64::from(next) <= end)?;
-            Some(Spot { segment, from, last, position: batch.position, size })
+            Some(BatchLocation { segment, from, last, position: batch.position, size })
         })
     }
 
@@ -214,10 +214,10 @@ impl Log {
         let spot = match *outcome {
             Outcome::Found(spot) => spot,
             Outcome::Past { segment, target, upto } => {
-                Spot { segment, from: target, last: Offset(i64::MAX), position: PAST, size: upto }
+                BatchLocation { segment, from: target, last: Offset(i64::MAX), position: PAST, size: upto }
             }
             Outcome::Damaged { segment, from, target, .. } => {
-                Spot { segment, from, last: target, position: DAMAGED, size: 0 }
+                BatchLocation { segment, from, last: target, position: DAMAGED, size: 0 }
             }
         };
         // A reader that stops in front of a hole has seen the damaged header there.
@@ -252,14 +252,14 @@ impl Log {
     }
 
     /// What to do about damage: a look-up that ends in `Outcome::Damaged`, or a cold read whose checksum does not fit, names
-    /// where. Perform it with `jobs::perform::survey`, tell [`Log::mark_hole`], and ask again.
+    /// where. Perform it with `jobs::perform::scan_corruption`, tell [`Log::mark_hole`], and ask again.
     #[must_use]
-    pub fn survey(&self, segment: SegmentId, position: u32, from: Offset) -> Option<Survey> {
+    pub fn scan_corruption(&self, segment: SegmentId, position: u32, from: Offset) -> Option<CorruptionScan> {
         let at = self.index_of(segment)?;
         let end = self.segments.get(at + 1).map_or(self.end, |next| next.base);
         let segment = &self.segments[at];
         let upto = segment.written.size;
-        (position < upto).then(|| Survey {
+        (position < upto).then(|| CorruptionScan {
             segment: segment.id(),
             file: segment.log.clone(),
             position,
@@ -289,30 +289,30 @@ impl Log {
     }
 
     /// A search for the first record at or after the log start whose timestamp is not below `target`.
-    pub fn offset_for_timestamp(&mut self, target: Timestamp) -> TimeAnswer {
+    pub fn offset_for_timestamp(&mut self, target: Timestamp) -> TimestampSearch {
         self.offset_for_timestamp_from(0, target)
     }
 
     /// Goes on where a segment has not had what its largest timestamp promised, if a hole may be the reason.
-    pub fn offset_for_timestamp_behind(&mut self, segment: SegmentId, target: Timestamp) -> TimeAnswer {
+    pub fn offset_for_timestamp_after(&mut self, segment: SegmentId, target: Timestamp) -> TimestampSearch {
         match self.index_of(segment) {
             Some(at) if self.holes.iter().any(|hole| hole.segment == segment.base) => {
                 self.offset_for_timestamp_from(at + 1, target)
             }
-            _ => TimeAnswer::None,
+            _ => TimestampSearch::None,
         }
     }
 
-    fn offset_for_timestamp_from(&mut self, first: usize, target: Timestamp) -> TimeAnswer {
+    fn offset_for_timestamp_from(&mut self, first: usize, target: Timestamp) -> TimestampSearch {
         let mut segments = self.segments.iter().enumerate().skip(first);
         let Some((at, _)) = segments.find(|(_, s)| s.written.size > 0 && s.largest_timestamp() >= target)
         else {
-            return TimeAnswer::None;
+            return TimestampSearch::None;
         };
         let from = self.log_start;
         let ground = self.ground(at, from);
         let segment = &self.segments[at];
-        TimeAnswer::Lookup(Box::new(Lookup::by_time(
+        TimestampSearch::Lookup(Box::new(Lookup::by_time(
             ground,
             &segment.timeindex,
             &segment.index,
@@ -342,7 +342,7 @@ impl Log {
 
     /// The bytes of a batch a look-up has found.
     #[must_use]
-    pub fn range_of(&self, spot: &Spot) -> Option<ReadRange> {
+    pub fn range_of(&self, spot: &BatchLocation) -> Option<ReadRange> {
         let at = self.index_of(spot.segment)?;
         let segment = &self.segments[at];
         if spot.size == 0 || u64::from(spot.position) + u64::from(spot.size) > u64::from(segment.written.size)
@@ -459,7 +459,7 @@ impl Log {
                 };
             }
         }
-        if let Some((base, at)) = self.producers.place_of_first(offset)
+        if let Some((base, at)) = self.producers.position_of_first(offset)
             && base == segment.base
         {
             return Position::Known { at, size: None };
@@ -505,7 +505,7 @@ impl Log {
         Located::Lookup(Box::new(Lookup::by_offset(ground, &self.segments[at].index, target)))
     }
 
-    fn ground(&mut self, at: usize, target: Offset) -> Ground {
+    fn ground(&mut self, at: usize, target: Offset) -> SegmentView {
         let base = self.segments[at].base;
         let id = self.segments[at].id();
         let cleared = self.cleared_holes.iter().filter(|(file, _)| *file == id).map(|(_, hole)| hole);
@@ -513,7 +513,7 @@ impl Log {
         let floor = here.clone().filter(|hole| hole.end <= target).map(|hole| hole.position_end).max();
         let holes = here.map(|hole| (hole.position, hole.position_end)).collect();
         let segment = &mut self.segments[at];
-        Ground {
+        SegmentView {
             segment: segment.id(),
             log: segment.log.clone(),
             index_file: segment.index_file(),

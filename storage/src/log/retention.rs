@@ -109,7 +109,7 @@ impl Log {
 
     /// Whether segments were given up whose files still bear their names.
     #[must_use]
-    pub fn has_given_up(&self) -> bool {
+    pub fn has_pending_deletions(&self) -> bool {
         !self.given_up.is_empty()
     }
 

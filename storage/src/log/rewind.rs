@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 
 use protocol::{Now, Offset};
 
-use super::{Log, TakeBack};
+use super::{Log, Rollback};
 use crate::segment::Tip;
 
 /// So many batches can be given up, at some 300 bytes each.
@@ -29,7 +29,7 @@ impl Log {
 
     /// Gives up everything from `to` on, if that can be done so. No work on the log may be under way; there is some afterwards.
     /// Nothing may be appended before the file is cut as the answer says.
-    pub fn maybe_rewind(&mut self, to: Offset, now: Now) -> Option<TakeBack> {
+    pub fn maybe_rewind(&mut self, to: Offset, now: Now) -> Option<Rollback> {
         let &(_, tip) = self.ends.iter().flatten().find(|(end, _)| *end == to)?;
         let segment = self.active();
         let is_possible = self.planned.is_empty()
@@ -48,7 +48,7 @@ impl Log {
         let copy = self.copies;
         let segment = self.active_mut();
         (segment.written, segment.copy, segment.complete) = (tip, copy, None);
-        let back = TakeBack { must_sync: self.synced_end == to, ..self.take_back() };
+        let back = Rollback { must_sync: self.synced_end == to, ..self.roll_back() };
         self.epochs.truncate_from_end(to);
         self.ends = Some(Ends::new());
         self.roll(now);

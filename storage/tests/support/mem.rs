@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use protocol::{Rng, Timestamp};
-use storage::file::{DirEntry, Disk, File, OpenMode, Room};
+use storage::file::{DirEntry, Disk, DiskSpace, File, OpenMode};
 
 #[derive(Clone, Default)]
 struct Inode {
@@ -341,7 +341,7 @@ impl Disk for MemDisk {
         Ok(())
     }
 
-    fn room(&self, _path: &Path) -> io::Result<Room> {
-        Ok(Room { total_bytes: 1 << 41, free_bytes: 1 << 40 })
+    fn space(&self, _path: &Path) -> io::Result<DiskSpace> {
+        Ok(DiskSpace { total_bytes: 1 << 41, free_bytes: 1 << 40 })
     }
 }

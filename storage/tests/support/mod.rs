@@ -68,7 +68,7 @@ pub fn perform(log: &mut Log, disk: &dyn Disk) -> std::io::Result<()> {
             }
             Work::Sidecars(write) => {
                 perform::write_sidecars(disk, &write)?;
-                log.sidecars_written(&write.done());
+                log.on_sidecars_written(&write.done());
             }
             Work::Epochs { path, text, .. } => disk.write_atomic(&path, &text)?,
             Work::Delete(delete) => {
@@ -127,8 +127,8 @@ pub fn read_range(
                 let outcome = perform::run_lookup(disk, &mut lookup).unwrap();
                 log.learn(&outcome);
                 if let Outcome::Damaged { segment, position, from, .. } = outcome
-                    && let Some(survey) = log.survey(segment, position, from)
-                    && let Some(hole) = perform::survey(disk, &survey).unwrap()
+                    && let Some(survey) = log.scan_corruption(segment, position, from)
+                    && let Some(hole) = perform::scan_corruption(disk, &survey).unwrap()
                 {
                     log.mark_hole(hole);
                 }
@@ -152,7 +152,7 @@ pub fn read_all(log: &mut Log, disk: &dyn Disk, from: Offset, max_bytes: u32) ->
             if end > bytes.len() {
                 break;
             }
-            assert!(header.crc_fits(&bytes[at..end]));
+            assert!(header.crc_matches(&bytes[at..end]));
             seen.push((header.base.0, header.last.0));
             offset = Offset(header.last.0 + 1);
             at = end;

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use broker::node::Identity;
-use broker::node::identity::{self, Origin, Refusal};
+use broker::node::identity::{self, LogDirError, Origin};
 use bytes::Bytes;
 use metadata::config::Props;
 use metadata::config::static_config::StaticConfig;
@@ -14,7 +14,7 @@ use metadata::features::{KRAFT_VERSION, MetadataVersion};
 use protocol::{BrokerId, Now, Rng, Uuid};
 use raft::{Endpoint, Endpoints, ReplicaKey, SnapshotId, Voter, VoterSet};
 use storage::jobs::boot::{self, BootNote};
-use storage::jobs::dir::{self, HeldDir};
+use storage::jobs::dir::{self, LockedDir};
 use storage::meta_properties::MetaProperties;
 use storage::{Disk, FileHandle, OpenMode, names};
 
@@ -213,22 +213,27 @@ impl Shape {
     }
 
     /// Reads the dirs in a run of the system. Also says whether every dir has a clean marker.
-    pub fn identity(&self, disk: &dyn Disk, seed: u64, system_run: u32) -> Result<(Identity, bool), Refusal> {
+    pub fn identity(
+        &self,
+        disk: &dyn Disk,
+        seed: u64,
+        system_run: u32,
+    ) -> Result<(Identity, bool), LogDirError> {
         let config = self.config();
         let (mut dirs, mut cluster) = (Vec::new(), None);
         for path in self.all_dirs() {
-            let unreadable = |error| Refusal::Unreadable(path.clone(), error);
+            let unreadable = |error| LogDirError::Unreadable(path.clone(), error);
             let found = dir::open_log_dir(disk, &path).map_err(unreadable)?;
             let meta = found.meta.and_then(Result::ok).filter(|meta| meta.node_id == Some(config.node.id));
             let ids = meta.and_then(|meta| Some((meta.directory_id?, meta.cluster_id?)));
             let Some((id, of)) = ids else {
                 // The binary says what is wrong with it.
                 let error = io::Error::new(io::ErrorKind::InvalidData, "meta.properties is not this node's");
-                return Err(Refusal::Unreadable(path, error));
+                return Err(LogDirError::Unreadable(path, error));
             };
             cluster.get_or_insert(of);
             let restarted = boot::restarted(disk, boot_note(&path, system_run)).map_err(unreadable)?;
-            dirs.push(HeldDir { path, id, restarted });
+            dirs.push(LockedDir { path, id, restarted });
         }
         let origin = Origin {
             secret_seed: Default::default(),
@@ -257,7 +262,7 @@ impl Shape {
             let is_whole = if self.log_dirs().contains(&path) {
                 disk.open(&path.join(names::CLEAN_SHUTDOWN), OpenMode::Read).is_ok()
             } else {
-                !boot_note(&path, system_run).is_owed(disk)?
+                !boot_note(&path, system_run).is_pending(disk)?
             };
             if is_whole {
                 disk.remove_file(&path.join(names::LOCK))?;

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use protocol::{Rng, Timestamp};
-use storage::file::{DirEntry, Disk, File, OpenMode, Room};
+use storage::file::{DirEntry, Disk, DiskSpace, File, OpenMode};
 use storage::jobs::boot::FAILED_SYNC_LEN;
 use storage::names;
 
@@ -616,8 +616,8 @@ impl Disk for SimDisk {
         state.end_of_operation()
     }
 
-    fn room(&self, path: &Path) -> io::Result<Room> {
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
         let is_full = self.state().faults.is_full(path);
-        Ok(Room { total_bytes: 1 << 41, free_bytes: if is_full { 0 } else { 1 << 40 } })
+        Ok(DiskSpace { total_bytes: 1 << 41, free_bytes: if is_full { 0 } else { 1 << 40 } })
     }
 }

@@ -224,7 +224,7 @@ impl Object {
                 next = if is_first { read.offset } else { next };
                 break;
             }
-            if !header.crc_fits(&batch) {
+            if !header.crc_matches(&batch) {
                 if is_first {
                     return Err(StoreError::CorruptBatch);
                 }

@@ -4,7 +4,7 @@
 //! it is owed, everything is read from the begin to the end, the node is stopped cleanly and started once more.
 
 use broker::Identity;
-use broker::node::identity::Refusal;
+use broker::node::identity::LogDirError;
 use protocol::Rng;
 use std::path::PathBuf;
 use storage::names::{self, DirKind, DirName};
@@ -324,10 +324,10 @@ impl World {
 
     /// Reads the log dirs, which the operator has formatted. Now and then the settings lead past the metadata log at first:
     /// that is refused and changes nothing.
-    fn identify(&mut self) -> Result<(Identity, bool), Refusal> {
+    fn identify(&mut self) -> Result<(Identity, bool), LogDirError> {
         let (seed, now) = (self.rng.next_u64(), self.stage.queue.clocks());
         let Stage { disk, system_run, .. } = &self.stage;
-        let unreadable = |error| Refusal::Unreadable(PathBuf::new(), error);
+        let unreadable = |error| LogDirError::Unreadable(PathBuf::new(), error);
         self.plan.shape.format(disk, &mut self.rng, now).map_err(unreadable)?;
         let files = disk.files();
         // Those on their way to deletion and those set aside are nobody's.
@@ -341,7 +341,7 @@ impl World {
         if let Some(misled) = misled {
             match misled.identity(disk, seed, *system_run) {
                 Ok(_) => panic!("a node starts without its metadata: {misled:?}"),
-                Err(refusal @ Refusal::Unreadable(..)) => return Err(refusal),
+                Err(refusal @ LogDirError::Unreadable(..)) => return Err(refusal),
                 Err(_) => assert!(disk.files() == files, "a start that was refused has changed something"),
             }
         }

@@ -189,7 +189,7 @@ fn forward_accepted(cx: &mut Cx<'_>, Alteration { rows, body }: Alteration) -> O
         })
     };
     match encoded {
-        Ok(Ok(())) => forward::pass_on(cx, Bytes::from(accepted), Some(rows)),
+        Ok(Ok(())) => forward::forward_body(cx, Bytes::from(accepted), Some(rows)),
         _ => Outcome::Close,
     }
 }
@@ -416,7 +416,7 @@ fn answer(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {
             resource_name: Cow::Owned(name),
         });
         let responses = responses.collect();
-        return cx.answer(incremental::IncrementalAlterConfigsResponse { responses, ..Default::default() });
+        return cx.respond(incremental::IncrementalAlterConfigsResponse { responses, ..Default::default() });
     }
     let responses = rows.map(|(kind, name, code, message)| whole::AlterConfigsResourceResponse {
         error_code: code,
@@ -424,5 +424,5 @@ fn answer(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {
         resource_type: kind,
         resource_name: Cow::Owned(name),
     });
-    cx.answer(whole::AlterConfigsResponse { responses: responses.collect(), ..Default::default() })
+    cx.respond(whole::AlterConfigsResponse { responses: responses.collect(), ..Default::default() })
 }

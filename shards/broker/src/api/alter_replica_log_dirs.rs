@@ -70,7 +70,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 (Err(code), _) => Some(ShardResponse::AlterLogDir(code)),
                 (Ok(to), Some((topic, _))) => {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition) };
-                    cx.ask_owner(row, key, PartitionRequest::AlterLogDir { to })
+                    cx.send_to_owner(row, key, PartitionRequest::AlterLogDir { to })
                 }
                 (Ok(_), None) => Some(ShardResponse::AlterLogDir(ErrorCode::UnknownTopicOrPartition)),
             };
@@ -119,5 +119,5 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             })
             .collect(),
     });
-    cx.answer(AlterReplicaLogDirsResponse { results: results.collect(), ..Default::default() })
+    cx.respond(AlterReplicaLogDirsResponse { results: results.collect(), ..Default::default() })
 }

@@ -70,11 +70,11 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
             })
             .collect();
     }
-    cx.answer(response)
+    cx.respond(response)
 }
 
 /// Answers a version that is not known, in version 0.
-pub fn refuse_version(kind: ListenerKind, head: RequestHead, out: &mut Vec<u8>) -> Outcome {
+pub fn reject_version(kind: ListenerKind, head: RequestHead, out: &mut Vec<u8>) -> Outcome {
     let served = super::range(ApiKey::ApiVersions, kind, false).into_iter();
     let api_keys = served.map(|(min_version, max_version)| ApiVersion {
         api_key: ApiKey::ApiVersions.code(),
@@ -129,7 +129,7 @@ fn keys(node: &Node, kind: ListenerKind) -> Vec<ApiVersion> {
     let has_unstable = node.identity.config.fixed.unstable_api_versions_enable;
     ApiKey::all()
         .iter()
-        .filter(|info| table::is_built(info.key, kind))
+        .filter(|info| table::is_implemented(info.key, kind))
         .filter(is_listed)
         .filter_map(|info| {
             let (min, max) = super::range(info.key, kind, has_unstable)?;

@@ -34,7 +34,7 @@ pub fn create(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     }
     let version = cx.head.version;
     match CreateDelegationTokenRequest::decode(&mut Reader::new(&body), version) {
-        Ok(request) => cx.answer(rejected_creation(&request, version, &cx.client.principal, NOT_ALLOWED)),
+        Ok(request) => cx.respond(rejected_creation(&request, version, &cx.client.principal, NOT_ALLOWED)),
         Err(_) => Outcome::Close,
     }
 }
@@ -46,7 +46,7 @@ pub fn renew(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let (error_code, expiry_timestamp_ms) = (NOT_ALLOWED.code(), -1);
     match RenewDelegationTokenRequest::decode(&mut Reader::new(&body), cx.head.version) {
         Ok(_) => {
-            cx.answer(RenewDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
+            cx.respond(RenewDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
         }
         Err(_) => Outcome::Close,
     }
@@ -58,9 +58,11 @@ pub fn expire(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     }
     let (error_code, expiry_timestamp_ms) = (NOT_ALLOWED.code(), -1);
     match ExpireDelegationTokenRequest::decode(&mut Reader::new(&body), cx.head.version) {
-        Ok(_) => {
-            cx.answer(ExpireDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
-        }
+        Ok(_) => cx.respond(ExpireDelegationTokenResponse {
+            error_code,
+            expiry_timestamp_ms,
+            ..Default::default()
+        }),
         Err(_) => Outcome::Close,
     }
 }
@@ -78,13 +80,13 @@ pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         Ok(key) => key,
         Err(code) => {
             return cx
-                .answer(DescribeDelegationTokenResponse { error_code: code.code(), ..Default::default() });
+                .respond(DescribeDelegationTokenResponse { error_code: code.code(), ..Default::default() });
         }
     };
     let (image, allows) = (Arc::clone(&cx.node.image), cx.client.detached_authorizer(cx.node));
     let (principal, throttle_time_ms) = (cx.client.principal.to_string(), cx.client.throttle_ms());
     let request = request.into_owned();
-    cx.answer_by_job(JobQueue::Long, move |_, out, version| {
+    cx.respond_from_job(JobQueue::Long, move |_, out, version| {
         let owners: Option<BTreeSet<String>> = (request.owners.as_ref()).map(|owners| {
             owners.iter().map(|it| format!("{}:{}", it.principal_type, it.principal_name)).collect()
         });
@@ -103,7 +105,7 @@ pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 pub fn reject_describe(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let error_code = ErrorCode::UnknownServerError.code();
     match DescribeDelegationTokenRequest::decode(&mut Reader::new(body), cx.head.version) {
-        Ok(_) => cx.answer(DescribeDelegationTokenResponse { error_code, ..Default::default() }),
+        Ok(_) => cx.respond(DescribeDelegationTokenResponse { error_code, ..Default::default() }),
         Err(_) => Outcome::Close,
     }
 }

@@ -21,7 +21,7 @@ use super::{Cx, Outcome};
 use crate::api::gather::Gather;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
-use crate::partitions::partition::not_deleted;
+use crate::partitions::partition::delete_records_error;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -44,12 +44,14 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             let row = gather.row(partition);
             let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
             let answer = match known {
-                _ if !is_allowed => Some(not_deleted(ErrorCode::TopicAuthorizationFailed)),
-                None => Some(not_deleted(ErrorCode::UnknownTopicOrPartition)),
-                Some(_) if topics::is_internal(name) => Some(not_deleted(ErrorCode::InvalidTopicException)),
+                _ if !is_allowed => Some(delete_records_error(ErrorCode::TopicAuthorizationFailed)),
+                None => Some(delete_records_error(ErrorCode::UnknownTopicOrPartition)),
+                Some(_) if topics::is_internal(name) => {
+                    Some(delete_records_error(ErrorCode::InvalidTopicException))
+                }
                 Some((topic, _)) => {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition) };
-                    cx.ask_owner(
+                    cx.send_to_owner(
                         row,
                         key,
                         PartitionRequest::DeleteRecords { before: Offset(offset), deadline },
@@ -82,5 +84,5 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             })
             .collect(),
     });
-    cx.answer(DeleteRecordsResponse { topics: topics.collect(), ..Default::default() })
+    cx.respond(DeleteRecordsResponse { topics: topics.collect(), ..Default::default() })
 }

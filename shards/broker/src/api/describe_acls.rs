@@ -27,7 +27,7 @@ const INLINE_COUNT_MAX: usize = 512;
 /// Starts a request on a shard.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match job(cx.node, cx.client, cx.head.version, &body) {
-        Some(write) => cx.answer_by_job(JobQueue::Long, move |_, out, _| write(out)),
+        Some(write) => cx.respond_from_job(JobQueue::Long, move |_, out, _| write(out)),
         None => serve(&mut cx.node_cx(), &body),
     }
 }
@@ -55,7 +55,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let (code, message) = match cx.client.allows_cluster(cx.node, AclOperation::Describe) {
         true if cx.node.identity.config.authorizer.is_some() => {
             let image = Arc::clone(&cx.node.image);
-            return cx.answer(describe(&image, &request));
+            return cx.respond(describe(&image, &request));
         }
         false if cx.client.is_too_early(cx.node) => {
             (ErrorCode::UnknownServerError, "The authorizer is not ready.")
@@ -63,7 +63,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         true => (ErrorCode::SecurityDisabled, "No Authorizer is configured on the broker"),
         false => (ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed."),
     };
-    cx.answer(DescribeAclsResponse {
+    cx.respond(DescribeAclsResponse {
         error_code: code.code(),
         error_message: Some(message.into()),
         ..Default::default()

@@ -29,7 +29,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     if !cx.client.allows_cluster(cx.node, AclOperation::DescribeConfigs) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        return cx.answer(DescribeClientQuotasResponse {
+        return cx.respond(DescribeClientQuotasResponse {
             error_code,
             error_message: None,
             entries: None,
@@ -42,7 +42,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     let (image, throttle_time_ms) = (Arc::clone(&cx.node.image), cx.client.throttle_ms());
     // All of them are looked at, and there may be one for each of thousands of users.
-    cx.answer_by_job(JobQueue::Compute, move |_, out, version| {
+    cx.respond_from_job(JobQueue::Compute, move |_, out, version| {
         let found = image.quotas.iter().filter(|(entity, _)| filter.matches(entity));
         let entries = found.map(|(entity, quotas)| EntryData {
             entity: entity.parts().iter().map(of_part).collect(),
@@ -62,7 +62,7 @@ fn of_part((kind, name): &(String, Option<String>)) -> EntityData<'_> {
 
 fn refuse(cx: &mut Cx<'_>, code: ErrorCode, message: String) -> Outcome {
     let error_message = Some(Cow::Owned(message));
-    cx.answer(DescribeClientQuotasResponse {
+    cx.respond(DescribeClientQuotasResponse {
         error_code: code.code(),
         error_message,
         entries: None,

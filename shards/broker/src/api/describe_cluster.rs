@@ -36,7 +36,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     if here == CONTROLLERS && !cx.node.image.metadata_version().has_controller_registration() {
         let error_code = ErrorCode::UnsupportedVersion.code();
         let text = "Direct-to-controller communication is not supported with the current MetadataVersion.";
-        return cx.answer(DescribeClusterResponse {
+        return cx.respond(DescribeClusterResponse {
             error_code,
             error_message: Some(text.into()),
             ..Default::default()
@@ -45,10 +45,10 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     if here == CONTROLLERS && !cx.client.allows_cluster(cx.node, AclOperation::Alter) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         let error_message = Some("Only who may alter the cluster is told of its controllers.".into());
-        return cx.answer(DescribeClusterResponse { error_code, error_message, ..Default::default() });
+        return cx.respond(DescribeClusterResponse { error_code, error_message, ..Default::default() });
     }
     if let Err(refusal) = check(here, version, request.endpoint_type) {
-        return cx.answer(refusal);
+        return cx.respond(refusal);
     }
     let image = Arc::clone(&cx.node.image);
     let (brokers, controller): (Vec<_>, _) = if here == BROKERS {
@@ -89,7 +89,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         },
         ..Default::default()
     };
-    cx.answer(answer)
+    cx.respond(answer)
 }
 
 /// Whether this is the kind of listener that was meant.

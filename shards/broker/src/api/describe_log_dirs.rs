@@ -34,7 +34,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     if !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        return cx.answer(DescribeLogDirsResponse { error_code, ..Default::default() });
+        return cx.respond(DescribeLogDirsResponse { error_code, ..Default::default() });
     }
     // Each once, however often it is named.
     let wanted = request.topics.as_ref().map(|topics| {
@@ -52,7 +52,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let its = wanted
             .as_ref()
             .map(|keys| keys.iter().copied().filter(|key| cx.node.identity.owner(*key) == core).collect());
-        if let Some(answer) = cx.ask_sizes(row, core, its) {
+        if let Some(answer) = cx.request_log_sizes(row, core, its) {
             gather.fill(row, answer);
         }
     }
@@ -69,7 +69,7 @@ struct Dir {
 /// Has the answer written once every core has said what its logs take.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut logs = Vec::new();
-    for answer in gather.take_answers() {
+    for answer in gather.take_results() {
         if let ShardResponse::LogSizes(sizes) = answer {
             logs.extend(sizes);
         }
@@ -81,7 +81,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     });
     let dirs: Vec<Dir> = dirs.collect();
     let throttle_time_ms = cx.client.throttle_ms();
-    cx.answer_by_job(JobQueue::File, move |disk, out, version| {
+    cx.respond_from_job(JobQueue::File, move |disk, out, version| {
         let results = results(disk, &dirs, &mut logs);
         DescribeLogDirsResponse { throttle_time_ms, results, ..Default::default() }.encode(out, version)
     })
@@ -93,7 +93,7 @@ fn results<'a>(disk: &dyn Disk, dirs: &[Dir], logs: &'a mut [LogSize]) -> Vec<De
     let rows = (0u16..).zip(dirs).map(|(place, dir)| {
         let logs = of_dirs.next_if(|logs| logs[0].dir == place).unwrap_or_default();
         let log_dir = Cow::Owned(log_dir_name(&dir.path));
-        let Some(room) = dir.is_online.then(|| disk.room(&dir.path).ok()).flatten() else {
+        let Some(room) = dir.is_online.then(|| disk.space(&dir.path).ok()).flatten() else {
             let error_code = ErrorCode::KafkaStorageError.code();
             return DescribeLogDirsResult { error_code, log_dir, ..Default::default() };
         };

@@ -40,7 +40,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             let answer = match &found {
                 Ok((topic, count)) if (0..*count).contains(&partition) => {
                     let key = PartitionKey { topic: *topic, partition: PartitionIndex(partition) };
-                    cx.ask_owner(row, key, PartitionRequest::DescribeProducers)
+                    cx.send_to_owner(row, key, PartitionRequest::DescribeProducers)
                 }
                 Ok(_) => Some(ShardResponse::DescribeProducers(Err(Refusal::bare(
                     ErrorCode::UnknownTopicOrPartition,
@@ -79,7 +79,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         name: Cow::Borrowed(name),
         partitions: rows.iter().filter_map(partition).collect(),
     });
-    cx.answer(DescribeProducersResponse { topics: topics.collect(), ..Default::default() })
+    cx.respond(DescribeProducersResponse { topics: topics.collect(), ..Default::default() })
 }
 
 fn partition(row: &Row) -> Option<PartitionResponse<'_>> {

@@ -41,7 +41,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         may_describe.then(|| client.operations(node, ResourceType::Topic, name))
     };
     let answer = page.turn(&request, operations).unwrap_or_else(|code| refusal(&request, code));
-    cx.answer(answer)
+    cx.respond(answer)
 }
 
 /// The answer to a request that makes no sense.

@@ -33,7 +33,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         let row =
             DescribeUserScramCredentialsResult { error_code, error_message: None, ..Default::default() };
-        return cx.answer(DescribeUserScramCredentialsResponse {
+        return cx.respond(DescribeUserScramCredentialsResponse {
             error_code,
             error_message: None,
             results: vec![row; request.users.map_or(0, |users| users.len())],
@@ -50,7 +50,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         users.extend(image.scram.keys().map(|key| (&*key.user, 1)));
     }
     let results = users.into_iter().map(|(user, count)| describe(&image, user, count > 1)).collect();
-    cx.answer(DescribeUserScramCredentialsResponse { results, ..Default::default() })
+    cx.respond(DescribeUserScramCredentialsResponse { results, ..Default::default() })
 }
 
 /// Answers a request to the controller.
@@ -62,7 +62,7 @@ pub fn refuse(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let error_code = ErrorCode::UnknownServerError.code();
     let row = DescribeUserScramCredentialsResult { error_code, error_message: None, ..Default::default() };
     let results = vec![row; request.users.map_or(0, |users| users.len())];
-    cx.answer(DescribeUserScramCredentialsResponse {
+    cx.respond(DescribeUserScramCredentialsResponse {
         error_code,
         error_message: None,
         results,

@@ -55,7 +55,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 ..Default::default()
             },
         };
-        return cx.answer(answer);
+        return cx.respond(answer);
     }
     let is_known = (kind::GROUP..=kind::SHARE).contains(&kind);
     let is_whole = |code| !is_known || code == ErrorCode::ClusterAuthorizationFailed;
@@ -79,7 +79,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         },
     });
     let coordinators = coordinators.collect();
-    cx.answer(FindCoordinatorResponse { coordinators, ..Default::default() })
+    cx.respond(FindCoordinatorResponse { coordinators, ..Default::default() })
 }
 
 fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Place, (ErrorCode, &'static str)> {
@@ -115,7 +115,7 @@ const NOT_AVAILABLE: (ErrorCode, &str) =
 /// The leader of the partition that a group or a transactional id belongs to. Where there is no such topic yet, it is made.
 fn place(cx: &mut Cx<'_>, topic: &str, name: &str) -> Option<Place> {
     let Some(key) = coordinators::coordinator_partition(cx.node, topic, name) else {
-        cx.auto_create.ask(cx.node, None, &mut [topic], cx.effects);
+        cx.auto_create.request(cx.node, None, &mut [topic], cx.effects);
         return None;
     };
     let leader = cx.node.image.partition(key.topic, key.partition)?.leader;

@@ -10,13 +10,13 @@ use metadata::controller;
 use protocol::{ApiKey, ErrorCode, Mono};
 
 use super::alter_configs::{self, Row};
-use super::table::{self, By};
+use super::table::{self, Handler};
 use super::{Cx, Outcome};
 use crate::api::waiting::Wait;
-use crate::messages::request_head::RequestHead;
 use crate::messages::effect::Effect;
 use crate::messages::ids::Issuer;
 use crate::messages::peer::{Peer, PeerError, PeerRequest};
+use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
 
 /// How long a request is tried.
@@ -44,11 +44,11 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if !is_whole(cx.head.key, cx.head.version, &body) {
         return Outcome::Close;
     }
-    pass_on(cx, body.freeze(), None)
+    forward_body(cx, body.freeze(), None)
 }
 
 /// Passes a body on for the client. With `rows` the answer is put together from them and the controller's.
-pub fn pass_on(cx: &mut Cx<'_>, body: Bytes, rows: Option<Vec<Row>>) -> Outcome {
+pub fn forward_body(cx: &mut Cx<'_>, body: Bytes, rows: Option<Vec<Row>>) -> Outcome {
     let head = cx.head;
     let client = Some(Box::new(cx.client.clone()));
     let request = PeerRequest { key: head.key.code(), version: head.version, body, client };
@@ -68,7 +68,7 @@ pub fn send(cx: &mut Cx<'_>, mut forward: Box<Forward>) -> Outcome {
 }
 
 /// The controller answered, or nobody did.
-pub fn answered(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<Bytes, PeerError>) -> Outcome {
+pub fn on_response(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<Bytes, PeerError>) -> Outcome {
     let body = match result {
         Ok(body) => body,
         Err(PeerError::Unsupported) => return Outcome::Close,
@@ -102,7 +102,7 @@ pub fn answered(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<Bytes
 /// Whether the controller will be able to read a body.
 fn is_whole(key: ApiKey, version: i16, body: &[u8]) -> bool {
     match table::by(key, ListenerKind::Controller) {
-        By::Raft => raft::wire::decode_request(key, version, body).is_some_and(|read| read.is_ok()),
+        Handler::Raft => raft::wire::decode_request(key, version, body).is_some_and(|read| read.is_ok()),
         _ => controller::Request::decode(key, version, body, |_| ()),
     }
 }
@@ -111,7 +111,7 @@ fn is_whole(key: ApiKey, version: i16, body: &[u8]) -> bool {
 fn refusal(head: RequestHead, request: &[u8], code: ErrorCode) -> Option<Bytes> {
     let mut body = Vec::new();
     let mut is_done = false;
-    if let By::Raft = table::by(head.key, ListenerKind::Controller) {
+    if let Handler::Raft = table::by(head.key, ListenerKind::Controller) {
         let refused = raft::message::Response::Refused(code.code());
         is_done = raft::wire::encode_response(&mut body, head.key, head.version, &refused, "").is_ok();
     } else {

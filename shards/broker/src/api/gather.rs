@@ -11,8 +11,8 @@ use coordinator::consumer::expression::Expression;
 use protocol::{ErrorCode, Mono, Set, Uuid};
 
 use super::{Cx, Outcome};
-use crate::messages::request_head::RequestHead;
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
+use crate::messages::request_head::RequestHead;
 
 /// How many rows, and bytes of names, a request may have had room for whose memory is kept for others.
 const ROWS_KEPT_MAX: usize = 128;
@@ -194,13 +194,13 @@ impl Gather {
     }
 
     /// Takes out what came in, in the order of the rows.
-    pub fn take_answers(&mut self) -> impl Iterator<Item = ShardResponse> + '_ {
+    pub fn take_results(&mut self) -> impl Iterator<Item = ShardResponse> + '_ {
         self.rows.iter_mut().filter_map(|row| row.answer.take())
     }
 
     /// Takes out what coordinators have answered, in the order of the rows.
     pub fn take_responses(&mut self) -> Vec<Response> {
-        let answers = self.take_answers();
+        let answers = self.take_results();
         let response =
             |answer| if let ShardResponse::Coordinator(response) = answer { Some(*response) } else { None };
         answers.filter_map(response).collect()

@@ -15,7 +15,7 @@ use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdRe
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::transactions::{Part, ask_all, take_responses};
+use super::transactions::{Part, dispatch_all, take_responses};
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
 use crate::api::waiting::Wait;
@@ -51,8 +51,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return refuse(cx, ErrorCode::InvalidRequest);
     }
     if request.transactional_id.is_some() {
-        let part = Part::Ask(Request::InitProducer(request.into_owned()));
-        return ask_all(cx, vec![part], begun);
+        let part = Part::Dispatch(Request::InitProducer(request.into_owned()));
+        return dispatch_all(cx, vec![part], begun);
     }
     give(cx, true)
 }
@@ -60,7 +60,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// The coordinator of the transactional id has answered.
 fn begun(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match take_responses(gather).pop() {
-        Some(Response::InitProducer(answer)) => cx.answer(answer),
+        Some(Response::InitProducer(answer)) => cx.respond(answer),
         _ => Outcome::Close,
     }
 }
@@ -74,7 +74,7 @@ pub fn resume(cx: &mut Cx<'_>) -> Outcome {
 fn give(cx: &mut Cx<'_>, may_wait: bool) -> Outcome {
     match cx.producer_ids.take(cx.now.mono, cx.node, cx.effects) {
         Some(id) => {
-            cx.answer(InitProducerIdResponse { producer_id: id, producer_epoch: 0, ..Default::default() })
+            cx.respond(InitProducerIdResponse { producer_id: id, producer_epoch: 0, ..Default::default() })
         }
         None if may_wait && cx.producer_ids.wait(cx.request) => cx.wait(Wait::ProducerId(cx.head)),
         None => refuse(cx, ErrorCode::CoordinatorLoadInProgress),
@@ -82,7 +82,7 @@ fn give(cx: &mut Cx<'_>, may_wait: bool) -> Outcome {
 }
 
 fn refuse(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
-    cx.answer(InitProducerIdResponse {
+    cx.respond(InitProducerIdResponse {
         error_code: code.code(),
         producer_id: -1,
         producer_epoch: -1,

@@ -44,13 +44,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         ErrorCode::None
     };
     if !refusal.is_none() {
-        return cx.answer(ListConfigResourcesResponse { error_code: refusal.code(), ..Default::default() });
+        return cx.respond(ListConfigResourcesResponse { error_code: refusal.code(), ..Default::default() });
     }
     if kinds.is_empty() {
         kinds.extend(served);
     }
     let (image, throttle_time_ms) = (Arc::clone(&cx.node.image), cx.client.throttle_ms());
-    cx.answer_by_job(JobQueue::Compute, move |_, out, version| {
+    cx.respond_from_job(JobQueue::Compute, move |_, out, version| {
         let config_resources = kinds.iter().flat_map(|kind| named(&image, *kind)).collect();
         let response =
             ListConfigResourcesResponse { throttle_time_ms, config_resources, ..Default::default() };

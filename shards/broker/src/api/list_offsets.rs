@@ -25,7 +25,7 @@ use super::{Cx, Outcome};
 use crate::api::gather::Gather;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{OffsetQuery, PartitionRequest, ReadEnd, ShardResponse};
-use crate::partitions::partition::no_offset;
+use crate::partitions::partition::list_offsets_error;
 use crate::partitions::search::special;
 
 /// The replica id of consumers.
@@ -40,7 +40,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     if !(0..=1).contains(&request.isolation_level) && !request.topics.is_empty() {
-        return cx.answer(refusal(&request));
+        return cx.respond(refusal(&request));
     }
     let end = match (request.replica_id, request.isolation_level) {
         (CONSUMER, 1) => ReadEnd::LastStable,
@@ -70,8 +70,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 |(topic, _)| PartitionKey { topic, partition: PartitionIndex(partition.partition_index) },
             );
             match (refused, key) {
-                (Some(code), _) => drop(gather.fill(row, no_offset(code))),
-                (None, None) => drop(gather.fill(row, no_offset(ErrorCode::UnknownTopicOrPartition))),
+                (Some(code), _) => drop(gather.fill(row, list_offsets_error(code))),
+                (None, None) => {
+                    drop(gather.fill(row, list_offsets_error(ErrorCode::UnknownTopicOrPartition)))
+                }
                 (None, Some(key)) => {
                     let ask = PartitionRequest::ListOffset(OffsetQuery {
                         timestamp: Timestamp(partition.timestamp),
@@ -80,7 +82,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                         leader_epoch: LeaderEpoch(partition.current_leader_epoch),
                         timeout_ms: request.timeout_ms,
                     });
-                    if let Some(answer) = cx.ask_owner(row, key, ask) {
+                    if let Some(answer) = cx.send_to_owner(row, key, ask) {
                         gather.fill(row, answer);
                     }
                 }
@@ -91,7 +93,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         gather.topic(&topic.name, Uuid::ZERO);
         for partition in &topic.partitions {
             let row = gather.row(partition.partition_index);
-            gather.fill(row, no_offset(ErrorCode::TopicAuthorizationFailed));
+            gather.fill(row, list_offsets_error(ErrorCode::TopicAuthorizationFailed));
         }
     }
     cx.wait_for(gather)
@@ -194,7 +196,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             })
             .collect(),
     });
-    cx.answer(ListOffsetsResponse { topics: topics.collect(), ..Default::default() })
+    cx.respond(ListOffsetsResponse { topics: topics.collect(), ..Default::default() })
 }
 
 /// OFFSET_NOT_AVAILABLE is known from version 5 on.

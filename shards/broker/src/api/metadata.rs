@@ -38,7 +38,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     let asked = match asked(&request, version) {
         Ok(asked) => asked,
-        Err(code) => return cx.answer(refusal(&request, code)),
+        Err(code) => return cx.respond(refusal(&request, code)),
     };
     let image = Arc::clone(&cx.node.image);
     let identity = Arc::clone(&cx.node.identity);
@@ -96,7 +96,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             (missing, not_to_be_made) =
                 missing.into_iter().partition(|name| allows(AclOperation::Create, name));
         }
-        cx.auto_create.ask(cx.node, Some(cx.client), &mut missing, cx.effects);
+        cx.auto_create.request(cx.node, Some(cx.client), &mut missing, cx.effects);
     }
     answer.topics.extend(missing.into_iter().map(|name| MetadataResponseTopic {
         error_code: absent(name).code(),
@@ -123,7 +123,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         topic_id,
         ..Default::default()
     }));
-    cx.answer(answer)
+    cx.respond(answer)
 }
 
 /// Which topics a request is about, each once.

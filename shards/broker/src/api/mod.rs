@@ -48,16 +48,16 @@ use storage::Disk;
 
 use crate::api::fetch::session::SessionCache;
 use crate::api::gather::Gather;
-use crate::api::table::By;
+use crate::api::table::Handler;
 use crate::api::waiting::{Wait, Waiting};
 use crate::connections::reply::{self, FileRange};
-use crate::messages::request_head::RequestHead;
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::request_head::RequestHead;
 use crate::node::moves::REQUEST_VOTES;
 use crate::node::{ListenerKind, Node};
 use crate::partitions::Partitions;
@@ -136,7 +136,7 @@ impl Scratch {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// The whole answer lies in `effects.bytes` from here on.
-    Answered(usize),
+    Responded(usize),
     /// No answer is owed.
     Nothing,
     /// It waits.
@@ -147,24 +147,29 @@ pub enum Outcome {
 
 impl Cx<'_> {
     /// Answers with a message.
-    pub fn answer<'m, M: Message<'m>>(&mut self, message: M) -> Outcome {
-        self.node_cx().answer(message)
+    pub fn respond<'m, M: Message<'m>>(&mut self, message: M) -> Outcome {
+        self.node_cx().respond(message)
     }
 
     /// Asks the owner of a partition; `None` when its answer comes later, for that row of the gather.
-    pub fn ask_owner(&mut self, row: u32, key: PartitionKey, ask: PartitionRequest) -> Option<ShardResponse> {
+    pub fn send_to_owner(
+        &mut self,
+        row: u32,
+        key: PartitionKey,
+        ask: PartitionRequest,
+    ) -> Option<ShardResponse> {
         let to = self.node.identity.owner(key);
         let requester = Requester::row_of(self.node.core, self.request, row);
         self.vote(to, REQUEST_VOTES);
         if to == self.node.core {
-            return self.partitions.ask(self.now, self.node, requester, key, ask, self.effects);
+            return self.partitions.handle_request(self.now, self.node, requester, key, ask, self.effects);
         }
         let message = Mesh::PartitionRequest { requester, key, request: ask };
         self.effects.push(Effect::Mesh { to, message });
         None
     }
 
-    /// Counts this request towards moving its connection to the shard `owner` (`node/moves.rs`). [`Self::ask_owner`] and the
+    /// Counts this request towards moving its connection to the shard `owner` (`node/moves.rs`). [`Self::send_to_owner`] and the
     /// requests to coordinators do so; an API that sends its own message to another shard calls this too.
     #[inline]
     pub fn vote(&mut self, owner: CoreId, votes: u32) {
@@ -172,7 +177,7 @@ impl Cx<'_> {
     }
 
     /// Asks a core what some of its logs take, or all; `None` when its answer comes later, for that row of the gather.
-    pub fn ask_sizes(
+    pub fn request_log_sizes(
         &mut self,
         row: u32,
         to: CoreId,
@@ -203,7 +208,7 @@ impl Cx<'_> {
     }
 
     /// Has a job write the body of the answer, in the version that it is given: whatever takes long, or asks a disk.
-    pub fn answer_by_job(
+    pub fn respond_from_job(
         &mut self,
         lane: JobQueue,
         write: impl FnOnce(&dyn Disk, &mut Vec<u8>, i16) -> Result<(), EncodeError> + Send + 'static,
@@ -237,10 +242,10 @@ impl Cx<'_> {
 
 impl NodeCx<'_> {
     /// Answers with a message.
-    pub fn answer<'m, M: Message<'m>>(&mut self, mut message: M) -> Outcome {
+    pub fn respond<'m, M: Message<'m>>(&mut self, mut message: M) -> Outcome {
         message.set_throttle_time_ms(self.client.throttle_ms());
         let api = self.node.metrics.api(self.head.key);
-        message.each_error_code(&mut |code| api.said_code(code));
+        message.each_error_code(&mut |code| api.record_error_code(code));
         encode(self.out, self.head, |out, version| message.encode(out, version))
     }
 }
@@ -256,7 +261,7 @@ pub fn encode(
 ) -> Outcome {
     let from = reply::begin(out, head);
     match body(out, head.version).and_then(|()| reply::end(out, from, 0)) {
-        Ok(()) => Outcome::Answered(from),
+        Ok(()) => Outcome::Responded(from),
         Err(error) => {
             debug_assert!(error == EncodeError::TooLong, "{:?} version {}: {error}", head.key, head.version);
             out.truncate(from);
@@ -287,10 +292,10 @@ pub fn head(
     client.request = Some(key);
     let head = RequestHead { key, version: header.version, correlation_id: header.correlation_id };
     match range(key, kind, has_unstable) {
-        Some((min, max)) if (min..=max).contains(&head.version) && table::is_built(key, kind) => {
+        Some((min, max)) if (min..=max).contains(&head.version) && table::is_implemented(key, kind) => {
             Ok((head, frame.len() - reader.remaining()))
         }
-        _ if key == ApiKey::ApiVersions => Err(api_versions::refuse_version(kind, head, out)),
+        _ if key == ApiKey::ApiVersions => Err(api_versions::reject_version(kind, head, out)),
         _ => Err(Outcome::Close),
     }
 }
@@ -310,9 +315,9 @@ pub fn range(key: ApiKey, kind: ListenerKind, has_unstable: bool) -> Option<(i16
 /// Starts a request on a shard.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match table::by(cx.head.key, ListenerKind::Broker) {
-        By::Shard(start) => start(cx, body),
-        By::Node(serve) => serve(&mut cx.node_cx(), &body),
-        By::Controller => forward::start(cx, body),
-        By::Raft | By::Envelope | By::Nobody => Outcome::Close,
+        Handler::Shard(start) => start(cx, body),
+        Handler::Node(serve) => serve(&mut cx.node_cx(), &body),
+        Handler::Controller => forward::start(cx, body),
+        Handler::Raft | Handler::Envelope | Handler::Unsupported => Outcome::Close,
     }
 }

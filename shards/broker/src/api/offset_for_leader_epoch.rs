@@ -19,7 +19,7 @@ use super::{Cx, Outcome};
 use crate::api::gather::Gather;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
-use crate::partitions::partition::no_epoch_end;
+use crate::partitions::partition::epoch_end_error;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -42,14 +42,14 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 .filter(|(_, count)| (0..*count).contains(&partition.partition))
                 .map(|(topic, _)| PartitionKey { topic, partition: PartitionIndex(partition.partition) });
             let Some(key) = key else {
-                gather.fill(row, no_epoch_end(ErrorCode::UnknownTopicOrPartition));
+                gather.fill(row, epoch_end_error(ErrorCode::UnknownTopicOrPartition));
                 continue;
             };
             let ask = PartitionRequest::OffsetForLeaderEpoch {
                 current: LeaderEpoch(partition.current_leader_epoch),
                 epoch: LeaderEpoch(partition.leader_epoch),
             };
-            if let Some(answer) = cx.ask_owner(row, key, ask) {
+            if let Some(answer) = cx.send_to_owner(row, key, ask) {
                 gather.fill(row, answer);
             }
         }
@@ -58,7 +58,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         gather.topic(&topic.topic, Uuid::ZERO);
         for partition in &topic.partitions {
             let row = gather.row(partition.partition);
-            gather.fill(row, no_epoch_end(ErrorCode::TopicAuthorizationFailed));
+            gather.fill(row, epoch_end_error(ErrorCode::TopicAuthorizationFailed));
         }
     }
     cx.wait_for(gather)
@@ -83,5 +83,5 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             })
             .collect(),
     });
-    cx.answer(OffsetForLeaderEpochResponse { topics: topics.collect(), ..Default::default() })
+    cx.respond(OffsetForLeaderEpochResponse { topics: topics.collect(), ..Default::default() })
 }

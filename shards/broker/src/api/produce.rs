@@ -33,9 +33,9 @@ use crate::messages::client::Client;
 use crate::messages::ids::PartitionKey;
 use crate::messages::job::{JobResult, ValidatedBatch};
 use crate::messages::partition::{PartitionRequest, ShardResponse, Transactional};
-use crate::metrics::TopicPlace;
+use crate::metrics::TopicSlot;
 use crate::node::{Node, TopicEntry};
-use crate::partitions::partition::refused;
+use crate::partitions::partition::error_response;
 
 /// A batch of a request between decoding and asking.
 pub struct Planned {
@@ -102,12 +102,12 @@ fn plan(
                 false => refusal(entry, cx.head.version, partition.index, &request, admin),
             };
             if let Some(code) = refusal {
-                gather.fill(row, refused(code, None));
+                gather.fill(row, error_response(code, None));
                 continue;
             }
             let entry = entry.expect("a topic that is not there is refused");
             let Some(records) = partition.records else {
-                gather.fill(row, refused(ErrorCode::InvalidRecord, None));
+                gather.fill(row, error_response(ErrorCode::InvalidRecord, None));
                 continue;
             };
             planned.push(Planned {
@@ -123,13 +123,13 @@ fn plan(
         gather.transaction = Some(with_partitions(cx.client.transaction(id, cx.head.version), body, planned));
         if names_two_producers(body, planned) {
             planned.clear();
-            gather.refill(|| refused(ErrorCode::InvalidProducerIdMapping, None));
+            gather.refill(|| error_response(ErrorCode::InvalidProducerIdMapping, None));
         }
     }
     if is_refused {
         // Part of a transaction, and no id that may be written for: Kafka looks at nothing else of the request.
         planned.clear();
-        gather.refill(|| refused(ErrorCode::TransactionalIdAuthorizationFailed, None));
+        gather.refill(|| error_response(ErrorCode::TransactionalIdAuthorizationFailed, None));
     }
     gather.note_repeats(&mut cx.scratch.seen);
     Ok(())
@@ -252,17 +252,17 @@ fn admit(
             cx.node.metrics.faults.rejected(&reject);
             let (error, why) = crate::error::of_reject(&reject);
             if !crate::error::names_log_start(&reject, cx.head.version) {
-                return Some(refused(error, why));
+                return Some(error_response(error, why));
             }
-            return cx.ask_owner(row, key, PartitionRequest::Rejected { error, details: why });
+            return cx.send_to_owner(row, key, PartitionRequest::Rejected { error, details: why });
         }
     };
     records.truncate(verdict.batch_size);
     let Some(info) = BatchInfo::parse(&records) else {
-        return Some(refused(ErrorCode::CorruptMessage, None));
+        return Some(error_response(ErrorCode::CorruptMessage, None));
     };
     let (acks, transaction) = (gather.produce_acks(), gather.transaction.clone());
-    cx.ask_owner(
+    cx.send_to_owner(
         row,
         key,
         PartitionRequest::Produce { records, info, acks, timeout_ms: gather.timeout_ms, transaction },
@@ -270,7 +270,7 @@ fn admit(
 }
 
 /// A job has validated a batch: it goes on as the others did.
-pub fn validated(cx: &mut Cx<'_>, mut gather: Box<Gather>, validated: ValidatedBatch) -> Outcome {
+pub fn on_validated(cx: &mut Cx<'_>, mut gather: Box<Gather>, validated: ValidatedBatch) -> Outcome {
     let ValidatedBatch { row, key, records, verdict, .. } = validated;
     let answer = admit(cx, &gather, row, key, records, verdict);
     if let Some(answer) = answer {
@@ -365,7 +365,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 fn count(node: &mut Node, gather: &Gather) {
     for (name, id, rows) in gather.topics() {
         let entry = node.topic_named(name).or_else(|| node.topic(id));
-        let place = entry.map_or_else(TopicPlace::default, |entry| entry.place);
+        let place = entry.map_or_else(TopicSlot::default, |entry| entry.place);
         for row in rows {
             match row.answer {
                 Some(ShardResponse::Produce { error: ErrorCode::None, .. }) => node.metrics.produce_rows += 1,

@@ -14,16 +14,15 @@ use metadata::config::static_config::queued_request_bytes_default;
 use metadata::delta::Delta;
 use protocol::{ApiKey, Mono, Rng};
 
-use super::fetch::session::SessionCache;
 use super::fetch::idle_partitions;
+use super::fetch::session::SessionCache;
 use super::fetch::stream::ColdMemory;
 use super::telemetry::Instances;
 use super::waiting::{Wait, Waiting, Wake};
 use super::{Cx, Outcome, Scratch, fetch};
-use crate::connections::auth::Admission;
-use crate::messages::request_head::RequestHead;
-use crate::connections::{Connections, Reply};
 use crate::broker_lifecycle::auto_create::AutoCreate;
+use crate::connections::auth::Admission;
+use crate::connections::{Connections, Reply};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::fetch_session::SessionTransfer;
@@ -33,6 +32,7 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
+use crate::messages::request_head::RequestHead;
 use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
@@ -133,7 +133,7 @@ impl Requests {
             telemetry_instances: telemetry.count() as u64,
             telemetry_unknown_subscriptions: telemetry.unknown_subscriptions,
             telemetry_left_out: telemetry.left_out,
-            telemetry_without_room: telemetry.without_room,
+            telemetry_over_capacity: telemetry.without_room,
             ..ShardReport::default()
         }
     }
@@ -146,7 +146,7 @@ impl Requests {
 
     /// Creates an internal topic on the broker's own behalf.
     pub fn create_internal_topic(&mut self, node: &mut Node, name: &str, effects: &mut Effects) {
-        self.shared.auto_create.ask(node, None, &mut [name], effects);
+        self.shared.auto_create.request(node, None, &mut [name], effects);
     }
 
     /// For what concerns a connection and none of its requests.
@@ -160,25 +160,25 @@ impl Requests {
     }
 
     /// A client asks something.
-    pub fn arrived(&mut self, turn: &mut Turn<'_>, conn: ConnId, frame: BytesMut) {
-        self.connections.arrived(conn, frame, turn.effects);
+    pub fn on_frame(&mut self, turn: &mut Turn<'_>, conn: ConnId, frame: BytesMut) {
+        self.connections.on_frame(conn, frame, turn.effects);
         self.pump(turn, conn);
     }
 
     /// A client sends no more. Most likely it has left, so its fetch waits no longer.
-    pub fn finished(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
-        self.connections.finished(conn, turn.effects);
+    pub fn on_input_closed(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
+        self.connections.on_input_closed(conn, turn.effects);
         let is_fetch = |request: &RequestRef| {
             matches!(self.shared.waiting.get(*request), Some(Wait::Fetch(_) | Wait::Share(_)))
         };
         if let Some(request) = self.connections.current(conn).filter(is_fetch) {
-            self.wake(turn, request, Wake::Hurry);
+            self.wake(turn, request, Wake::Expedite);
         }
     }
 
     /// A client has taken most of what it was answered.
-    pub fn drained(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
-        self.connections.drained(conn);
+    pub fn on_drained(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
+        self.connections.on_drained(conn);
         let current = self.connections.current(conn);
         match current.filter(|request| matches!(self.shared.waiting.get(*request), Some(Wait::Stream(_)))) {
             Some(request) => self.wake(turn, request, Wake::Drained),
@@ -187,22 +187,22 @@ impl Requests {
     }
 
     /// A client is gone.
-    pub fn closed(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
+    pub fn on_closed(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         let Shared { waiting, fetch_sessions, telemetry, .. } = &mut self.shared;
         telemetry.leave(conn);
         if let Some(tag) = self.connections.client_mut(conn).and_then(|client| client.share_tag.take()) {
             super::share::on_disconnected(turn.node, tag);
         }
         let session_id = self.connections.client(conn).map_or(0, |client| client.fetch_session);
-        if let Some(request) = self.connections.closed(conn) {
+        if let Some(request) = self.connections.on_closed(conn) {
             let wait = waiting.remove(request);
             if let Some(wait) = &wait {
-                turn.node.metrics.answered(wait.head().key, wait.since(), turn.now.mono);
+                turn.node.metrics.record_response(wait.head().key, wait.since(), turn.now.mono);
             }
             match wait {
                 Some(Wait::Fetch(fetch)) => fetch::abandon(turn, fetch_sessions, waiting, request, fetch),
                 Some(Wait::Stream(stream)) => waiting.cold.give(stream.held()),
-                Some(Wait::Share(mut share)) => share.hurry(turn.node, request),
+                Some(Wait::Share(mut share)) => share.expedite(turn.node, request),
                 _ => {}
             }
         }
@@ -210,19 +210,19 @@ impl Requests {
         if fetch_sessions.core_of(session_id) != turn.node.core.0
             && let Some(session) = fetch_sessions.take(session_id)
         {
-            fetch::send_home(turn.node, fetch_sessions, session_id, session);
+            fetch::send_to_home_shard(turn.node, fetch_sessions, session_id, session);
         }
         self.pump(turn, conn);
     }
 
     /// A peer has answered what a request asked, or what was asked for the sake of requests.
-    pub fn answered(&mut self, turn: &mut Turn<'_>, token: Token, result: Result<Bytes, PeerError>) {
+    pub fn on_peer_response(&mut self, turn: &mut Turn<'_>, token: Token, result: Result<Bytes, PeerError>) {
         match token.issuer() {
             Issuer::AutoCreate => {
-                self.shared.auto_create.answered(turn.now.mono, token, &result, turn.effects)
+                self.shared.auto_create.on_response(turn.now.mono, token, &result, turn.effects)
             }
             Issuer::ProducerIds => {
-                for request in turn.producer_ids.answered(turn.now.mono, token, &result) {
+                for request in turn.producer_ids.on_response(turn.now.mono, token, &result) {
                     self.wake(turn, request, Wake::ProducerIds);
                 }
             }
@@ -235,7 +235,7 @@ impl Requests {
     }
 
     /// Bytes that a request reads from a disk are there.
-    pub fn read(&mut self, turn: &mut Turn<'_>, token: Token, result: IoResult<Bytes>) {
+    pub fn on_read(&mut self, turn: &mut Turn<'_>, token: Token, result: IoResult<Bytes>) {
         if let Some(request) = self.shared.waiting.disown(token) {
             self.wake(turn, request, Wake::Read(token, result));
         }
@@ -249,10 +249,10 @@ impl Requests {
     }
 
     /// The watch that a follower's session has on a partition has fired.
-    pub fn rouse(&mut self, turn: &mut Turn<'_>, id: i32, topic: u64, partition: i32) {
+    pub fn wake_idle_partition(&mut self, turn: &mut Turn<'_>, id: i32, topic: u64, partition: i32) {
         let session = self.shared.fetch_sessions.get(id);
-        if let Some((request, place)) = session.and_then(|session| session.rouse(topic, partition)) {
-            self.wake(turn, request, Wake::Roused(place));
+        if let Some((request, place)) = session.and_then(|session| session.wake(topic, partition)) {
+            self.wake(turn, request, Wake::IdlePartitionWoken(place));
         }
     }
 
@@ -262,14 +262,16 @@ impl Requests {
             self.shared.fetch_sessions.sweep_soon(turn.now.mono);
         }
         if idle_partitions::leads_more(delta, turn.node.identity.id) {
-            for request in self.shared.fetch_sessions.hurry(turn.now.mono.after_ms(idle_partitions::HURRY_MS)) {
-                self.wake(turn, request, Wake::Hurry);
+            for request in
+                self.shared.fetch_sessions.expedite(turn.now.mono.after_ms(idle_partitions::EXPEDITE_MS))
+            {
+                self.wake(turn, request, Wake::Expedite);
             }
         }
     }
 
     /// Another core speaks of a fetch session.
-    pub fn on_loan(&mut self, turn: &mut Turn<'_>, from: CoreId, loan: SessionTransfer) {
+    pub fn on_session_transfer(&mut self, turn: &mut Turn<'_>, from: CoreId, loan: SessionTransfer) {
         match loan {
             SessionTransfer::BorrowRequest { request, id, epoch, by_id } => {
                 let session = self.shared.fetch_sessions.lend(id, epoch, by_id, turn.now.mono).map(Box::new);
@@ -284,7 +286,7 @@ impl Requests {
                     turn.node.send(from, Mesh::FetchSession(SessionTransfer::Return { id, session }));
                 }
             }
-            SessionTransfer::Return { id, session } => self.shared.fetch_sessions.take_back(id, *session),
+            SessionTransfer::Return { id, session } => self.shared.fetch_sessions.on_returned(id, *session),
             SessionTransfer::Close(id) => self.shared.fetch_sessions.remove(id),
         }
     }
@@ -293,20 +295,20 @@ impl Requests {
     pub fn wake(&mut self, turn: &mut Turn<'_>, request: RequestRef, wake: Wake) {
         let (is_validated, is_due) = (matches!(wake, Wake::Validated(_)), matches!(wake, Wake::Due));
         if is_validated {
-            self.connections.validated(request.conn);
+            self.connections.on_validated(request.conn);
         }
         let Some(mut wait) = self.shared.waiting.entry(request) else { return };
-        let Some(wake) = wait.get_mut().take_in(turn.now.mono, wake) else { return };
+        let Some(wake) = wait.get_mut().absorb(turn.now.mono, wake) else { return };
         let wait = wait.remove();
         let Some(client) = self.connections.client_mut(request.conn) else { return };
         let (head, since) = (wait.head(), wait.since());
 
         let mut cx = self.shared.cx(turn, client, request, head);
-        let outcome = wait.go_on(&mut cx, wake);
+        let outcome = wait.resume(&mut cx, wake);
         if outcome != Outcome::Waiting {
-            turn.node.metrics.answered(head.key, since, turn.now.mono);
+            turn.node.metrics.record_response(head.key, since, turn.now.mono);
             if client.replicates(head.key) {
-                turn.node.metrics.follower_fetches.answered(since, turn.now.mono);
+                turn.node.metrics.follower_fetches.record_response(since, turn.now.mono);
                 turn.node.metrics.replication.fetches_expired += u64::from(is_due);
             } else {
                 turn.node.metrics.fetches_expired += u64::from(is_due && head.key == ApiKey::Fetch);
@@ -318,25 +320,25 @@ impl Requests {
     }
 
     /// The last pass took so long: its clients have used that, each the same.
-    pub fn worked(&mut self, now: Mono, node: &mut Node, time: Duration) {
+    pub fn on_pass_timed(&mut self, now: Mono, node: &mut Node, time: Duration) {
         let share = time.as_secs_f64() * 100.0 / self.timed.len().max(1) as f64;
         for conn in self.timed.drain(..) {
             if let Some(client) = self.connections.client(conn) {
                 // Whoever has used too much is told with its next answer.
-                client.use_up(node, QuotaKind::Request, now, share);
+                client.record_usage(node, QuotaKind::Request, now, share);
             }
         }
     }
 
     /// A client has waited for what it had used.
-    pub fn unmuted(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
-        self.connections.unmuted(turn.now.mono, conn, turn.effects);
+    pub fn on_unmute_timer(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
+        self.connections.on_unmute_timer(turn.now.mono, conn, turn.effects);
         self.pump(turn, conn);
     }
 
     /// The credential that a connection's authentication has waited for is derived.
     pub fn resume_login(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
-        self.connections.validated(conn);
+        self.connections.on_validated(conn);
         self.pump(turn, conn);
     }
 
@@ -398,24 +400,24 @@ impl Requests {
         match outcome {
             Outcome::Waiting => false,
             Outcome::Nothing => {
-                self.connections.answer(request, Reply::Nothing, effects.bytes.len(), effects)
+                self.connections.respond(request, Reply::Nothing, effects.bytes.len(), effects)
             }
             Outcome::Close => {
-                turn.node.metrics.closed_unanswered += 1;
-                if self.connections.is_owed(request)
+                turn.node.metrics.closed_without_response += 1;
+                if self.connections.is_pending(request)
                     && let Some(client) = self.connections.client(request.conn)
                 {
                     let why = "closing a connection after a request that cannot get a response";
                     effects.log(Level::Debug, why, client.fields());
                 }
-                self.connections.answer(request, Reply::Close, effects.bytes.len(), effects)
+                self.connections.respond(request, Reply::Close, effects.bytes.len(), effects)
             }
-            Outcome::Answered(from) if self.shared.scratch.pieces.is_empty() => {
-                self.connections.answer(request, Reply::Bytes, from, effects)
+            Outcome::Responded(from) if self.shared.scratch.pieces.is_empty() => {
+                self.connections.respond(request, Reply::Bytes, from, effects)
             }
-            Outcome::Answered(from) => {
+            Outcome::Responded(from) => {
                 let pieces = &mut self.shared.scratch.pieces;
-                self.connections.answer_in_pieces(request, from, pieces, effects)
+                self.connections.respond_in_pieces(request, from, pieces, effects)
             }
         }
     }

@@ -13,7 +13,7 @@ pub fn handshake(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     match SaslHandshakeRequest::decode(&mut Reader::new(body), cx.head.version) {
         Ok(_) => {
             let error_code = ErrorCode::IllegalSaslState.code();
-            cx.answer(SaslHandshakeResponse { error_code, ..Default::default() })
+            cx.respond(SaslHandshakeResponse { error_code, ..Default::default() })
         }
         Err(_) => Outcome::Close,
     }
@@ -22,7 +22,7 @@ pub fn handshake(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
 /// Answers a SaslAuthenticate.
 pub fn authenticate(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     match SaslAuthenticateRequest::decode(&mut Reader::new(body), cx.head.version) {
-        Ok(_) => cx.answer(SaslAuthenticateResponse {
+        Ok(_) => cx.respond(SaslAuthenticateResponse {
             error_code: ErrorCode::IllegalSaslState.code(),
             error_message: Some("No SASL authentication is in progress on this connection.".into()),
             ..Default::default()

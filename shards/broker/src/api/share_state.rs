@@ -57,7 +57,7 @@ macro_rules! api {
                     });
                     $name::$result { topic_id, partitions: partitions.collect() }
                 });
-                cx.answer($name::$response { results: results.collect() })
+                cx.respond($name::$response { results: results.collect() })
             })
         }
     };

@@ -24,7 +24,7 @@ use crate::node::ListenerKind;
 
 /// Who serves a request.
 #[derive(Clone, Copy)]
-pub enum By {
+pub enum Handler {
     /// The API's own file, on the connection's shard.
     Shard(fn(&mut Cx<'_>, BytesMut) -> Outcome),
     /// The API's own file, which needs no more than any core knows.
@@ -36,19 +36,19 @@ pub enum By {
     /// Whoever serves the request that a broker has wrapped in it (KIP-590).
     Envelope,
     /// Nobody, as with Kafka.
-    Nobody,
+    Unsupported,
 }
 
 /// One API.
 struct Row {
     key: ApiKey,
-    on_broker: By,
-    on_controller: By,
+    on_broker: Handler,
+    on_controller: Handler,
 }
 
 macro_rules! table {
     ($($key:ident: $on_broker:expr, $on_controller:expr;)*) => {{
-        use By::{Controller, Envelope, Node, Nobody, Raft, Shard};
+        use Handler::{Controller, Envelope, Node, Unsupported, Raft, Shard};
         [$(Row { key: ApiKey::$key, on_broker: $on_broker, on_controller: $on_controller },)*]
     }};
 }
@@ -56,96 +56,96 @@ macro_rules! table {
 /// In the order of their keys.
 static TABLE: [Row; ApiKey::COUNT] = table! {
     // API                                 on a broker's listener                        on the controller's
-    Produce:                               Shard(produce::start),                        Nobody;
+    Produce:                               Shard(produce::start),                        Unsupported;
     Fetch:                                 Shard(fetch::start),                          Raft;
-    ListOffsets:                           Shard(list_offsets::start),                   Nobody;
-    Metadata:                              Shard(metadata::start),                       Nobody;
-    OffsetCommit:                          Shard(offsets::commit),                      Nobody;
-    OffsetFetch:                           Shard(offset_fetch::start),                  Nobody;
-    FindCoordinator:                       Shard(find_coordinator::start),               Nobody;
-    JoinGroup:                             Shard(membership::join),                     Nobody;
-    Heartbeat:                             Shard(membership::heartbeat),                Nobody;
-    LeaveGroup:                            Shard(membership::leave),                    Nobody;
-    SyncGroup:                             Shard(membership::sync),                     Nobody;
-    DescribeGroups:                        Shard(administration::describe),             Nobody;
-    ListGroups:                            Shard(administration::list),                 Nobody;
+    ListOffsets:                           Shard(list_offsets::start),                   Unsupported;
+    Metadata:                              Shard(metadata::start),                       Unsupported;
+    OffsetCommit:                          Shard(offsets::commit),                      Unsupported;
+    OffsetFetch:                           Shard(offset_fetch::start),                  Unsupported;
+    FindCoordinator:                       Shard(find_coordinator::start),               Unsupported;
+    JoinGroup:                             Shard(membership::join),                     Unsupported;
+    Heartbeat:                             Shard(membership::heartbeat),                Unsupported;
+    LeaveGroup:                            Shard(membership::leave),                    Unsupported;
+    SyncGroup:                             Shard(membership::sync),                     Unsupported;
+    DescribeGroups:                        Shard(administration::describe),             Unsupported;
+    ListGroups:                            Shard(administration::list),                 Unsupported;
     SaslHandshake:                         Node(sasl::handshake),                        Node(sasl::handshake);
     ApiVersions:                           Node(api_versions::serve),                    Node(api_versions::serve);
     CreateTopics:                          Controller,                                   Controller;
     DeleteTopics:                          Controller,                                   Controller;
-    DeleteRecords:                         Shard(delete_records::start),                 Nobody;
-    InitProducerId:                        Shard(init_producer_id::start),               Nobody;
-    OffsetForLeaderEpoch:                  Shard(offset_for_leader_epoch::start),        Nobody;
-    AddPartitionsToTxn:                    Shard(partitions::add),                       Nobody;
-    AddOffsetsToTxn:                       Shard(partitions::add_offsets),               Nobody;
-    EndTxn:                                Shard(ending::start),                         Nobody;
-    WriteTxnMarkers:                       Shard(write_txn_markers::start),              Nobody;
-    TxnOffsetCommit:                       Shard(transactions::offsets::commit),         Nobody;
+    DeleteRecords:                         Shard(delete_records::start),                 Unsupported;
+    InitProducerId:                        Shard(init_producer_id::start),               Unsupported;
+    OffsetForLeaderEpoch:                  Shard(offset_for_leader_epoch::start),        Unsupported;
+    AddPartitionsToTxn:                    Shard(partitions::add),                       Unsupported;
+    AddOffsetsToTxn:                       Shard(partitions::add_offsets),               Unsupported;
+    EndTxn:                                Shard(ending::start),                         Unsupported;
+    WriteTxnMarkers:                       Shard(write_txn_markers::start),              Unsupported;
+    TxnOffsetCommit:                       Shard(transactions::offsets::commit),         Unsupported;
     DescribeAcls:                          Shard(describe_acls::start),                  Node(describe_acls::serve);
     CreateAcls:                            Controller,                                   Controller;
     DeleteAcls:                            Controller,                                   Controller;
     DescribeConfigs:                       Node(describe_configs::serve),                Node(describe_configs::serve);
     AlterConfigs:                          Shard(alter_configs::start_whole),            Controller;
-    AlterReplicaLogDirs:                   Shard(alter_replica_log_dirs::start),         Nobody;
-    DescribeLogDirs:                       Shard(describe_log_dirs::start),              Nobody;
+    AlterReplicaLogDirs:                   Shard(alter_replica_log_dirs::start),         Unsupported;
+    DescribeLogDirs:                       Shard(describe_log_dirs::start),              Unsupported;
     SaslAuthenticate:                      Node(sasl::authenticate),                     Node(sasl::authenticate);
     CreatePartitions:                      Controller,                                   Controller;
     CreateDelegationToken:                 Shard(delegation_tokens::create),             Controller;
     RenewDelegationToken:                  Shard(delegation_tokens::renew),              Controller;
     ExpireDelegationToken:                 Shard(delegation_tokens::expire),             Controller;
     DescribeDelegationToken:               Shard(delegation_tokens::describe),           Node(delegation_tokens::reject_describe);
-    DeleteGroups:                          Shard(administration::delete),               Nobody;
+    DeleteGroups:                          Shard(administration::delete),               Unsupported;
     ElectLeaders:                          Controller,                                   Controller;
     IncrementalAlterConfigs:               Shard(alter_configs::start_incremental),      Controller;
     AlterPartitionReassignments:           Controller,                                   Controller;
     ListPartitionReassignments:            Controller,                                   Controller;
-    OffsetDelete:                          Shard(offsets::delete),                      Nobody;
-    DescribeClientQuotas:                  Shard(describe_client_quotas::start),         Nobody;
+    OffsetDelete:                          Shard(offsets::delete),                      Unsupported;
+    DescribeClientQuotas:                  Shard(describe_client_quotas::start),         Unsupported;
     AlterClientQuotas:                     Controller,                                   Controller;
     DescribeUserScramCredentials:          Node(describe_user_scram_credentials::serve), Node(describe_user_scram_credentials::refuse);
     AlterUserScramCredentials:             Controller,                                   Controller;
-    Vote:                                  Nobody,                                       Raft;
-    BeginQuorumEpoch:                      Nobody,                                       Raft;
-    EndQuorumEpoch:                        Nobody,                                       Raft;
+    Vote:                                  Unsupported,                                       Raft;
+    BeginQuorumEpoch:                      Unsupported,                                       Raft;
+    EndQuorumEpoch:                        Unsupported,                                       Raft;
     DescribeQuorum:                        Controller,                                   Raft;
-    AlterPartition:                        Nobody,                                       Controller;
+    AlterPartition:                        Unsupported,                                       Controller;
     UpdateFeatures:                        Controller,                                   Controller;
-    Envelope:                              Nobody,                                       Envelope;
-    FetchSnapshot:                         Nobody,                                       Raft;
+    Envelope:                              Unsupported,                                       Envelope;
+    FetchSnapshot:                         Unsupported,                                       Raft;
     DescribeCluster:                       Node(describe_cluster::serve),                Node(describe_cluster::serve);
-    DescribeProducers:                     Shard(describe_producers::start),             Nobody;
-    BrokerRegistration:                    Nobody,                                       Controller;
-    BrokerHeartbeat:                       Nobody,                                       Controller;
+    DescribeProducers:                     Shard(describe_producers::start),             Unsupported;
+    BrokerRegistration:                    Unsupported,                                       Controller;
+    BrokerHeartbeat:                       Unsupported,                                       Controller;
     UnregisterBroker:                      Controller,                                   Controller;
-    DescribeTransactions:                  Shard(transactions::administration::describe), Nobody;
-    ListTransactions:                      Shard(transactions::administration::list),    Nobody;
-    AllocateProducerIds:                   Nobody,                                       Controller;
-    ConsumerGroupHeartbeat:                Shard(membership::consumer_heartbeat),       Nobody;
-    ConsumerGroupDescribe:                 Shard(administration::describe_consumers),   Nobody;
-    ControllerRegistration:                Nobody,                                       Controller;
-    GetTelemetrySubscriptions:             Shard(telemetry::start),                      Nobody;
-    PushTelemetry:                         Shard(telemetry::start),                      Nobody;
-    AssignReplicasToDirs:                  Nobody,                                       Controller;
-    ListConfigResources:                   Shard(list_config_resources::start),          Nobody;
-    DescribeTopicPartitions:               Shard(describe_topic_partitions::start),      Nobody;
-    ShareGroupHeartbeat:                   Shard(share::heartbeat),                      Nobody;
-    ShareGroupDescribe:                    Shard(share::describe),                       Nobody;
-    ShareFetch:                            Shard(super::share::fetch),                   Nobody;
-    ShareAcknowledge:                      Shard(super::share::acknowledge),             Nobody;
+    DescribeTransactions:                  Shard(transactions::administration::describe), Unsupported;
+    ListTransactions:                      Shard(transactions::administration::list),    Unsupported;
+    AllocateProducerIds:                   Unsupported,                                       Controller;
+    ConsumerGroupHeartbeat:                Shard(membership::consumer_heartbeat),       Unsupported;
+    ConsumerGroupDescribe:                 Shard(administration::describe_consumers),   Unsupported;
+    ControllerRegistration:                Unsupported,                                       Controller;
+    GetTelemetrySubscriptions:             Shard(telemetry::start),                      Unsupported;
+    PushTelemetry:                         Shard(telemetry::start),                      Unsupported;
+    AssignReplicasToDirs:                  Unsupported,                                       Controller;
+    ListConfigResources:                   Shard(list_config_resources::start),          Unsupported;
+    DescribeTopicPartitions:               Shard(describe_topic_partitions::start),      Unsupported;
+    ShareGroupHeartbeat:                   Shard(share::heartbeat),                      Unsupported;
+    ShareGroupDescribe:                    Shard(share::describe),                       Unsupported;
+    ShareFetch:                            Shard(super::share::fetch),                   Unsupported;
+    ShareAcknowledge:                      Shard(super::share::acknowledge),             Unsupported;
     AddRaftVoter:                          Controller,                                   Raft;
     RemoveRaftVoter:                       Controller,                                   Raft;
-    UpdateRaftVoter:                       Nobody,                                       Raft;
-    InitializeShareGroupState:             Shard(share_state::initialize),               Nobody;
-    ReadShareGroupState:                   Shard(share_state::read),                     Nobody;
-    WriteShareGroupState:                  Shard(share_state::write),                    Nobody;
-    DeleteShareGroupState:                 Shard(share_state::delete),                   Nobody;
-    ReadShareGroupStateSummary:            Shard(share_state::summary),                  Nobody;
-    StreamsGroupHeartbeat:                 Shard(streams::heartbeat),                    Nobody;
-    StreamsGroupDescribe:                  Shard(streams::describe),                     Nobody;
-    DescribeShareGroupOffsets:             Shard(share_offsets::start),                  Nobody;
-    AlterShareGroupOffsets:                Shard(share::alter_offsets),                  Nobody;
-    DeleteShareGroupOffsets:               Shard(share::delete_offsets),                 Nobody;
-    StreamsGroupTopologyDescriptionUpdate: Shard(streams::update_description),           Nobody;
+    UpdateRaftVoter:                       Unsupported,                                       Raft;
+    InitializeShareGroupState:             Shard(share_state::initialize),               Unsupported;
+    ReadShareGroupState:                   Shard(share_state::read),                     Unsupported;
+    WriteShareGroupState:                  Shard(share_state::write),                    Unsupported;
+    DeleteShareGroupState:                 Shard(share_state::delete),                   Unsupported;
+    ReadShareGroupStateSummary:            Shard(share_state::summary),                  Unsupported;
+    StreamsGroupHeartbeat:                 Shard(streams::heartbeat),                    Unsupported;
+    StreamsGroupDescribe:                  Shard(streams::describe),                     Unsupported;
+    DescribeShareGroupOffsets:             Shard(share_offsets::start),                  Unsupported;
+    AlterShareGroupOffsets:                Shard(share::alter_offsets),                  Unsupported;
+    DeleteShareGroupOffsets:               Shard(share::delete_offsets),                 Unsupported;
+    StreamsGroupTopologyDescriptionUpdate: Shard(streams::update_description),           Unsupported;
     UnregisterController:                  Controller,                                   Controller;
 };
 
@@ -159,7 +159,7 @@ const _: () = {
 
 /// Who serves an API on such a listener. On the peer seam the controller serves what it does on its own.
 #[must_use]
-pub fn by(key: ApiKey, kind: ListenerKind) -> By {
+pub fn by(key: ApiKey, kind: ListenerKind) -> Handler {
     let row = &TABLE[key.place()];
     match kind {
         ListenerKind::Broker => row.on_broker,
@@ -169,8 +169,8 @@ pub fn by(key: ApiKey, kind: ListenerKind) -> By {
 
 /// Whether an API is built for such a listener: what is not is neither listed nor served.
 #[must_use]
-pub fn is_built(key: ApiKey, kind: ListenerKind) -> bool {
-    !matches!(by(key, kind), By::Nobody)
+pub fn is_implemented(key: ApiKey, kind: ListenerKind) -> bool {
+    !matches!(by(key, kind), Handler::Unsupported)
 }
 
 #[cfg(test)]
@@ -181,22 +181,26 @@ mod tests {
     fn an_api_is_nobodys_exactly_where_kafka_does_not_serve_it() {
         for (row, info) in TABLE.iter().zip(ApiKey::all()) {
             let name = info.name;
-            assert_eq!(matches!(row.on_broker, By::Nobody), info.broker.is_none(), "{name}");
-            assert_eq!(matches!(row.on_controller, By::Nobody), info.controller.is_none(), "{name}");
+            assert_eq!(matches!(row.on_broker, Handler::Unsupported), info.broker.is_none(), "{name}");
+            assert_eq!(
+                matches!(row.on_controller, Handler::Unsupported),
+                info.controller.is_none(),
+                "{name}"
+            );
         }
     }
 
     #[test]
     fn brokers_pass_on_what_kafkas_do_to_a_controller_that_serves_it() {
         for (row, info) in TABLE.iter().zip(ApiKey::all()) {
-            let is_there = matches!(row.on_controller, By::Controller | By::Raft);
+            let is_there = matches!(row.on_controller, Handler::Controller | Handler::Raft);
             match row.on_broker {
-                By::Controller => assert!(info.forwarded && is_there, "{}", info.name),
-                By::Shard(_) if info.forwarded => assert!(is_there, "{}", info.name),
-                By::Raft | By::Envelope => panic!("{} is served by the quorum alone", info.name),
+                Handler::Controller => assert!(info.forwarded && is_there, "{}", info.name),
+                Handler::Shard(_) if info.forwarded => assert!(is_there, "{}", info.name),
+                Handler::Raft | Handler::Envelope => panic!("{} is served by the quorum alone", info.name),
                 _ => assert!(!(info.forwarded && info.broker.is_some() && is_there), "{}", info.name),
             }
-            assert!(!matches!(row.on_controller, By::Shard(_)), "{}", info.name);
+            assert!(!matches!(row.on_controller, Handler::Shard(_)), "{}", info.name);
         }
     }
 }

@@ -98,9 +98,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             series_at: Mono(0),
             version,
             asked_at: None,
-            told_at: None,
+            pushed_at: None,
             is_over: false,
-            must_ask: false,
+            must_resubscribe: false,
         };
         JobResult::TelemetrySubscribed(Box::new(NewSubscription { request, instance }))
     });
@@ -135,7 +135,7 @@ fn answer(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     }
     if !instance.ask(now) {
         let error_code = ErrorCode::ThrottlingQuotaExceeded.code();
-        return cx.answer(GetTelemetrySubscriptionsResponse { error_code, ..Default::default() });
+        return cx.respond(GetTelemetrySubscriptionsResponse { error_code, ..Default::default() });
     }
     let Subscription { id, metrics, interval_ms } = &*instance.subscription;
     let response = GetTelemetrySubscriptionsResponse {
@@ -148,11 +148,11 @@ fn answer(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         requested_metrics: metrics.iter().map(|name| Cow::Owned(name.clone())).collect(),
         ..Default::default()
     };
-    cx.answer(response)
+    cx.respond(response)
 }
 
 fn respond(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
-    cx.answer(PushTelemetryResponse { error_code: code.code(), ..Default::default() })
+    cx.respond(PushTelemetryResponse { error_code: code.code(), ..Default::default() })
 }
 
 /// What a client tells is read.
@@ -281,7 +281,7 @@ impl Instances {
         let next = rest.clone().nth(SLICE_COUNT - 1).map(|(conn, _)| *conn);
         let told = rest.filter_map(|(_, instance)| {
             let series = Arc::clone(instance.series.as_ref()?);
-            Some(ClientReport { traits: Arc::clone(&instance.traits), series, told_at: instance.series_at })
+            Some(ClientReport { traits: Arc::clone(&instance.traits), series, pushed_at: instance.series_at })
         });
         Report::Clients { rows: told.collect(), next }
     }
@@ -294,34 +294,34 @@ impl ClientInstance {
 
     /// Whether the client may ask now what it is to tell.
     fn ask(&mut self, now: Mono) -> bool {
-        let must_ask = std::mem::take(&mut self.must_ask);
-        let is_due = self.is_due(now, self.asked_at.max(self.told_at));
+        let must_resubscribe = std::mem::take(&mut self.must_resubscribe);
+        let is_due = self.is_due(now, self.asked_at.max(self.pushed_at));
         if is_due {
             self.asked_at = Some(now);
         }
-        is_due || must_ask
+        is_due || must_resubscribe
     }
 
     /// Takes in what the client tells, or says why not.
     fn tell(&mut self, now: Mono, request: &PushTelemetryRequest<'_>, size_max: i32) -> ErrorCode {
-        self.must_ask = false;
+        self.must_resubscribe = false;
         if self.is_over {
             return ErrorCode::InvalidRequest;
         }
         self.is_over = request.terminating;
         // The first time after it has asked it comes early, so that not all clients come together.
-        let may = self.asked_at > self.told_at || self.is_due(now, self.told_at);
+        let may = self.asked_at > self.pushed_at || self.is_due(now, self.pushed_at);
         if may {
-            self.told_at = Some(now);
+            self.pushed_at = Some(now);
         } else if !request.terminating {
             return ErrorCode::ThrottlingQuotaExceeded;
         }
         if request.subscription_id != self.subscription.id {
-            self.must_ask = true;
+            self.must_resubscribe = true;
             return ErrorCode::UnknownSubscriptionId;
         }
         if request.compression_type != 0 && !CODECS.contains(&request.compression_type) {
-            self.must_ask = true;
+            self.must_resubscribe = true;
             return ErrorCode::UnsupportedCompressionType;
         }
         if request.metrics.len() > size_max.max(0) as usize {

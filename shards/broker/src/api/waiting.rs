@@ -7,7 +7,7 @@ use protocol::{EncodeError, ErrorCode, Map, Mono};
 
 use crate::api::alter_configs::{self, Alteration};
 use crate::api::fetch::stream::{self, ColdMemory, Stream};
-use crate::api::fetch::wait::{FetchRow, FetchWait};
+use crate::api::fetch::wait::{FetchEntry, FetchWait};
 use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
 use crate::api::groups::share_offsets::{self, Lookup};
@@ -16,7 +16,6 @@ use crate::api::produce;
 use crate::api::share::ShareWait;
 use crate::api::telemetry;
 use crate::api::{Cx, Outcome, encode, fetch, forward, init_producer_id};
-use crate::messages::request_head::RequestHead;
 use crate::messages::coordinator::DecodedGroups;
 use crate::messages::fetch_session::FetchSession;
 use crate::messages::ids::{RequestRef, Token};
@@ -24,6 +23,7 @@ use crate::messages::io::IoResult;
 use crate::messages::job::ValidatedBatch;
 use crate::messages::partition::ShardResponse;
 use crate::messages::peer::PeerError;
+use crate::messages::request_head::RequestHead;
 use crate::messages::security::SecurityVerdicts;
 use crate::messages::telemetry::{NewSubscription, PushedMetrics};
 use crate::messages::timer::{Timer, Wheel};
@@ -61,13 +61,13 @@ pub enum Wait {
 /// What a request that waits may hear.
 pub enum Wake {
     /// The owner of a row's partition has answered.
-    Answer(u32, ShardResponse),
+    Response(u32, ShardResponse),
     /// There is more to read in a row's partition than there was.
     Fired(u32),
     /// The same for the member in this place of a follower's session, which has no row.
-    Roused(u64),
+    IdlePartitionWoken(u64),
     /// A follower may have more to ask for, or the client has left.
-    Hurry,
+    Expedite,
     /// A job has validated a batch.
     Validated(Box<ValidatedBatch>),
     /// A job has decoded a request about groups.
@@ -131,43 +131,43 @@ impl Wait {
     }
 
     /// Takes in what only adds to what is there. What is left to be done about it; `None` where the request waits on.
-    pub fn take_in(&mut self, now: Mono, wake: Wake) -> Option<Wake> {
+    pub fn absorb(&mut self, now: Mono, wake: Wake) -> Option<Wake> {
         match (self, wake) {
-            (Self::Gather(gather), Wake::Answer(row, answer)) => {
+            (Self::Gather(gather), Wake::Response(row, answer)) => {
                 gather.fill(row, answer).then_some(Wake::Complete)
             }
-            (Self::Fetch(fetch), Wake::Answer(row, ShardResponse::Fetch(answer))) => {
+            (Self::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(answer))) => {
                 fetch.fill(row, answer);
                 // `idle_partitions::park` shortens the wait of a follower that lacks the high watermark.
-                let has_newer_hw = || fetch.rows.get(row as usize).is_some_and(FetchRow::has_newer_hw);
-                (fetch.reading == 0 && (fetch.is_due(now) || (fetch.is_of_follower() && has_newer_hw())))
+                let has_newer_hw = || fetch.rows.get(row as usize).is_some_and(FetchEntry::has_newer_hw);
+                (fetch.reading == 0 && (fetch.is_due(now) || (fetch.is_from_follower() && has_newer_hw())))
                     .then_some(Wake::Complete)
             }
             (Self::Fetch(fetch), Wake::Fired(row)) => {
                 (fetch.reading == 0 && fetch.reopen(row)).then_some(Wake::Fired(row))
             }
-            (Self::Fetch(fetch), Wake::Roused(_) | Wake::Hurry) if fetch.reading > 0 => None,
+            (Self::Fetch(fetch), Wake::IdlePartitionWoken(_) | Wake::Expedite) if fetch.reading > 0 => None,
             (Self::Fetch(fetch), Wake::Due) => {
                 (fetch.reading == 0 && fetch.is_due(now)).then_some(Wake::Complete)
             }
             (Self::Fetch(fetch), Wake::Read(token, result)) => {
-                fetch.came(token, &result).then_some(Wake::Complete)
+                fetch.on_read(token, &result).then_some(Wake::Complete)
             }
             (Self::Fetch(fetch), Wake::CacheChecked(cached)) => {
                 fetch.on_cache_checked(&cached);
                 Some(Wake::Complete)
             }
             (Self::Stream(stream), Wake::Read(token, result)) => {
-                stream.came(token, &result).then_some(Wake::Complete)
+                stream.on_read(token, &result).then_some(Wake::Complete)
             }
             (Self::Forward(forward), Wake::Due) => {
                 forward.retry_at.is_some_and(|at| at <= now).then_some(Wake::Due)
             }
-            (Self::Groups(sliced), Wake::Answer(row, ShardResponse::Coordinator(response))) => {
+            (Self::Groups(sliced), Wake::Response(row, ShardResponse::Coordinator(response))) => {
                 sliced.fill(row, *response).then_some(Wake::Complete)
             }
             (Self::Groups(sliced), Wake::Due) => sliced.resume_at.map(|_| Wake::Due),
-            (Self::ShareOffsets(lookup), Wake::Answer(row, response)) => {
+            (Self::ShareOffsets(lookup), Wake::Response(row, response)) => {
                 lookup.fill(row, response).then_some(Wake::Complete)
             }
             (_, wake) => Some(wake),
@@ -175,10 +175,12 @@ impl Wait {
     }
 
     /// Goes on with the request.
-    pub fn go_on(self, cx: &mut Cx<'_>, wake: Wake) -> Outcome {
+    pub fn resume(self, cx: &mut Cx<'_>, wake: Wake) -> Outcome {
         match (self, wake) {
             (Self::Gather(gather), Wake::Complete) => cx.wait_for(gather),
-            (Self::Gather(gather), Wake::Validated(validated)) => produce::validated(cx, gather, *validated),
+            (Self::Gather(gather), Wake::Validated(validated)) => {
+                produce::on_validated(cx, gather, *validated)
+            }
             (Self::Groups(sliced), Wake::Groups(decoded)) => {
                 sliced::on_decoded(cx, sliced, decoded.map(|decoded| *decoded))
             }
@@ -189,22 +191,24 @@ impl Wait {
                 share_offsets::on_peer_response(cx, lookup, result)
             }
             (Self::Fetch(fetch), Wake::Complete) => fetch::proceed(cx, fetch),
-            (Self::Fetch(fetch), Wake::Fired(row)) => fetch::ask_again(cx, fetch, row),
-            (Self::Fetch(fetch), Wake::Roused(place)) => fetch::idle_partitions::add_row(cx, fetch, place),
-            (Self::Fetch(fetch), Wake::Hurry) => fetch::idle_partitions::hurry(cx, fetch),
-            (Self::Share(share), Wake::Answer(row, ShardResponse::Share(response))) => {
+            (Self::Fetch(fetch), Wake::Fired(row)) => fetch::retry_partition(cx, fetch, row),
+            (Self::Fetch(fetch), Wake::IdlePartitionWoken(place)) => {
+                fetch::idle_partitions::add_row(cx, fetch, place)
+            }
+            (Self::Fetch(fetch), Wake::Expedite) => fetch::idle_partitions::expedite(cx, fetch),
+            (Self::Share(share), Wake::Response(row, ShardResponse::Share(response))) => {
                 share.on_response(cx, row, *response)
             }
-            (Self::Share(mut share), Wake::Hurry) => {
-                share.hurry(cx.node, cx.request);
+            (Self::Share(mut share), Wake::Expedite) => {
+                share.expedite(cx.node, cx.request);
                 cx.wait(Self::Share(share))
             }
-            (Self::Stream(stream), Wake::Complete) => stream::go_on(cx, stream),
-            (Self::Stream(stream), Wake::Drained) => stream::drained(cx, stream),
+            (Self::Stream(stream), Wake::Complete) => stream::resume(cx, stream),
+            (Self::Stream(stream), Wake::Drained) => stream::on_drained(cx, stream),
             (Self::Session(_, body), Wake::Session(id, session)) => {
-                fetch::session_taken(cx, &body, id, session)
+                fetch::on_session_borrowed(cx, &body, id, session)
             }
-            (Self::Forward(forward), Wake::Peer(result)) => forward::answered(cx, forward, result),
+            (Self::Forward(forward), Wake::Peer(result)) => forward::on_response(cx, forward, result),
             (Self::Forward(forward), Wake::Due) => forward::send(cx, forward),
             (Self::Alteration(_, alteration), Wake::SecurityValidated(verdicts)) => {
                 alter_configs::on_validated(cx, *alteration, *verdicts)
@@ -353,7 +357,7 @@ impl Waiting {
         fetch.measure();
         self.absent_size += fetch.absent_size;
         self.fetches_size += fetch.size;
-        let size_max = self.fetches_size_max / if fetch.is_of_follower() { 1 } else { 2 };
+        let size_max = self.fetches_size_max / if fetch.is_from_follower() { 1 } else { 2 };
         self.fetches_size <= size_max && (fetch.absent_size == 0 || self.absent_size <= ABSENT_SIZE_MAX)
     }
 
@@ -410,7 +414,7 @@ mod tests {
     use super::*;
     use crate::api::fetch::session::tests::WANTED;
     use crate::messages::ids::ConnId;
-    use crate::metrics::TopicPlace;
+    use crate::metrics::TopicSlot;
 
     #[test]
     fn the_memory_of_a_large_request_is_kept_for_no_other() {
@@ -427,7 +431,7 @@ mod tests {
             assert_eq!(waiting.spare_gathers.len(), usize::from(is_kept));
 
             let mut fetch = waiting.fetch(head);
-            let topic = fetch.topic(name, Uuid::ZERO, TopicPlace::default());
+            let topic = fetch.topic(name, Uuid::ZERO, TopicSlot::default());
             (0..rows_count).for_each(|partition| fetch.row(topic, partition, WANTED, None, 0));
             assert_eq!(waiting.end_fetch(&mut timers, request, fetch), is_kept);
             assert_eq!(waiting.spare_fetches.len(), usize::from(is_kept));

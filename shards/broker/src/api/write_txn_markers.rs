@@ -81,7 +81,7 @@ fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marke
         return Some(ShardResponse::WriteMarker(ErrorCode::UnknownServerError));
     }
     if topic != coordinators::TOPIC {
-        return cx.ask_owner(row, key, PartitionRequest::WriteMarker { marker });
+        return cx.send_to_owner(row, key, PartitionRequest::WriteMarker { marker });
     }
     let client = Client { version: cx.head.version, ..Client::default() };
     let requester = Requester::row_of(cx.node.core, cx.request, row);
@@ -107,7 +107,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let markers = markers
         .into_iter()
         .map(|(producer_id, results)| WritableTxnMarkerResult { producer_id, topics: by_topic(results) });
-    cx.answer(WriteTxnMarkersResponse { markers: markers.collect() })
+    cx.respond(WriteTxnMarkersResponse { markers: markers.collect() })
 }
 
 /// The results of a producer, in the order in which Kafka walks its maps: one of partitions first, from which it makes one of topics.

@@ -55,7 +55,7 @@ impl Assignments {
     }
 
     /// A partition lies in that log dir, says a core that has the metadata up to `seen`. `None` reports it as `LOST`.
-    pub fn placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
+    pub fn on_replica_placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
         self.seen = self.seen.max(seen);
         self.open.insert(key, dir.map_or(directory::LOST, |dir| self.identity.dirs[usize::from(dir)].id));
     }
@@ -99,7 +99,7 @@ impl Assignments {
                 .map(|(id, rows)| RequestDirectoryData { id, topics: topics(rows).collect() })
                 .collect(),
         };
-        match peers::ask(node, Issuer::Assignments, Peer::Controller, &request, None, effects) {
+        match peers::send(node, Issuer::Assignments, Peer::Controller, &request, None, effects) {
             Ok(token) => self.asked = Some(token),
             Err(error) => {
                 let why = format!("failed to encode AssignReplicasToDirs: {error}");
@@ -109,7 +109,7 @@ impl Assignments {
     }
 
     /// An answer came. False if it is for somebody else.
-    pub fn answered(
+    pub fn on_response(
         &mut self,
         now: Now,
         token: Token,

@@ -47,7 +47,7 @@ pub struct AutoCreate {
 
 impl AutoCreate {
     /// The controller answered, or nobody did.
-    pub fn answered(
+    pub fn on_response(
         &mut self,
         now: Mono,
         token: Token,
@@ -89,7 +89,7 @@ impl AutoCreate {
 
     /// Asks for those topics that can be made and were not asked for yet; they come last in `missing` from then on. Without a
     /// client the broker asks for itself.
-    pub fn ask(
+    pub fn request(
         &mut self,
         node: &mut Node,
         client: Option<&Client>,
@@ -133,7 +133,7 @@ impl AutoCreate {
     /// Notes that a topic is about to be requested, unless it is in flight or too many are.
     fn admit(&mut self, node: &mut Node, name: &str) -> bool {
         if self.names.len() >= ASKED_MAX {
-            node.metrics.refused.topic_creations += u64::from(!self.names.contains(name));
+            node.metrics.rejected.topic_creations += u64::from(!self.names.contains(name));
             return false;
         }
         self.names.insert(name.into())
@@ -149,7 +149,7 @@ impl AutoCreate {
         let names: Vec<Box<str>> = topics.iter().map(|topic| (*topic.name).into()).collect();
         let timeout_ms = node.identity.config.fixed.request_timeout_ms;
         let request = CreateTopicsRequest { topics, timeout_ms, validate_only: false };
-        match peers::ask(node, Issuer::AutoCreate, Peer::Controller, &request, client, effects) {
+        match peers::send(node, Issuer::AutoCreate, Peer::Controller, &request, client, effects) {
             Ok(token) => drop(self.requests.insert(token, names)),
             Err(_) => {
                 for name in &names {

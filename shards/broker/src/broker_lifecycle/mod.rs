@@ -39,7 +39,7 @@ use crate::messages::ids::{CoreId, Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::peer::{Peer, PeerError};
-use crate::node::reconfigure::configure_edge;
+use crate::node::reconfigure::reconfigure_io;
 use crate::node::{Identity, ListenerKind, Node};
 use crate::peers;
 
@@ -227,7 +227,7 @@ impl Lifecycle {
     }
 
     fn ask<'m, Q: Request<'m>>(&mut self, now: Now, node: &mut Node, request: &Q, effects: &mut Effects) {
-        match peers::ask(node, Issuer::Lifecycle, Peer::Controller, request, None, effects) {
+        match peers::send(node, Issuer::Lifecycle, Peer::Controller, request, None, effects) {
             Ok(token) => {
                 let interval_ms = self.identity.config.fixed.broker_heartbeat_interval_ms;
                 self.asked = Some(token);
@@ -240,7 +240,7 @@ impl Lifecycle {
     }
 
     /// An answer came. False if it is for somebody else.
-    pub fn answered(
+    pub fn on_response(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -249,7 +249,7 @@ impl Lifecycle {
         effects: &mut Effects,
     ) -> bool {
         if self.asked != Some(token) {
-            return self.assignments.answered(now, token, result, effects);
+            return self.assignments.on_response(now, token, result, effects);
         }
         self.asked = None;
         let done = match (result, self.state) {
@@ -433,7 +433,7 @@ impl Lifecycle {
     }
 
     /// Newer metadata is in: a heartbeat may have something to tell, and the edge other configs to follow.
-    pub fn published(
+    pub fn on_metadata(
         &mut self,
         now: Now,
         before: &Arc<Layers>,
@@ -452,12 +452,12 @@ impl Lifecycle {
                 self.next = self.next.min(now.mono);
             }
         }
-        configure_edge(before, node, delta, effects);
+        reconfigure_io(before, node, delta, effects);
     }
 
     /// A partition lies in another log dir than the metadata says.
-    pub fn placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
-        self.assignments.placed(key, dir, seen);
+    pub fn on_replica_placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
+        self.assignments.on_replica_placed(key, dir, seen);
     }
 
     /// The node has become unable to follow the metadata log, or able again.
@@ -467,7 +467,7 @@ impl Lifecycle {
     }
 
     /// A core has opened all partitions of the first metadata.
-    pub fn logs_open(&mut self, now: Now, count: u32, effects: &mut Effects) {
+    pub fn on_logs_opened(&mut self, now: Now, count: u32, effects: &mut Effects) {
         self.open_cores += 1;
         self.open_partitions += count;
         if self.open_cores == self.identity.shards {
@@ -479,7 +479,7 @@ impl Lifecycle {
     }
 
     /// A log dir is out of service: the controller is told, and without any left the broker cannot go on.
-    pub fn dir_failed(&mut self, now: Now, node: &Node, dir: u16, effects: &mut Effects) {
+    pub fn on_dir_failed(&mut self, now: Now, node: &Node, dir: u16, effects: &mut Effects) {
         if self.identity.dirs[usize::from(dir)].is_lost() || !self.failed_dirs.insert(dir) {
             return;
         }
@@ -533,7 +533,7 @@ impl Lifecycle {
 
     /// A core has closed its partitions; when all have, the log dirs are marked. Logs that were not opened are as the
     /// last run left them, so an earlier stop marks the dirs only if they were clean, and the broker epoch has changed since.
-    pub fn logs_closed(&mut self, node: &mut Node) {
+    pub fn on_logs_closed(&mut self, node: &mut Node) {
         self.closed_cores += 1;
         if self.closed_cores < self.identity.shards {
             return;
@@ -548,7 +548,7 @@ impl Lifecycle {
     }
 
     /// A core has marked its log dirs; when all have, everybody stops.
-    pub fn dirs_closed(&mut self, node: &mut Node) {
+    pub fn on_dirs_closed(&mut self, node: &mut Node) {
         self.marked_cores += 1;
         if self.marked_cores == self.identity.shards {
             self.stop_all(node);

@@ -52,15 +52,15 @@ impl ProducerIds {
 
     /// A request waits for the next block. False if none is on its way: it was refused a moment ago.
     pub fn wait(&mut self, request: RequestRef) -> bool {
-        if self.is_asked() {
+        if self.is_requested() {
             self.waiting.push(request);
         }
-        self.is_asked()
+        self.is_requested()
     }
 
     /// Whether the next block is on its way.
     #[must_use]
-    pub fn is_asked(&self) -> bool {
+    pub fn is_requested(&self) -> bool {
         self.asked.is_some()
     }
 
@@ -71,11 +71,11 @@ impl ProducerIds {
         }
         let request =
             AllocateProducerIdsRequest { broker_id: node.identity.id.0, broker_epoch: node.broker_epoch.0 };
-        self.asked = peers::ask(node, Issuer::ProducerIds, Peer::Controller, &request, None, effects).ok();
+        self.asked = peers::send(node, Issuer::ProducerIds, Peer::Controller, &request, None, effects).ok();
     }
 
     /// A controller's answer. Whoever waited is to be resumed.
-    pub fn answered(
+    pub fn on_response(
         &mut self,
         now: Mono,
         token: Token,

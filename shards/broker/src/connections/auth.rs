@@ -26,13 +26,13 @@ use security::sasl::scram::Hash;
 use security::sasl::server::{Exchange, Step};
 
 use super::reply;
-use crate::messages::request_head::RequestHead;
 use super::{Connections, Reply};
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, ListenerId, RequestRef};
 use crate::messages::log::Level;
 use crate::messages::moves::SaslSession;
+use crate::messages::request_head::RequestHead;
 use crate::node::Node;
 use crate::node::authentication::ScramLookup;
 use crate::node::token_credentials::token_login;
@@ -205,7 +205,7 @@ impl Connections {
                 Reply::Close
             }
         };
-        self.answer(request, reply, from, effects);
+        self.respond(request, reply, from, effects);
         Admission::Done
     }
 

@@ -77,20 +77,20 @@ impl Client {
         if !node.quotas.are_set(kind) {
             return false;
         }
-        let wait_ms = self.use_up(node, kind, now, amount);
+        let wait_ms = self.record_usage(node, kind, now, amount);
         self.throttled_ms = self.throttled_ms.max(wait_ms);
         wait_ms > 0
     }
 
     /// The same; how long it would have to wait.
-    pub fn use_up(&self, node: &mut Node, kind: QuotaKind, now: Mono, amount: f64) -> i32 {
+    pub fn record_usage(&self, node: &mut Node, kind: QuotaKind, now: Mono, amount: f64) -> i32 {
         node.quotas.charge(&node.image, kind, (self.user(), &self.id), now, amount)
     }
 
     /// More than this of something is more than it may use whatever it does.
     #[must_use]
-    pub fn most_at_once(&self, node: &mut Node, kind: QuotaKind) -> f64 {
-        node.quotas.most_at_once(&node.image, kind, (self.user(), &self.id))
+    pub fn burst_max(&self, node: &mut Node, kind: QuotaKind) -> f64 {
+        node.quotas.burst_max(&node.image, kind, (self.user(), &self.id))
     }
 
     /// Its name among users.

@@ -170,7 +170,7 @@ impl Connections {
 
     /// Whether answers of a request are still owed.
     #[must_use]
-    pub fn is_owed(&self, request: RequestRef) -> bool {
+    pub fn is_pending(&self, request: RequestRef) -> bool {
         self.connections.get(&request.conn).is_some_and(|connection| connection.owes(request.sequence))
     }
 
@@ -191,7 +191,7 @@ impl Connections {
     }
 
     /// A frame arrived: it waits until [`Self::start_next`] hands it out; past a bound nothing more is read.
-    pub fn arrived(&mut self, conn: ConnId, frame: BytesMut, effects: &mut Effects) {
+    pub fn on_frame(&mut self, conn: ConnId, frame: BytesMut, effects: &mut Effects) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
         let State::Open { .. } = connection.state else { return };
         connection.waiting.push_back(frame);
@@ -201,7 +201,7 @@ impl Connections {
     }
 
     /// The client sends no more.
-    pub fn finished(&mut self, conn: ConnId, effects: &mut Effects) {
+    pub fn on_input_closed(&mut self, conn: ConnId, effects: &mut Effects) {
         if let Some(connection) = self.connections.get_mut(&conn)
             && let State::Open { .. } = connection.state
         {
@@ -212,10 +212,10 @@ impl Connections {
 
     /// The edge has closed a connection. Returns the request that nobody waits for any more, if there is one; Produces
     /// that have arrived go on.
-    pub fn closed(&mut self, conn: ConnId) -> Option<RequestRef> {
+    pub fn on_closed(&mut self, conn: ConnId) -> Option<RequestRef> {
         let connection = self.connections.get_mut(&conn)?;
         connection.state = State::Closed;
-        connection.drained();
+        connection.on_drained();
         let mut abandoned = None;
         if connection.started.front().is_some_and(|request| !request.is_produce) {
             abandoned = Some(RequestRef { conn, sequence: connection.first_sequence });
@@ -230,7 +230,7 @@ impl Connections {
         abandoned
     }
 
-    /// Nothing more starts on the connection until so many batches are [`Self::validated`].
+    /// Nothing more starts on the connection until so many batches are [`Self::on_validated`].
     pub fn validating(&mut self, conn: ConnId, batches: u32) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             debug_assert_eq!(connection.gate, Gate::Open, "a request starts at an open gate");
@@ -239,7 +239,7 @@ impl Connections {
     }
 
     /// A job has validated a batch of the connection.
-    pub fn validated(&mut self, conn: ConnId) {
+    pub fn on_validated(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.gate = match connection.gate {
                 Gate::Validating(batches) if batches > 1 => Gate::Validating(batches - 1),
@@ -248,7 +248,7 @@ impl Connections {
         }
     }
 
-    /// Nothing more is read from the connection until it is [`Self::unmuted`]. Returns when that is due, if its client is to wait
+    /// Nothing more is read from the connection until it is [`Self::on_unmute_timer`]. Returns when that is due, if its client is to wait
     /// longer than was known.
     pub fn mute(&mut self, now: Mono, conn: ConnId, effects: &mut Effects) -> Option<Mono> {
         let connection = self.connections.get_mut(&conn)?;
@@ -262,7 +262,7 @@ impl Connections {
     }
 
     /// The client may have waited long enough.
-    pub fn unmuted(&mut self, now: Mono, conn: ConnId, effects: &mut Effects) {
+    pub fn on_unmute_timer(&mut self, now: Mono, conn: ConnId, effects: &mut Effects) {
         let waited = |connection: &&mut Connection| connection.muted_until <= now;
         let Some(connection) = self.connections.get_mut(&conn).filter(waited) else { return };
         connection.muted_until = Mono(0);
@@ -271,9 +271,9 @@ impl Connections {
     }
 
     /// Little of what was answered on the connection is unsent.
-    pub fn drained(&mut self, conn: ConnId) {
+    pub fn on_drained(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn) {
-            connection.drained();
+            connection.on_drained();
         }
     }
 
@@ -311,7 +311,7 @@ impl Connections {
 
     /// A request is answered; the answer begins at `from` in `effects.bytes` and ends with it. Sends it and what waited
     /// behind it, or keeps it until its turn. Returns whether another request may be able to start.
-    pub fn answer(&mut self, request: RequestRef, reply: Reply, from: usize, effects: &mut Effects) -> bool {
+    pub fn respond(&mut self, request: RequestRef, reply: Reply, from: usize, effects: &mut Effects) -> bool {
         let RequestRef { conn, sequence } = request;
         let Some(connection) = self.connections.get_mut(&conn) else {
             effects.bytes.truncate(from);
@@ -367,7 +367,7 @@ impl Connections {
     /// A request that is next in order is answered with bytes from `from` on and with ranges of files in between, each at a
     /// place in `effects.bytes`. Only requests that start alone are answered in this way. Returns whether another
     /// request may be able to start.
-    pub fn answer_in_pieces(
+    pub fn respond_in_pieces(
         &mut self,
         request: RequestRef,
         from: usize,
@@ -442,7 +442,7 @@ impl Connection {
         }
     }
 
-    /// Puts back the request that has just started. It starts again after [`Connections::validated`].
+    /// Puts back the request that has just started. It starts again after [`Connections::on_validated`].
     fn defer(&mut self, conn: ConnId, frame: &[u8], effects: &mut Effects) {
         self.started.pop_back();
         self.waiting.push_front(frame.into());
@@ -488,7 +488,7 @@ impl Connection {
         self.state == State::Closed && self.started.is_empty() && self.waiting.is_empty()
     }
 
-    fn drained(&mut self) {
+    fn on_drained(&mut self) {
         self.unsent = 0;
         if self.gate == Gate::Draining {
             self.gate = Gate::Open;
@@ -543,7 +543,7 @@ mod tests {
     ) -> bool {
         let from = effects.bytes.len();
         effects.bytes.extend_from_slice(bytes);
-        connections.answer(request, Reply::Bytes, from, effects)
+        connections.respond(request, Reply::Bytes, from, effects)
     }
 
     fn sent(effects: &Effects) -> Vec<u8> {
@@ -560,7 +560,7 @@ mod tests {
     fn produces_overlap_and_are_answered_in_order() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for _ in 0..3 {
-            connections.arrived(CONN, produce(), &mut effects);
+            connections.on_frame(CONN, produce(), &mut effects);
         }
         let started: Vec<_> = start_all(&mut connections, &mut effects);
         assert_eq!(started.len(), 3);
@@ -575,7 +575,7 @@ mod tests {
     fn another_request_waits_for_all_before_it_and_holds_up_all_behind_it() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for frame in [produce(), other(), produce()] {
-            connections.arrived(CONN, frame, &mut effects);
+            connections.on_frame(CONN, frame, &mut effects);
         }
         let (first, ..) = connections.start_next(CONN, &mut effects).expect("the produce starts");
         assert!(connections.start_next(CONN, &mut effects).is_none());
@@ -591,7 +591,7 @@ mod tests {
         const SIZE: usize = 100 << 10;
         let (mut connections, mut effects) = (connections(), Effects::default());
         for _ in 0..10 {
-            connections.arrived(CONN, other(), &mut effects);
+            connections.on_frame(CONN, other(), &mut effects);
         }
         let start_all = |connections: &mut Connections, effects: &mut Effects| {
             let mut started = 0;
@@ -607,11 +607,11 @@ mod tests {
         assert_eq!(start_all(&mut connections, &mut effects), UNSENT_SIZE_MAX / SIZE + 1);
         assert!(connections.start_next(CONN, &mut effects).is_none());
         assert_eq!(asked(&effects), 1);
-        connections.drained(CONN);
+        connections.on_drained(CONN);
         assert_eq!(start_all(&mut connections, &mut effects), UNSENT_SIZE_MAX / SIZE + 1);
         assert_eq!(asked(&effects), 2);
         // Who is gone needs no answers, and what it sent is done.
-        connections.closed(CONN);
+        connections.on_closed(CONN);
         assert!(connections.is_empty());
     }
 
@@ -619,15 +619,15 @@ mod tests {
     fn a_close_comes_after_the_answers_before_it_and_drops_what_is_behind() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for _ in 0..3 {
-            connections.arrived(CONN, produce(), &mut effects);
+            connections.on_frame(CONN, produce(), &mut effects);
         }
         let started: Vec<_> = start_all(&mut connections, &mut effects);
-        connections.answer(started[1], Reply::Close, 0, &mut effects);
+        connections.respond(started[1], Reply::Close, 0, &mut effects);
         assert!(effects.list.is_empty());
         reply(&mut connections, started[0], b"a", &mut effects);
         assert_eq!(sent(&effects), b"a");
         assert!(matches!(effects.list.last(), Some(Effect::Close { .. })));
-        connections.arrived(CONN, produce(), &mut effects);
+        connections.on_frame(CONN, produce(), &mut effects);
         assert!(connections.start_next(CONN, &mut effects).is_none());
     }
 
@@ -636,10 +636,10 @@ mod tests {
         for closes in 0..3 {
             let (mut connections, mut effects) = (connections(), Effects::default());
             for _ in 0..3 {
-                connections.arrived(CONN, produce(), &mut effects);
+                connections.on_frame(CONN, produce(), &mut effects);
             }
             let started: Vec<_> = start_all(&mut connections, &mut effects);
-            connections.answer(started[closes], Reply::Close, 0, &mut effects);
+            connections.respond(started[closes], Reply::Close, 0, &mut effects);
             for (request, name) in started.iter().zip([b"a", b"b", b"c"]) {
                 if *request != started[closes] {
                     reply(&mut connections, *request, name, &mut effects);
@@ -648,7 +648,7 @@ mod tests {
             assert_eq!(sent(&effects), &b"abc"[..closes]);
             let closed = effects.list.iter().filter(|e| matches!(e, Effect::Close { .. })).count();
             assert_eq!(closed, 1);
-            assert_eq!(connections.closed(CONN), None);
+            assert_eq!(connections.on_closed(CONN), None);
             assert!(connections.is_empty());
         }
     }
@@ -657,10 +657,10 @@ mod tests {
     fn a_client_that_has_finished_gets_what_it_is_owed_and_then_the_end() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for frame in [produce(), other()] {
-            connections.arrived(CONN, frame, &mut effects);
+            connections.on_frame(CONN, frame, &mut effects);
         }
         let (first, ..) = connections.start_next(CONN, &mut effects).expect("the produce starts");
-        connections.finished(CONN, &mut effects);
+        connections.on_input_closed(CONN, &mut effects);
         assert!(reply(&mut connections, first, b"a", &mut effects));
         assert!(!effects.list.iter().any(|e| matches!(e, Effect::Close { .. })), "one is still owed");
         let (second, ..) = connections.start_next(CONN, &mut effects).expect("now the other one starts");
@@ -669,7 +669,7 @@ mod tests {
         assert!(matches!(effects.list.last(), Some(Effect::Close { .. })));
         effects.clear();
         connections.open(ConnId(2), client());
-        connections.finished(ConnId(2), &mut effects);
+        connections.on_input_closed(ConnId(2), &mut effects);
         assert!(matches!(effects.list[..], [Effect::Close { .. }]), "nothing is owed");
     }
 
@@ -677,10 +677,10 @@ mod tests {
     fn produces_that_arrived_before_the_client_left_are_done_and_answered_to_nobody() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for frame in [produce(), produce(), other(), produce()] {
-            connections.arrived(CONN, frame, &mut effects);
+            connections.on_frame(CONN, frame, &mut effects);
         }
         let (first, ..) = connections.start_next(CONN, &mut effects).expect("the first starts");
-        assert_eq!(connections.closed(CONN), None);
+        assert_eq!(connections.on_closed(CONN), None);
         reply(&mut connections, first, b"a", &mut effects);
         let (second, ..) = connections.start_next(CONN, &mut effects).expect("so does the second");
         assert!(connections.start_next(CONN, &mut effects).is_none());
@@ -692,12 +692,12 @@ mod tests {
     #[test]
     fn nothing_starts_until_all_batches_are_validated() {
         let (mut connections, mut effects) = (connections(), Effects::default());
-        connections.arrived(CONN, produce(), &mut effects);
+        connections.on_frame(CONN, produce(), &mut effects);
         connections.validating(CONN, 2);
         assert!(connections.start_next(CONN, &mut effects).is_none());
-        connections.validated(CONN);
+        connections.on_validated(CONN);
         assert!(connections.start_next(CONN, &mut effects).is_none());
-        connections.validated(CONN);
+        connections.on_validated(CONN);
         assert!(connections.start_next(CONN, &mut effects).is_some());
     }
 
@@ -705,7 +705,7 @@ mod tests {
     fn what_has_arrived_starts_although_the_client_is_to_wait_and_nothing_more_is_read() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for _ in 0..2 {
-            connections.arrived(CONN, other(), &mut effects);
+            connections.on_frame(CONN, other(), &mut effects);
         }
         let at = |ms| Mono(0).after_ms(ms);
         for (wait_ms, until) in [(100, Some(at(100))), (300, Some(at(300)))] {
@@ -722,9 +722,9 @@ mod tests {
             });
             said.collect::<Vec<_>>()
         };
-        connections.unmuted(at(100), CONN, &mut effects);
+        connections.on_unmute_timer(at(100), CONN, &mut effects);
         assert_eq!(reading(&effects), [false], "by now it is to wait longer");
-        connections.unmuted(at(300), CONN, &mut effects);
+        connections.on_unmute_timer(at(300), CONN, &mut effects);
         assert_eq!(reading(&effects), [false, true]);
     }
 
@@ -732,7 +732,7 @@ mod tests {
     fn a_connection_with_many_waiting_frames_is_not_read_until_they_have_started() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for _ in 0..WAITING_PAUSE_COUNT {
-            connections.arrived(CONN, other(), &mut effects);
+            connections.on_frame(CONN, other(), &mut effects);
         }
         assert!(matches!(effects.list[..], [Effect::SetReading { on: false, .. }]));
         effects.clear();

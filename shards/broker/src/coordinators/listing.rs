@@ -42,7 +42,7 @@ impl Coordinators {
     ) {
         let waiting = &mut self.listings.waiting;
         if waiting.len() >= WAITING_COUNT_MAX {
-            turn.node.metrics.refused.listings += 1;
+            turn.node.metrics.rejected.listings += 1;
             return Self::reject(turn, requester, &incoming, ErrorCode::CoordinatorLoadInProgress);
         }
         waiting.push_back((requester, key, incoming));

@@ -298,7 +298,7 @@ impl Coordinators {
         self.hosts.insert(key, host);
         self.subscriptions.insert(token, key);
         let requester = internal_requester(self.core, token, 0);
-        let current = turn.partitions.ask(
+        let current = turn.partitions.handle_request(
             turn.now,
             turn.node,
             requester,
@@ -360,10 +360,10 @@ impl Coordinators {
         let AnyRequest::Group(request) = &incoming.request else { return };
         // Validate before writing: a rejected append also rolls back the later writes of other clients.
         let validation_error = match request {
-            Request::WriteMarker(marker) => turn.partitions.objects_to(key, Kind::Marker(*marker)),
+            Request::WriteMarker(marker) => turn.partitions.validation_error(key, Kind::Marker(*marker)),
             Request::CommitInTransaction(commit) => {
                 let producer = (ProducerId(commit.producer_id), ProducerEpoch(commit.producer_epoch));
-                turn.partitions.objects_to(key, Kind::Transactional(producer.0, producer.1))
+                turn.partitions.validation_error(key, Kind::Transactional(producer.0, producer.1))
             }
             _ => None,
         };
@@ -531,7 +531,8 @@ impl Coordinators {
         let State::Loading(load) = &mut host.state else { return };
         load.is_busy = true;
         let requester = internal_requester(self.core, host.token, host.generation);
-        let response = turn.partitions.ask(turn.now, turn.node, requester, key, request, turn.effects);
+        let response =
+            turn.partitions.handle_request(turn.now, turn.node, requester, key, request, turn.effects);
         if let Some(ShardResponse::Fetch(fetched)) = response {
             self.on_fetch_result(turn, key, fetched);
         }

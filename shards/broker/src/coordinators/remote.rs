@@ -132,7 +132,7 @@ impl<T: InterBrokerRequest> Queues<T> {
         if queue.len() < QUEUED_COUNT_MAX {
             queue.push_back((requester, entry));
         } else {
-            node.metrics.refused.transaction_requests += 1;
+            node.metrics.rejected.transaction_requests += 1;
             node.send(
                 requester.core,
                 Mesh::Response { requester, response: entry.into_response(|_, _| None) },
@@ -232,7 +232,7 @@ impl InterBrokerRequest for PendingMarker {
             }
         });
         let request = WriteTxnMarkersRequest { markers: markers.collect() };
-        peers::ask(node, Issuer::Coordinator, peer, &request, None, effects).ok()
+        peers::send(node, Issuer::Coordinator, peer, &request, None, effects).ok()
     }
 
     fn read(body: &[u8]) -> Option<Codes<i64>> {
@@ -283,7 +283,7 @@ impl InterBrokerRequest for AddPartitionsToTxnTransaction<'static> {
         });
         let request =
             AddPartitionsToTxnRequest { transactions: transactions.collect(), ..Default::default() };
-        peers::ask(node, Issuer::Coordinator, peer, &request, None, effects).ok()
+        peers::send(node, Issuer::Coordinator, peer, &request, None, effects).ok()
     }
 
     fn read(body: &[u8]) -> Option<Codes<String>> {

@@ -155,7 +155,7 @@ impl Served {
         }
         let id = turn.producer_ids.take(turn.now.mono, turn.node, turn.effects);
         view.fresh_producer_id.set(id.map(ProducerId));
-        id.is_none() && turn.producer_ids.is_asked()
+        id.is_none() && turn.producer_ids.is_requested()
     }
 
     /// Runs an event on the coordinator and applies its outputs.
@@ -372,7 +372,14 @@ impl Served {
                 Kind::Plain | Kind::Transactional(..) => Origin::Coordinator,
             };
             let request = PartitionRequest::Append { records, epoch: self.epoch, origin };
-            match turn.partitions.ask(turn.now, turn.node, requester, self.key, request, turn.effects) {
+            match turn.partitions.handle_request(
+                turn.now,
+                turn.node,
+                requester,
+                self.key,
+                request,
+                turn.effects,
+            ) {
                 Some(ShardResponse::Append(Ok(end))) => self.journal.appended(end),
                 Some(ShardResponse::Append(Err(code))) => {
                     let first = self.journal.first_ready();

@@ -9,7 +9,7 @@ use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, Uuid};
 use super::ids::RequestRef;
 
 /// Approximate bytes per cached partition, and per topic without its name.
-pub(crate) const MEMBER_SIZE: usize = 180;
+pub(crate) const CACHED_PARTITION_SIZE: usize = 180;
 const TOPIC_SIZE: usize = 100;
 
 pub enum SessionTransfer {
@@ -39,7 +39,7 @@ pub struct FetchSession {
     /// Whether it was opened with topic ids.
     pub by_id: bool,
     /// Only for a follower.
-    pub standing: Option<Box<FollowerSession>>,
+    pub follower_state: Option<Box<FollowerSession>>,
     pub(crate) epoch: i32,
     pub(crate) used: Mono,
     /// By slot, which is the order in which they are read.
@@ -123,14 +123,14 @@ pub struct SentPartition {
 /// Approximate bytes of a topic with this many partitions in a session.
 #[must_use]
 pub fn session_size(name_size: usize, partitions_count: usize) -> usize {
-    TOPIC_SIZE + name_size + partitions_count * MEMBER_SIZE
+    TOPIC_SIZE + name_size + partitions_count * CACHED_PARTITION_SIZE
 }
 
 impl FetchSession {
     pub(crate) fn new(by_id: bool, now: Mono) -> Self {
         Self {
             by_id,
-            standing: None,
+            follower_state: None,
             epoch: 1,
             used: now,
             members: BTreeMap::new(),
@@ -151,9 +151,9 @@ impl FetchSession {
             if let Some(place) = self.places.get(&(number, partition)) {
                 let member = self.members.get_mut(place).expect("every place has a member");
                 member.wanted = wanted;
-                if let Some(standing) = &mut self.standing {
+                if let Some(follower_state) = &mut self.follower_state {
                     member.is_asleep = false;
-                    standing.awake.insert(*place);
+                    follower_state.awake.insert(*place);
                 }
                 continue;
             }
@@ -171,8 +171,8 @@ impl FetchSession {
             };
             self.places.insert((number, partition), self.next_place);
             self.members.insert(self.next_place, member);
-            if let Some(standing) = &mut self.standing {
-                standing.awake.insert(self.next_place);
+            if let Some(follower_state) = &mut self.follower_state {
+                follower_state.awake.insert(self.next_place);
             }
             self.next_place += 1;
         }
@@ -213,28 +213,28 @@ impl FetchSession {
 
     /// Moves a woken partition from the next fetch into the pending one.
     pub fn take_awake(&mut self, place: u64) -> Option<&CachedPartition> {
-        self.standing.as_mut()?.awake.take(&place).and_then(|place| self.members.get(&place))
+        self.follower_state.as_mut()?.awake.take(&place).and_then(|place| self.members.get(&place))
     }
 
     /// Marks a partition idle. Returns the number of its topic.
-    pub fn lull(&mut self, place: u64) -> Option<u64> {
+    pub fn mark_idle(&mut self, place: u64) -> Option<u64> {
         let member = self.members.get_mut(&place)?;
-        self.standing.as_mut()?.awake.remove(&place);
+        self.follower_state.as_mut()?.awake.remove(&place);
         member.is_asleep = true;
         Some(member.number)
     }
 
     /// Wakes an idle partition. Returns the pending fetch that lacks it, and its slot.
-    pub fn rouse(&mut self, topic: u64, partition: i32) -> Option<(RequestRef, u64)> {
-        let (place, standing) = (*self.places.get(&(topic, partition))?, self.standing.as_mut()?);
+    pub fn wake(&mut self, topic: u64, partition: i32) -> Option<(RequestRef, u64)> {
+        let (place, follower_state) = (*self.places.get(&(topic, partition))?, self.follower_state.as_mut()?);
         self.members.get_mut(&place).filter(|member| member.is_asleep)?.is_asleep = false;
-        standing.awake.insert(place);
-        Some((standing.parked?, place))
+        follower_state.awake.insert(place);
+        Some((follower_state.parked?, place))
     }
 
     /// The session with the least weight is evicted first.
     pub(crate) fn weight(&self) -> usize {
-        if self.standing.is_some() { usize::MAX } else { self.len() }
+        if self.follower_state.is_some() { usize::MAX } else { self.len() }
     }
 
     /// Records whether a fetched partition exists now, and returns whether it ever did.
@@ -259,7 +259,7 @@ impl FetchSession {
     /// Approximate bytes.
     #[must_use]
     pub fn size(&self) -> usize {
-        self.topics_size + self.members.len() * MEMBER_SIZE
+        self.topics_size + self.members.len() * CACHED_PARTITION_SIZE
     }
 
     /// Records a partition's result, and returns whether the response must include it.
@@ -278,8 +278,8 @@ impl FetchSession {
             self.members.insert(last, member);
             place = last;
         }
-        if let Some(standing) = &mut self.standing {
-            standing.awake.insert(place);
+        if let Some(follower_state) = &mut self.follower_state {
+            follower_state.awake.insert(place);
         }
         say
     }

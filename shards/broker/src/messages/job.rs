@@ -11,7 +11,7 @@ use storage::jobs::clean::{CleanError, Cleaning, Progress};
 use storage::jobs::future::{CopyError, FutureReplica};
 use storage::jobs::open::OpenReport;
 use storage::log::Hole;
-use storage::{Disk, Loaded, Room};
+use storage::{Disk, DiskSpace, Loaded};
 
 use super::checkpoint::CheckpointTable;
 use super::coordinator::{ComputedWork, DecodedGroups, LoadedChunk};
@@ -81,7 +81,7 @@ pub enum JobResult {
     /// A partition directory that the metadata does not know was renamed as stray.
     SetAside(IoResult<()>),
     /// The free space of a log dir's filesystem.
-    FreeSpace(u16, IoResult<Room>),
+    FreeSpace(u16, IoResult<DiskSpace>),
     /// A test write to a log dir.
     Probed(u16, IoResult<()>),
     /// The checkpoint files of a log dir were written, `true` if with the clean shutdown marker. Returns the table.

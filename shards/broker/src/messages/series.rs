@@ -54,13 +54,13 @@ impl Series {
     /// Decodes a push and keeps the subscribed metrics. Delta sums are added to their values in `before`.
     pub fn read(
         data: &[u8],
-        is_asked: impl Fn(&str) -> bool,
+        is_requested: impl Fn(&str) -> bool,
         before: Option<&Self>,
     ) -> Result<Self, Malformed> {
         let (mut rows, mut left_out, mut key) = (BTreeMap::<Box<str>, Row>::new(), 0, String::new());
         let mut points_left = POINTS_MAX;
         otlp::read(data, &mut |point: Point<'_, '_>| {
-            if !is_asked(point.name) {
+            if !is_requested(point.name) {
                 return;
             }
             if points_left == 0 {

@@ -186,7 +186,7 @@ pub struct Delivery {
 
 /// The place of a record batch in its segment.
 #[derive(Clone, Copy, Debug)]
-pub struct BatchPlace {
+pub struct BatchPosition {
     pub first: Offset,
     /// Exclusive.
     pub end: Offset,
@@ -200,7 +200,7 @@ pub struct BatchPlace {
 
 pub enum ShareJobResult {
     /// The batches of a range from this offset on. None if the first one is corrupt.
-    Scanned(ReadRange, Offset, IoResult<Vec<BatchPlace>>),
+    Scanned(ReadRange, Offset, IoResult<Vec<BatchPosition>>),
     DeadLetters(LetterBatch),
 }
 

@@ -31,11 +31,11 @@ pub struct ClientInstance {
     pub(crate) version: Offset,
     /// The times of its last accepted GetTelemetrySubscriptions and PushTelemetry.
     pub(crate) asked_at: Option<Mono>,
-    pub(crate) told_at: Option<Mono>,
+    pub(crate) pushed_at: Option<Mono>,
     /// It has sent its terminating push.
     pub(crate) is_over: bool,
     /// Its last push had an unknown subscription id or codec, so it may request the subscription again at once.
-    pub(crate) must_ask: bool,
+    pub(crate) must_resubscribe: bool,
 }
 
 /// The attributes that subscriptions match on. They also label the client's metrics.

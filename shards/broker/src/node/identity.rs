@@ -15,7 +15,7 @@ use metadata::topics::directory::LOST;
 use protocol::{BrokerEpoch, BrokerId, Rng, Uuid};
 use raft::{Endpoint, Endpoints, RaftConfig, ReplicaKey, SnapshotId, Voter, VoterSet, snapshot};
 use storage::file::DirEntry;
-use storage::jobs::dir::{self, HeldDir, PartitionDir};
+use storage::jobs::dir::{self, LockedDir, PartitionDir};
 use storage::jobs::log_start;
 use storage::names::{self, DirKind, DirName};
 use storage::{Disk, LogConfig};
@@ -31,7 +31,7 @@ pub struct Origin {
     /// `cluster.id`
     pub cluster: String,
     /// The locked log dirs; the metadata log's dir among them.
-    pub dirs: Vec<HeldDir>,
+    pub dirs: Vec<LockedDir>,
     /// The name of this machine, for listeners without a host.
     pub host: String,
     /// How many shards there are.
@@ -46,7 +46,7 @@ pub struct Origin {
 
 /// Why a node must not start on its log dirs. None of them was changed.
 #[derive(Debug)]
-pub enum Refusal {
+pub enum LogDirError {
     /// A log dir cannot be read.
     Unreadable(PathBuf, io::Error),
     /// A metadata log lies in another log dir than the one that the settings name.
@@ -66,7 +66,7 @@ pub enum MetadataLog {
     Used,
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for LogDirError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unreadable(path, error) => write!(f, "{}: {error}", path.display()),
@@ -128,7 +128,7 @@ const METADATA_DIR: &str = "__cluster_metadata-0";
 const TELEMETRY: &str = "corelog.client.telemetry";
 
 /// Reads the dirs and makes the identity; what the operator should know of them is said.
-pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Result<Identity, Refusal> {
+pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Result<Identity, LogDirError> {
     let mut rng = Rng::new(origin.seed);
     let node = &origin.config.node;
     let metadata_path = PathBuf::from(&node.metadata_log_dir);
@@ -220,12 +220,12 @@ fn lose<'a>(
     path: &'a PathBuf,
     error: io::Error,
     say: &mut dyn FnMut(LogLine),
-) -> Result<(), Refusal> {
+) -> Result<(), LogDirError> {
     if !dir::is_failure(&error)
         || path == Path::new(&node.metadata_log_dir)
         || lost.len() + 1 >= node.log_dirs.len()
     {
-        return Err(Refusal::Unreadable(path.clone(), error));
+        return Err(LogDirError::Unreadable(path.clone(), error));
     }
     let fields = vec![("dir", path.display().to_string()), ("error", error.to_string())];
     say(LogLine::new(Level::Error, "log dir failed; it is offline until restart", fields));
@@ -239,13 +239,13 @@ fn producers_max(config: &StaticConfig) -> usize {
     wanted.unwrap_or(LogConfig::default().producers_max)
 }
 
-fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> Refusal {
+fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> LogDirError {
     let path = path.to_path_buf();
-    move |error| Refusal::Unreadable(path, error)
+    move |error| LogDirError::Unreadable(path, error)
 }
 
 /// A log dir and what lies in it.
-type Listed<'a> = (&'a PathBuf, &'a HeldDir, dir::LogDir);
+type Listed<'a> = (&'a PathBuf, &'a LockedDir, dir::LogDir);
 
 /// Whether a node may start on its log dirs as the settings name them; if so, the partitions that lie there.
 fn check(
@@ -254,13 +254,13 @@ fn check(
     metadata_path: &Path,
     all: &[Listed<'_>],
     is_alone: bool,
-) -> Result<FoundPartitions, Refusal> {
+) -> Result<FoundPartitions, LogDirError> {
     let state_of = |path: &Path| MetadataLog::of(disk, path).map_err(unreadable(path));
     let is_elsewhere = |(path, _, found): &&Listed<'_>| {
         *path != metadata_path && found.partitions.iter().any(|found| found.path.ends_with(METADATA_DIR))
     };
     if let Some((path, ..)) = all.iter().find(is_elsewhere) {
-        return Err(Refusal::MetadataElsewhere {
+        return Err(LogDirError::MetadataElsewhere {
             found: (path.to_path_buf(), state_of(path)?),
             named: (metadata_path.to_path_buf(), state_of(metadata_path)?),
         });
@@ -272,7 +272,7 @@ fn check(
         && let Some(first) = dirs.iter().flat_map(|(.., found)| placed(found)).next()
         && state_of(metadata_path)? != MetadataLog::Used
     {
-        return Err(Refusal::MetadataMissing {
+        return Err(LogDirError::MetadataMissing {
             named: metadata_path.to_path_buf(),
             partitions: dirs.iter().map(|(.., found)| placed(found).count()).sum(),
             first: first.path.clone(),
@@ -300,7 +300,7 @@ fn placed(found: &dir::LogDir) -> impl Iterator<Item = &PartitionDir> {
 }
 
 /// All partition directories, unless one partition lies in two log dirs.
-fn partitions(disk: &dyn Disk, dirs: &[&Listed<'_>]) -> Result<FoundPartitions, Refusal> {
+fn partitions(disk: &dyn Disk, dirs: &[&Listed<'_>]) -> Result<FoundPartitions, LogDirError> {
     let mut partitions = FoundPartitions::default();
     let (mut twin, mut count) = (None, 0);
     for (place, (path, _, found)) in dirs.iter().enumerate() {
@@ -313,7 +313,7 @@ fn partitions(disk: &dyn Disk, dirs: &[&Listed<'_>]) -> Result<FoundPartitions, 
         }
     }
     match twin {
-        Some((name, dirs)) => Err(Refusal::TwoCopies { name, dirs, more: count - 1 }),
+        Some((name, dirs)) => Err(LogDirError::TwoCopies { name, dirs, more: count - 1 }),
         None => Ok(partitions),
     }
 }

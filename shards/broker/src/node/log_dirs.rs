@@ -54,7 +54,7 @@ impl LogDirs {
     }
 
     /// Whether a write found room; a failed dir stays failed. Returns whether that is news.
-    pub fn note_room(&mut self, dir: u16, has_room: bool) -> bool {
+    pub fn record_space(&mut self, dir: u16, has_room: bool) -> bool {
         let condition = if has_room { Condition::Online } else { Condition::Full };
         let before = &mut self.dirs[usize::from(dir)].condition;
         *before != Condition::Failed && std::mem::replace(before, condition) != condition

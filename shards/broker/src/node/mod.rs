@@ -6,7 +6,6 @@
 pub mod audit;
 pub mod authentication;
 pub mod bucket;
-pub mod reconfigure;
 pub mod found;
 pub mod group_events;
 pub mod identity;
@@ -17,6 +16,7 @@ pub mod loggers;
 pub mod moves;
 pub mod owners;
 pub mod quotas;
+pub mod reconfigure;
 pub mod retention_hold;
 pub mod token_credentials;
 
@@ -49,7 +49,7 @@ use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::meter::Window;
 use crate::messages::security::SecurityValidator;
 use crate::messages::timer::{Timer, Wheel};
-use crate::metrics::{Metrics, TopicPlace};
+use crate::metrics::{Metrics, TopicSlot};
 use crate::node::authentication::Authentication;
 use crate::node::bucket::Bucket;
 use crate::node::found::FoundPartitions;
@@ -270,7 +270,7 @@ pub struct TopicEntry {
     /// What a Produce to it is checked against; version and time are the request's.
     pub rules: ValidateRules,
     /// Where this core counts what is done with it.
-    pub place: TopicPlace,
+    pub place: TopicSlot,
 }
 
 /// See the module's comment.
@@ -542,7 +542,7 @@ impl Node {
             now: Timestamp(0),
             ..ValidateRules::default()
         };
-        let place = TopicPlace::default();
+        let place = TopicSlot::default();
         let known = self.by_id.get(&id).map(|known| known.initial_partitions);
         let initial_partitions = known.filter(|count| *count > 0).unwrap_or(partitions);
         TopicEntry { name: Arc::clone(name), id, partitions, initial_partitions, config, rules, place }

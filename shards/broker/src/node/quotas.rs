@@ -19,7 +19,7 @@ use metadata::access::{self, Payer};
 use metadata::config::static_quotas::{LeastFree, StaticQuotas};
 use metadata::image::Image;
 use protocol::{Map, Mono};
-use storage::Room;
+use storage::DiskSpace;
 
 /// About how many bytes the quotas of clients may take before they are looked up anew, and what one takes besides its names.
 const LIMITS_SIZE_MAX: usize = 4 << 20;
@@ -111,7 +111,7 @@ impl Quotas {
     }
 
     /// It is known how much room there is where a log dir lies, or that it cannot be said.
-    pub fn measured(&mut self, dir: u16, room: Option<Room>) {
+    pub fn on_free_space(&mut self, dir: u16, room: Option<DiskSpace>) {
         let Some(together) = &mut self.together else { return };
         let is_full = match (together.quotas.least_free, room) {
             (None, _) | (_, None) => false,
@@ -194,7 +194,7 @@ impl Quotas {
     }
 
     /// More than this at once is more than the client's quota allows whatever it does.
-    pub fn most_at_once(&mut self, image: &Image, kind: QuotaKind, client: (&str, &str)) -> f64 {
+    pub fn burst_max(&mut self, image: &Image, kind: QuotaKind, client: (&str, &str)) -> f64 {
         let samples = self.window.samples_count as f64 - 1.0;
         let most = self.limit(image, kind, client).map(|limit| limit.per_second * samples);
         most.map_or(f64::INFINITY, |most| most * self.window.sample_ms as f64 / 1000.0)
@@ -280,7 +280,7 @@ mod tests {
             "nobody has told of quotas"
         );
         quotas.changed(&image);
-        assert_eq!(quotas.most_at_once(&image, QuotaKind::Produce, ("u", "c")), 1000.0);
+        assert_eq!(quotas.burst_max(&image, QuotaKind::Produce, ("u", "c")), 1000.0);
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 1000.0), 0);
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "d"), at(0), 100.0), 1000);
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("v", "c"), at(0), 100.0), 0);
@@ -339,11 +339,11 @@ mod tests {
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("v", "d"), at(0), 100.0), 1000);
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("e", "c"), at(0), 1e9), 0);
         // A log dir without room lets nobody write, until it has some.
-        let room = |free_bytes| Some(Room { total_bytes: 1000, free_bytes });
-        quotas.measured(1, room(100));
-        quotas.measured(0, room(900));
+        let room = |free_bytes| Some(DiskSpace { total_bytes: 1000, free_bytes });
+        quotas.on_free_space(1, room(100));
+        quotas.on_free_space(0, room(900));
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(20_000), 100.0), 90_000);
-        quotas.measured(1, room(101));
+        quotas.on_free_space(1, room(101));
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(20_000), 0.0), 0);
     }
 

@@ -15,7 +15,7 @@ use crate::node::{Listener, Node};
 const IP: &str = "ip";
 
 /// Has the edge follow the configs and quotas of newer metadata.
-pub fn configure_edge(before: &Arc<Layers>, node: &Node, delta: &Delta, effects: &mut Effects) {
+pub fn reconfigure_io(before: &Arc<Layers>, node: &Node, delta: &Delta, effects: &mut Effects) {
     let layers = &node.layers;
     let is_other = !Arc::ptr_eq(before, layers);
     if is_other {

@@ -3,7 +3,7 @@
 use protocol::Map;
 
 use super::Partitions;
-use super::lifecycle::Life;
+use super::lifecycle::ReplicaState;
 use super::partition::Partition;
 use crate::messages::ids::{PartitionKey, Requester};
 
@@ -11,17 +11,17 @@ impl Partitions {
     /// Panics at the first thing that does not hold.
     pub fn check(&self) {
         assert!(
-            self.answers.is_empty() && self.fired.is_empty() && !self.verifications.has_unsent(),
+            self.responses.is_empty() && self.fired.is_empty() && !self.verifications.has_unsent(),
             "whoever is due an answer has it"
         );
         assert!(self.dirty.is_empty(), "a pass ends with its writes");
-        let mut under_way: Map<PartitionKey, u32> = Map::default();
+        let mut in_flight: Map<PartitionKey, u32> = Map::default();
         for (key, _) in self.operations.values() {
             assert!(self.entries.contains_key(key), "{key:?} is gone before its operations have ended");
-            *under_way.entry(*key).or_default() += 1;
+            *in_flight.entry(*key).or_default() += 1;
         }
         for (key, entry) in &self.entries {
-            assert_eq!(entry.under_way, under_way.get(key).copied().unwrap_or(0), "operations on {key:?}");
+            assert_eq!(entry.in_flight, in_flight.get(key).copied().unwrap_or(0), "operations on {key:?}");
         }
         self.check_cleaning();
         self.open().for_each(Partition::check);
@@ -30,8 +30,8 @@ impl Partitions {
 
     /// Those whose logs are open.
     pub fn open(&self) -> impl Iterator<Item = &Partition> {
-        self.entries.values().filter_map(|entry| match &entry.life {
-            Life::Open(partition) | Life::Closing(partition) => Some(&**partition),
+        self.entries.values().filter_map(|entry| match &entry.state {
+            ReplicaState::Open(partition) | ReplicaState::Closing(partition) => Some(&**partition),
             _ => None,
         })
     }

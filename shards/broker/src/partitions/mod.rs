@@ -11,7 +11,6 @@
 
 mod check;
 mod events;
-mod serial_jobs;
 pub mod lifecycle;
 pub mod maintenance;
 mod page_cache;
@@ -23,6 +22,7 @@ pub mod remote;
 pub mod replication;
 mod report;
 pub mod search;
+mod serial_jobs;
 pub mod sizes;
 pub mod transactions;
 mod verifications;
@@ -36,12 +36,12 @@ use protocol::{ErrorCode, Map, Mono, Now, Offset, Rng};
 use storage::config::Tiering;
 use storage::jobs::{hole_marks, perform};
 use storage::log::Hole;
-use storage::lookup::{Outcome, ReadWanted};
+use storage::lookup::{Outcome, ReadRequest};
 use storage::names::DirName;
 use storage::remote::RemoteLog;
 use storage::remote::records::METADATA_TOPIC;
 use storage::work::{SyncPlan, Work};
-use storage::{Disk, LogConfig, SegmentId, TakeBack};
+use storage::{Disk, LogConfig, Rollback, SegmentId};
 
 use crate::node::{Identity, Node, TopicEntry};
 use crate::txn_verification::{TxnVerifier, VerificationTimeout};
@@ -55,26 +55,26 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchResult, FetchedBy, PartitionRequest, Readiness, ShardResponse};
 use crate::messages::timer::Timer;
-use serial_jobs::InTurn;
-use lifecycle::{Entry, Life, Lifecycle, Stage};
+use lifecycle::{Entry, Lifecycle, ReplicaState, Stage};
 use maintenance::Schedule;
 use maintenance::cleaner::{Cleaner, Replacing};
 use maintenance::idle::Idle;
 use maintenance::moves::Moves;
 use maintenance::retention::Retention;
 use page_cache::PageCache;
-use partition::{Answers, Partition};
+use partition::{Partition, Responses};
 use reads::FetchStep;
 use replication::Replication;
-use search::{Brought, Search, Step, Stopped};
+use search::{BlockedRequest, Search, SearchInput, Step};
+use serial_jobs::SerialJobs;
 
 /// See the module's comment.
 pub struct Partitions {
     /// Answers that became due; whoever runs the core takes them away after every event.
-    pub answers: Answers,
+    pub responses: Responses,
     /// Watches that fired, likewise.
     pub fired: Vec<Requester>,
-    /// Requests to transaction coordinators, sent at the end of the pass. Responses go to [`Partitions::coordinated`].
+    /// Requests to transaction coordinators, sent at the end of the pass. Responses go to [`Partitions::on_verification_response`].
     pub verifications: verifications::Verifications,
     /// Partitions that begin to lead with transactions in doubt, likewise.
     pub in_doubt: Vec<PartitionKey>,
@@ -96,10 +96,10 @@ pub struct Partitions {
     dirty: Vec<PartitionKey>,
     page_cache: PageCache,
     /// Batches that are searched.
-    finds: InTurn,
+    finds: SerialJobs,
     spare: Vec<Vec<Bytes>>,
     /// File work that found its log dir full or no descriptor, to be tried again at `again_at`.
-    again: Vec<(PartitionKey, Again)>,
+    again: Vec<(PartitionKey, Retry)>,
     again_at: Option<Mono>,
     lifecycle: Lifecycle,
     pub replication: Replication,
@@ -112,10 +112,10 @@ pub struct Partitions {
 }
 
 /// File work to be tried again.
-enum Again {
+enum Retry {
     Work(Box<Work>),
     Sync(Box<SyncPlan>),
-    Mend(Box<TakeBack>),
+    Mend(Box<Rollback>),
     Replace(Box<Replacing>),
 }
 
@@ -125,14 +125,14 @@ enum Operation {
     Sync(Box<SyncPlan>),
     Search(Requester, Box<Search>),
     /// Damage in the way of a question is measured, in this file.
-    Survey(Requester, Stopped, SegmentId),
+    CorruptionScan(Requester, BlockedRequest, SegmentId),
     /// Its log is compacted, or what that has begun is removed.
     Clean,
     /// A compacted copy takes the place of some segments.
     Replace(Box<Replacing>),
     /// A job of the log's own.
     Work(Box<Work>),
-    Mend(Box<TakeBack>),
+    Mend(Box<Rollback>),
     /// Its log is opened in this log dir.
     Open(u16),
     /// Its log is closed; whether nothing of it was left undone.
@@ -158,7 +158,7 @@ impl Partitions {
     #[must_use]
     pub fn new(core: CoreId, identity: &Arc<Identity>, rng: Rng) -> Self {
         Self {
-            answers: Vec::new(),
+            responses: Vec::new(),
             fired: Vec::new(),
             verifications: verifications::Verifications::default(),
             in_doubt: Vec::new(),
@@ -174,7 +174,7 @@ impl Partitions {
             feeds: Map::default(),
             dirty: Vec::new(),
             page_cache: PageCache::new(identity.memory_bytes, identity.shards),
-            finds: InTurn::of(JobQueue::Compute),
+            finds: SerialJobs::of(JobQueue::Compute),
             spare: Vec::new(),
             again: Vec::new(),
             again_at: None,
@@ -197,7 +197,7 @@ impl Partitions {
     /// An operation on a partition begins; its completion carries the token.
     fn begin(&mut self, node: &mut Node, key: PartitionKey, operation: Operation) -> Token {
         if let Some(entry) = self.entries.get_mut(&key) {
-            entry.under_way += 1;
+            entry.in_flight += 1;
         }
         let token = node.token(Issuer::Partition);
         self.operations.insert(token, (key, operation));
@@ -208,12 +208,12 @@ impl Partitions {
     fn end(&mut self, token: Token) -> Option<(PartitionKey, Operation)> {
         let (key, operation) = self.operations.remove(&token)?;
         let entry = self.entries.get_mut(&key).expect("an entry stays until its operations have ended");
-        entry.under_way -= 1;
+        entry.in_flight -= 1;
         Some((key, operation))
     }
 
-    /// Answers a question about one partition; `None` when the answer comes later in `answers`.
-    pub fn ask(
+    /// Answers a question about one partition; `None` when the answer comes later in `responses`.
+    pub fn handle_request(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -240,18 +240,18 @@ impl Partitions {
             // It comes again, and finds it decided.
             PartitionRequest::Produce { info, .. } if partition.is_in_doubt(info.producer_id) => {
                 self.rejections.insert(now.mono, key, (&info).into(), ErrorCode::NotLeaderOrFollower);
-                Some(partition::refused(ErrorCode::NotLeaderOrFollower, None))
+                Some(partition::error_response(ErrorCode::NotLeaderOrFollower, None))
             }
             PartitionRequest::Produce { records, info, acks, transaction: Some(transaction), .. }
-                if partition.must_be_let_in(&info) =>
+                if partition.needs_verification(&info) =>
             {
                 let batch =
                     transactions::Batch { records, info, acks, requester, transaction, arrived_at: now.mono };
-                self.let_in(now, node, key, batch, effects)
+                self.start_verification(now, node, key, batch, effects)
             }
             PartitionRequest::Produce { records, info, acks, .. } => {
                 if let Some(error) = self.rejections.check(now.mono, key, &info, partition) {
-                    return Some(partition::refused(error, None));
+                    return Some(partition::error_response(error, None));
                 }
                 self.page_cache.pass(records.len() as u64);
                 let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
@@ -278,8 +278,8 @@ impl Partitions {
             PartitionRequest::Subscribe => None,
             PartitionRequest::Rejected { error, details: why } => {
                 Some(match partition.check_leader(protocol::LeaderEpoch::NONE) {
-                    Ok(_) => partition.refused_here(error, why),
-                    Err(code) => partition::refused(code, None),
+                    Ok(_) => partition.produce_error_response(error, why),
+                    Err(code) => partition::error_response(code, None),
                 })
             }
             PartitionRequest::Fetch(ask) => {
@@ -319,9 +319,9 @@ impl Partitions {
                 }
             }
             PartitionRequest::FetchAfterCorruption { params: ask, segment, position } => {
-                let stopped = Stopped::fetch(ask);
-                let step = match partition.log.survey(segment, position, ask.offset) {
-                    Some(survey) => Step::Survey(stopped, survey),
+                let stopped = BlockedRequest::fetch(ask);
+                let step = match partition.log.scan_corruption(segment, position, ask.offset) {
+                    Some(survey) => Step::CorruptionScan(stopped, survey),
                     None => stopped.again(partition),
                 };
                 self.go_on(node, key, requester, step, effects)
@@ -362,7 +362,7 @@ impl Partitions {
     ) -> Option<ShardResponse> {
         match step {
             Step::Done(answer) => return Some(answer),
-            Step::Read(search, ReadWanted { file, position, len }) => {
+            Step::Read(search, ReadRequest { file, position, len }) => {
                 let token = self.begin(node, key, Operation::Search(requester, search));
                 effects.push(Effect::Read { token, file, position, len });
             }
@@ -371,12 +371,13 @@ impl Partitions {
                 let job = move |disk: &dyn Disk| JobResult::RecordSearched(token, io_result(find.run(disk)));
                 self.finds.add(token, job, effects);
             }
-            Step::Survey(stopped, survey) => {
-                let token = self.begin(node, key, Operation::Survey(requester, stopped, survey.segment));
+            Step::CorruptionScan(stopped, survey) => {
+                let token =
+                    self.begin(node, key, Operation::CorruptionScan(requester, stopped, survey.segment));
                 let replicated =
                     self.get(key).filter(|it| it.replica_count > 1).map(|it| it.log.dir().to_owned());
                 effects.job(JobQueue::File, move |disk| {
-                    let found = perform::survey(disk, &survey);
+                    let found = perform::scan_corruption(disk, &survey);
                     let marked = match (&found, &replicated) {
                         (Ok(Some(hole)), Some(dir)) => hole_marks::add(disk, dir, hole),
                         _ => Ok(()),
@@ -389,16 +390,18 @@ impl Partitions {
     }
 
     /// Damage was measured: the log knows the hole, and the question is asked again.
-    pub fn surveyed(
+    pub fn on_hole_measured(
         &mut self,
         node: &mut Node,
         token: Token,
         measured: IoResult<Option<Hole>>,
         effects: &mut Effects,
     ) {
-        let Some((key, Operation::Survey(requester, stopped, file))) = self.end(token) else { return };
+        let Some((key, Operation::CorruptionScan(requester, stopped, file))) = self.end(token) else {
+            return;
+        };
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            self.answers.push((requester, stopped.fail(self.missing(node, key))));
+            self.responses.push((requester, stopped.fail(self.missing(node, key))));
             return self.step(node, key, effects);
         };
         match measured {
@@ -412,19 +415,19 @@ impl Partitions {
                 }
                 let step = stopped.again(partition);
                 if let Some(answer) = self.go_on(node, key, requester, step, effects) {
-                    self.answers.push((requester, answer));
+                    self.responses.push((requester, answer));
                 }
             }
             Err(IoFailure::NotFound) => {
                 // Deleted meanwhile: the log start says so.
                 let step = stopped.again(partition);
                 if let Some(answer) = self.go_on(node, key, requester, step, effects) {
-                    self.answers.push((requester, answer));
+                    self.responses.push((requester, answer));
                 }
             }
             Err(failure) => {
                 let dir = partition.dir;
-                self.answers.push((requester, stopped.fail(ErrorCode::KafkaStorageError)));
+                self.responses.push((requester, stopped.fail(ErrorCode::KafkaStorageError)));
                 self.failed(node, dir, failure, effects);
             }
         }
@@ -484,11 +487,11 @@ impl Partitions {
             IoFailure::NotFound => Ok(Bytes::new()),
             other => Err(other),
         });
-        self.searched(node, token, result.map(Brought::Bytes), effects);
+        self.searched(node, token, result.map(SearchInput::Bytes), effects);
     }
 
     /// A batch was searched.
-    pub fn found(
+    pub fn on_record_searched(
         &mut self,
         node: &mut Node,
         token: Token,
@@ -497,32 +500,38 @@ impl Partitions {
     ) {
         self.finds.ended(token, effects);
         let brought = match result {
-            Err(IoFailure::NotFound) => Ok(Brought::Gone),
-            result => result.map(Brought::Record),
+            Err(IoFailure::NotFound) => Ok(SearchInput::Gone),
+            result => result.map(SearchInput::Record),
         };
         self.searched(node, token, brought, effects);
     }
 
-    fn searched(&mut self, node: &mut Node, token: Token, result: IoResult<Brought>, effects: &mut Effects) {
+    fn searched(
+        &mut self,
+        node: &mut Node,
+        token: Token,
+        result: IoResult<SearchInput>,
+        effects: &mut Effects,
+    ) {
         let Some((key, Operation::Search(requester, search))) = self.end(token) else { return };
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            self.answers.push((requester, search.fail(self.missing(node, key))));
+            self.responses.push((requester, search.fail(self.missing(node, key))));
             return self.step(node, key, effects);
         };
         match result {
             Ok(brought) => {
-                let asked = search.fetch_ask();
+                let asked = search.fetch_params();
                 let mut step = search.step(partition, &brought);
                 if let (Some(ask), Step::Done(ShardResponse::Fetch(row))) = (asked, &mut step) {
                     partition.hand_out(&ask, requester, row);
                 }
                 if let Some(answer) = self.go_on(node, key, requester, step, effects) {
-                    self.answers.push((requester, answer));
+                    self.responses.push((requester, answer));
                 }
             }
             Err(failure) => {
                 let dir = partition.dir;
-                self.answers.push((requester, search.fail(ErrorCode::KafkaStorageError)));
+                self.responses.push((requester, search.fail(ErrorCode::KafkaStorageError)));
                 self.failed(node, dir, failure, effects);
             }
         }
@@ -530,7 +539,7 @@ impl Partitions {
     }
 
     /// Work on a partition's files ended.
-    pub fn worked(
+    pub fn on_file_work(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -541,7 +550,7 @@ impl Partitions {
         self.on_removed(now, node, token, result, effects);
         let Some((key, operation)) = self.end(token) else { return };
         match operation {
-            Operation::Sync(plan) => self.on_synced(now, node, key, plan, result, effects),
+            Operation::Sync(plan) => self.complete_sync(now, node, key, plan, result, effects),
             Operation::Mend(back) => self.on_mended(now, node, key, back, result, effects),
             Operation::Work(work) => self.on_work(now, node, key, *work, result, effects),
             Operation::Replace(replacing) => {
@@ -557,7 +566,7 @@ impl Partitions {
             | Operation::Truncate
             | Operation::Append
             | Operation::Search(..)
-            | Operation::Survey(..)
+            | Operation::CorruptionScan(..)
             | Operation::Open(_) => {}
         }
         self.step(node, key, effects);
@@ -567,7 +576,7 @@ impl Partitions {
     fn failed(&mut self, node: &mut Node, dir: u16, failure: IoFailure, effects: &mut Effects) {
         node.metrics.faults.without_room += u64::from(matches!(failure, IoFailure::Full(_)));
         match failure {
-            IoFailure::Full(lack) if node.dirs.note_room(dir, false) => {
+            IoFailure::Full(lack) if node.dirs.record_space(dir, false) => {
                 let what = match lack {
                     Shortage::Space => "log dir is full; rejecting produce requests until space is free",
                     Shortage::Descriptors => "out of file descriptors; rejecting requests that need one",
@@ -586,8 +595,8 @@ impl Partitions {
     }
 
     /// A write to a log dir succeeded.
-    fn note_room(&self, node: &mut Node, dir: u16, effects: &mut Effects) {
-        if node.dirs.note_room(dir, true) {
+    fn record_space(&self, node: &mut Node, dir: u16, effects: &mut Effects) {
+        if node.dirs.record_space(dir, true) {
             effects.log(Level::Info, "log dir is writable again", vec![self.dir_field(dir)]);
         }
     }
@@ -595,7 +604,7 @@ impl Partitions {
     /// A log dir that failed here has failed for everybody.
     fn fail_dir(&mut self, node: &mut Node, dir: u16) {
         if node.dirs.fail(dir) {
-            self.dir_failed(dir);
+            self.on_dir_failed(dir);
             for core in 0..self.identity.shards {
                 node.send(CoreId(core), Mesh::DirFailed(dir));
             }
@@ -623,7 +632,7 @@ impl Partitions {
                 {
                     self.schedule.preallocating.push(key);
                 }
-                entry.under_way += 1;
+                entry.in_flight += 1;
                 self.operations.insert(token, (key, Operation::Append));
             }
         }
@@ -635,15 +644,15 @@ impl Partitions {
     /// A fetch is over: its watch on a partition goes.
     pub fn unwatch(&mut self, requester: Requester, key: PartitionKey) {
         if !self.feeds.is_empty()
-            && let Some(feed) = self.feeds.get_mut(&key)
+            && let Some(subscribers) = self.feeds.get_mut(&key)
         {
-            feed.retain(|other| *other != requester);
-            let feed = feed.clone();
-            if feed.is_empty() {
+            subscribers.retain(|other| *other != requester);
+            let subscribers = subscribers.clone();
+            if subscribers.is_empty() {
                 self.feeds.remove(&key);
             }
             if let Some(partition) = self.get(key) {
-                partition.feed = feed;
+                partition.subscribers = subscribers;
             }
         }
         let Some(partition) = self.get(key) else { return };
@@ -662,10 +671,10 @@ impl Partitions {
 
     /// Why a partition is not here: it does not exist, its log is still being opened or closed, or its log dir has failed.
     fn missing(&self, node: &Node, key: PartitionKey) -> ErrorCode {
-        let life = self.entries.get(&key).map(|entry| &entry.life);
+        let state = self.entries.get(&key).map(|entry| &entry.state);
         match node.image.partition(key.topic, key.partition) {
             None => ErrorCode::UnknownTopicOrPartition,
-            Some(_) if matches!(life, Some(Life::Offline)) => ErrorCode::KafkaStorageError,
+            Some(_) if matches!(state, Some(ReplicaState::Offline)) => ErrorCode::KafkaStorageError,
             Some(_) => ErrorCode::NotLeaderOrFollower,
         }
     }
@@ -678,18 +687,18 @@ impl Partitions {
 fn absent(ask: &PartitionRequest, error: ErrorCode) -> ShardResponse {
     match ask {
         PartitionRequest::Produce { .. } | PartitionRequest::Rejected { .. } => {
-            partition::refused(error, None)
+            partition::error_response(error, None)
         }
         PartitionRequest::Fetch(_)
         | PartitionRequest::FetchRemote(_)
         | PartitionRequest::FetchAfterCorruption { .. } => ShardResponse::Fetch(FetchResult::error(error)),
-        PartitionRequest::ListOffset(_) => partition::no_offset(error),
-        PartitionRequest::DeleteRecords { .. } => partition::not_deleted(error),
+        PartitionRequest::ListOffset(_) => partition::list_offsets_error(error),
+        PartitionRequest::DeleteRecords { .. } => partition::delete_records_error(error),
         PartitionRequest::AlterLogDir { .. } => ShardResponse::AlterLogDir(match error {
             ErrorCode::NotLeaderOrFollower => ErrorCode::ReplicaNotAvailable,
             other => other,
         }),
-        PartitionRequest::OffsetForLeaderEpoch { .. } => partition::no_epoch_end(error),
+        PartitionRequest::OffsetForLeaderEpoch { .. } => partition::epoch_end_error(error),
         PartitionRequest::DescribeProducers => {
             ShardResponse::DescribeProducers(Err(metadata::controller::Refusal::bare(error)))
         }

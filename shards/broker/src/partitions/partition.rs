@@ -22,14 +22,14 @@ use raft::bugs;
 use storage::batch::BatchInfo;
 use storage::producers::Origin;
 use storage::work::SyncPlan;
-use storage::{AppendError, FileRef, Log, Placement, TakeBack};
+use storage::{AppendError, FileRef, Log, Placement, Rollback};
 
 use crate::error;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::io::IoResult;
 use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, ShardResponse};
-use crate::metrics::TopicPlace;
+use crate::metrics::TopicSlot;
 
 use super::reads::Watch;
 use super::replication::following::Following;
@@ -64,7 +64,7 @@ struct Produce {
 impl Produce {
     /// The answer where nobody will say any more what becomes of its batch.
     fn lost(&self, code: ErrorCode) -> ShardResponse {
-        if self.is_marker { ShardResponse::WriteMarker(code) } else { refused(code, None) }
+        if self.is_marker { ShardResponse::WriteMarker(code) } else { error_response(code, None) }
     }
 }
 
@@ -93,7 +93,7 @@ pub struct Partition {
     /// Its topic's name.
     pub topic: Arc<str>,
     /// Where this core counts what is done with the topic.
-    pub place: TopicPlace,
+    pub place: TopicSlot,
     /// The log dir, by its place in `log.dirs`.
     pub dir: u16,
     /// The log.
@@ -135,7 +135,7 @@ pub struct Partition {
     /// Whether it is in the list of partitions that are other than their checkpoints say.
     pub is_changed: bool,
     /// Where its log ended when its checkpoints were last written, and since when: files that nobody writes to any more are closed.
-    pub end_then: Offset,
+    pub checkpointed_end: Offset,
     pub idle_since: Mono,
     /// Whether it is in the list of partitions that may have to be synced for the age of their records.
     pub is_unsynced: bool,
@@ -144,7 +144,7 @@ pub struct Partition {
     /// When it is looked whether produces have waited for replicas long enough; `NEVER` where no timer runs.
     looked_at: Mono,
     /// Who hears of everything that becomes of it.
-    pub feed: Vec<Requester>,
+    pub subscribers: Vec<Requester>,
     /// More than one where a segment was rolled between them.
     queued: VecDeque<Queued>,
     flight: Option<Flight>,
@@ -159,17 +159,17 @@ pub struct Partition {
 }
 
 /// An answer on its way to whoever asked.
-pub type Answers = Vec<(Requester, ShardResponse)>;
+pub type Responses = Vec<(Requester, ShardResponse)>;
 
 impl Partition {
     /// A partition whose log is open.
     #[must_use]
     pub fn new(key: PartitionKey, topic: Arc<str>, dir: u16, log: Log, config: Arc<TopicConfig>) -> Self {
-        let end_then = log.end();
+        let checkpointed_end = log.end();
         Self {
             key,
             topic,
-            place: TopicPlace::default(),
+            place: TopicSlot::default(),
             dir,
             log,
             config,
@@ -190,12 +190,12 @@ impl Partition {
             clean_failures: 0,
             dirty: false,
             is_changed: false,
-            end_then,
+            checkpointed_end,
             idle_since: Mono(0),
             is_unsynced: false,
             is_ahead: false,
             looked_at: Mono::NEVER,
-            feed: Vec::new(),
+            subscribers: Vec::new(),
             queued: VecDeque::new(),
             flight: None,
             produces: Default::default(),
@@ -235,20 +235,20 @@ impl Partition {
     ) -> Option<ShardResponse> {
         let epoch = match self.check_leader(LeaderEpoch::NONE) {
             Ok(epoch) => epoch,
-            Err(code) => return Some(refused(code, None)),
+            Err(code) => return Some(error_response(code, None)),
         };
         let deadline = self.deadline(now, acks);
         match acks {
             Acks::Leader if self.isr.is_handing_over(now.mono) => {
-                return Some(refused(ErrorCode::NotLeaderOrFollower, None));
+                return Some(error_response(ErrorCode::NotLeaderOrFollower, None));
             }
             Acks::All { .. } if self.is_under_min_isr() => {
-                return Some(refused(ErrorCode::NotEnoughReplicas, None));
+                return Some(error_response(ErrorCode::NotEnoughReplicas, None));
             }
             _ => {}
         }
         if self.mending {
-            return Some(refused(ErrorCode::KafkaStorageError, None));
+            return Some(error_response(ErrorCode::KafkaStorageError, None));
         }
         let placement = match self.log.plan_append(now, epoch, Origin::Client, &mut records, info) {
             Ok(placement) => placement,
@@ -267,8 +267,8 @@ impl Partition {
                 let (error, why) = error::of_append(&refusal);
                 // Kafka throws this one before it has looked at anything.
                 return Some(match refusal {
-                    AppendError::LargerThanSegment => refused(error, why),
-                    _ => self.refused_here(error, why),
+                    AppendError::LargerThanSegment => error_response(error, why),
+                    _ => self.produce_error_response(error, why),
                 });
             }
         };
@@ -430,7 +430,7 @@ impl Partition {
 
     /// Answers the produces that replicas have not got in time. They stay in the log. What waits for a write or a sync of
     /// this broker is not timed.
-    pub fn expire_produces(&mut self, now: Mono, answers: &mut Answers) {
+    pub fn expire_produces(&mut self, now: Mono, responses: &mut Responses) {
         if self.looked_at != Mono::NEVER && now < self.looked_at {
             // Another timer has taken the place of this one.
             return;
@@ -441,7 +441,7 @@ impl Partition {
         produces.retain(|produce| {
             let is_over = produce.deadline <= now && produce.end > hw && produce.end <= end;
             if is_over {
-                answers.push((produce.requester, self.unreplicated(produce, ErrorCode::RequestTimedOut)));
+                responses.push((produce.requester, self.unreplicated(produce, ErrorCode::RequestTimedOut)));
             }
             !is_over
         });
@@ -479,7 +479,7 @@ impl Partition {
 
     /// The answer to a Produce that stores nothing, by a log that was looked at.
     #[must_use]
-    pub fn refused_here(&self, error: ErrorCode, why: Option<Box<ErrorDetails>>) -> ShardResponse {
+    pub fn produce_error_response(&self, error: ErrorCode, why: Option<Box<ErrorDetails>>) -> ShardResponse {
         ShardResponse::Produce {
             error,
             base_offset: Offset::NONE,
@@ -519,16 +519,16 @@ impl Partition {
     }
 
     /// A write of this partition ended. Returns what must be mended if it failed.
-    pub fn appended(
+    pub fn on_appended(
         &mut self,
         token: Token,
         result: IoResult<()>,
-        answers: &mut Answers,
-    ) -> Option<TakeBack> {
+        responses: &mut Responses,
+    ) -> Option<Rollback> {
         let flight = self.flight.take_if(|flight| flight.token == token)?;
         if result.is_ok() {
             self.log.written(flight.end);
-            self.advance(answers);
+            self.advance(responses);
             return None;
         }
         self.queued.clear();
@@ -536,11 +536,11 @@ impl Partition {
         // Earlier batches stay in the log. An error for them would make their producers store them twice.
         for queue in &mut self.produces {
             let written_count = queue.partition_point(|produce| produce.end <= self.log.end());
-            answers.extend(
+            responses.extend(
                 queue.drain(written_count..).map(|it| (it.requester, it.lost(ErrorCode::KafkaStorageError))),
             );
         }
-        let back = self.log.take_back();
+        let back = self.log.roll_back();
         if let Role::Leader(epoch) = self.role
             && self.log.end() < self.isr.epoch_start
         {
@@ -548,12 +548,12 @@ impl Partition {
             self.isr.epoch_start = self.log.end();
             self.log.assign_epoch(epoch);
         }
-        self.tell_feed(PartitionChange::RolledBack(self.log.end()), answers);
+        self.tell_feed(PartitionChange::RolledBack(self.log.end()), responses);
         Some(back)
     }
 
     /// The log lies in another directory from now on. What waits is written there.
-    pub fn moved(&mut self, dir: std::path::PathBuf) {
+    pub fn on_moved(&mut self, dir: std::path::PathBuf) {
         assert!(self.flight.is_none(), "a write would land in the old file");
         self.log.moved(dir);
         for queued in &mut self.queued {
@@ -568,7 +568,7 @@ impl Partition {
     }
 
     /// The rest of a failed write is off the file.
-    pub fn mended(&mut self) {
+    pub fn on_rolled_back(&mut self) {
         self.mending = false;
     }
 
@@ -596,28 +596,28 @@ impl Partition {
     }
 
     /// A sync ended. Returns how long it took.
-    pub fn synced(
+    pub fn on_synced(
         &mut self,
         upto: Offset,
         now: Now,
         result: IoResult<()>,
-        answers: &mut Answers,
+        responses: &mut Responses,
     ) -> Duration {
         let took = self.syncing.take().map_or(Duration::ZERO, |began| now.mono.since(began));
         if result.is_ok() {
             self.log.synced(upto, now);
-            self.advance(answers);
+            self.advance(responses);
         }
         took
     }
 
     /// An end has moved, of this log or a follower's, or the ISR is another: the high watermark follows, and answers leave.
-    pub fn advance(&mut self, answers: &mut Answers) {
+    pub fn advance(&mut self, responses: &mut Responses) {
         match self.role {
             // The high watermark stands still, so that those who have left the ISR last have all that is committed (KIP-966).
             Role::Leader(_) if self.is_under_min_isr() && !bugs::is_back("KIP-966") => {
                 for produce in std::mem::take(&mut self.produces[1]) {
-                    answers.push((
+                    responses.push((
                         produce.requester,
                         self.unreplicated(&produce, ErrorCode::NotEnoughReplicasAfterAppend),
                     ));
@@ -627,7 +627,7 @@ impl Partition {
                 let end = self.isr.replicated(self.safe_end());
                 if self.hw() < end {
                     self.log.on_high_watermark(end);
-                    self.tell_feed(PartitionChange::Committed(end), answers);
+                    self.tell_feed(PartitionChange::Committed(end), responses);
                 }
             }
             Role::Follower(..) => self.follow_leader(),
@@ -636,7 +636,7 @@ impl Partition {
         for queue in 0..self.produces.len() {
             while self.produces[queue].front().is_some_and(|produce| self.is_answerable(produce)) {
                 let produce = self.produces[queue].pop_front().expect("it was there a line ago");
-                answers.push((produce.requester, self.appended_at(&produce)));
+                responses.push((produce.requester, self.appended_at(&produce)));
             }
         }
     }
@@ -649,7 +649,7 @@ impl Partition {
 
     /// This broker begins to lead, goes on leading in another epoch, or stops. Whoever waits for a leader that is no more
     /// is told so. Only a follower's log is cut or fetched into, so whoever follows the partition hears [`PartitionChange::Resigned`] before that.
-    pub fn become_role(&mut self, role: Role, answers: &mut Answers, fired: &mut Vec<Requester>) {
+    pub fn become_role(&mut self, role: Role, responses: &mut Responses, fired: &mut Vec<Requester>) {
         if self.role == role || self.role == Role::Offline {
             return;
         }
@@ -659,7 +659,7 @@ impl Partition {
             if !bugs::is_back("KAFKA-7415") {
                 self.log.assign_epoch(epoch);
             }
-            self.advance(answers);
+            self.advance(responses);
         } else if !bugs::is_back("KAFKA-9198") {
             let code = if role == Role::Offline {
                 ErrorCode::KafkaStorageError
@@ -667,11 +667,13 @@ impl Partition {
                 ErrorCode::NotLeaderOrFollower
             };
             for produce in self.produces.iter_mut().flat_map(|queue| queue.drain(..)) {
-                answers.push((produce.requester, produce.lost(code)));
+                responses.push((produce.requester, produce.lost(code)));
             }
-            answers.extend(self.deletions.drain(..).map(|deletion| (deletion.requester, not_deleted(code))));
+            responses.extend(
+                self.deletions.drain(..).map(|deletion| (deletion.requester, delete_records_error(code))),
+            );
         }
-        self.tell_feed(self.stands(), answers);
+        self.tell_feed(self.current_state(), responses);
         self.fire_all(fired);
     }
 
@@ -701,15 +703,17 @@ impl Partition {
 
     /// What it is at the moment, for whoever begins to follow it.
     #[must_use]
-    pub fn stands(&self) -> PartitionChange {
+    pub fn current_state(&self) -> PartitionChange {
         match self.role {
             Role::Leader(epoch) => PartitionChange::BecameLeader { epoch, end: self.log.planned_end() },
             Role::Follower(..) | Role::Offline => PartitionChange::Resigned,
         }
     }
 
-    fn tell_feed(&self, change: PartitionChange, answers: &mut Answers) {
-        answers.extend(self.feed.iter().map(|requester| (*requester, ShardResponse::Notification(change))));
+    fn tell_feed(&self, change: PartitionChange, responses: &mut Responses) {
+        responses.extend(
+            self.subscribers.iter().map(|requester| (*requester, ShardResponse::Notification(change))),
+        );
     }
 
     /// The high watermark.
@@ -721,7 +725,7 @@ impl Partition {
 
 /// The answer to ListOffsets where there is no such offset.
 #[must_use]
-pub fn no_offset(error: ErrorCode) -> ShardResponse {
+pub fn list_offsets_error(error: ErrorCode) -> ShardResponse {
     ShardResponse::ListOffset {
         error,
         timestamp: Timestamp::NONE,
@@ -732,19 +736,19 @@ pub fn no_offset(error: ErrorCode) -> ShardResponse {
 
 /// The answer to OffsetForLeaderEpoch where there is no such epoch.
 #[must_use]
-pub fn no_epoch_end(error: ErrorCode) -> ShardResponse {
+pub fn epoch_end_error(error: ErrorCode) -> ShardResponse {
     ShardResponse::OffsetForLeaderEpoch { error, leader_epoch: LeaderEpoch::NONE, end_offset: Offset::NONE }
 }
 
 /// The answer to DeleteRecords where nothing is deleted.
 #[must_use]
-pub fn not_deleted(error: ErrorCode) -> ShardResponse {
+pub fn delete_records_error(error: ErrorCode) -> ShardResponse {
     ShardResponse::DeleteRecords { error, log_start: Offset::NONE }
 }
 
 /// The answer to a Produce that stores nothing.
 #[must_use]
-pub fn refused(error: ErrorCode, why: Option<Box<ErrorDetails>>) -> ShardResponse {
+pub fn error_response(error: ErrorCode, why: Option<Box<ErrorDetails>>) -> ShardResponse {
     ShardResponse::Produce {
         error,
         base_offset: Offset::NONE,

@@ -10,7 +10,7 @@ use storage::log::UpperBound;
 use storage::lookup::Lookup;
 use storage::{Located, ReadError, ReadRange};
 
-use super::partition::{Partition, no_epoch_end};
+use super::partition::{Partition, epoch_end_error};
 
 use crate::messages::ids::Requester;
 use crate::messages::partition::{
@@ -298,7 +298,7 @@ impl Partition {
     #[must_use]
     pub fn epoch_end(&self, current: LeaderEpoch, epoch: LeaderEpoch) -> ShardResponse {
         match self.check_leader(current) {
-            Err(code) => no_epoch_end(code),
+            Err(code) => epoch_end_error(code),
             Ok(_) => {
                 let (leader_epoch, end_offset) =
                     self.log.end_offset_for_epoch(epoch).unwrap_or((LeaderEpoch::NONE, Offset::NONE));

@@ -13,7 +13,7 @@ use storage::{Disk, ReadRange};
 
 /// Which record is looked for.
 #[derive(Clone, Copy, Debug)]
-pub enum Sought {
+pub enum RecordQuery {
     /// The first one from this offset on that is not older.
     From(Offset, Timestamp),
     /// The first one of this time.
@@ -25,7 +25,7 @@ pub struct Find {
     /// Where it lies.
     pub range: ReadRange,
     /// For what.
-    pub sought: Sought,
+    pub sought: RecordQuery,
 }
 
 impl Find {
@@ -35,8 +35,8 @@ impl Find {
         let mut bytes = vec![0; range.len as usize];
         let read = read_full(range.file.get(disk)?, &mut bytes, range.position)?;
         Ok(find_record(&bytes[..read], |offset, timestamp| match sought {
-            Sought::From(first, oldest) => offset >= first && timestamp >= oldest,
-            Sought::Of(time) => timestamp == time,
+            RecordQuery::From(first, oldest) => offset >= first && timestamp >= oldest,
+            RecordQuery::Of(time) => timestamp == time,
         }))
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Partitions;
-use super::lifecycle::{Entry, Life};
+use super::lifecycle::{Entry, ReplicaState};
 use super::partition::{Partition, Role};
 use crate::messages::ids::PartitionKey;
 use crate::report::{CleanerReport, PartitionReport, SLICE_COUNT};
@@ -19,8 +19,8 @@ impl Partitions {
     /// The log of an open partition.
     #[must_use]
     pub fn reported_log(&self, key: PartitionKey) -> Option<&storage::Log> {
-        match &self.entries.get(&key)?.life {
-            Life::Open(partition) => Some(&partition.log),
+        match &self.entries.get(&key)?.state {
+            ReplicaState::Open(partition) => Some(&partition.log),
             _ => None,
         }
     }
@@ -33,9 +33,9 @@ impl Partitions {
 }
 
 fn of_entry(key: PartitionKey, entry: &Entry) -> Option<PartitionReport> {
-    match &entry.life {
-        Life::Open(partition) | Life::Truncating(partition) => Some(of(partition)),
-        Life::Offline => Some(PartitionReport {
+    match &entry.state {
+        ReplicaState::Open(partition) | ReplicaState::Truncating(partition) => Some(of(partition)),
+        ReplicaState::Offline => Some(PartitionReport {
             topic: Arc::clone(&entry.topic),
             partition: key.partition.0,
             is_offline: true,

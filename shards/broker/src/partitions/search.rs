@@ -6,15 +6,15 @@
 
 use bytes::Bytes;
 use protocol::{ErrorCode, LeaderEpoch, Offset, Timestamp};
-use storage::lookup::{Lookup, Outcome, ReadWanted, Spot};
-use storage::work::Survey;
+use storage::lookup::{BatchLocation, Lookup, Outcome, ReadRequest};
+use storage::work::CorruptionScan;
 use storage::{ReadRange, SegmentId};
 
 use crate::messages::job::FoundRecord;
 use crate::messages::partition::{FetchParams, FetchResult, OffsetQuery, ReadEnd, ShardResponse};
 use crate::partitions::partition::{Partition, Role};
 use crate::partitions::reads::{FetchStep, UnknownEnd};
-use crate::partitions::records::{Find, Sought};
+use crate::partitions::records::{Find, RecordQuery};
 
 /// A search under way.
 pub struct Search {
@@ -24,7 +24,7 @@ pub struct Search {
 }
 
 /// A question that waits until damage in its way is measured.
-pub struct Stopped {
+pub struct BlockedRequest {
     goal: Goal,
     surveys: u8,
 }
@@ -44,11 +44,11 @@ enum Goal {
 enum Reading {
     Lookup(Box<Lookup>),
     /// The records of a batch, and the look-up that has found it.
-    Batch(Option<(Box<Lookup>, Spot)>, ReadRange),
+    Batch(Option<(Box<Lookup>, BatchLocation)>, ReadRange),
 }
 
 /// What a search wanted.
-pub enum Brought {
+pub enum SearchInput {
     /// Bytes of a file.
     Bytes(Bytes),
     /// A record of a batch, if there is such a one.
@@ -62,14 +62,14 @@ pub enum Step {
     /// It has ended.
     Done(ShardResponse),
     /// It wants these bytes.
-    Read(Box<Search>, ReadWanted),
+    Read(Box<Search>, ReadRequest),
     /// It wants a record found in a batch.
     Find(Box<Search>, Find),
-    /// It wants damage measured: [`Log::mark_hole`](storage::Log::mark_hole), then [`Stopped::again`].
-    Survey(Stopped, Survey),
+    /// It wants damage measured: [`Log::mark_hole`](storage::Log::mark_hole), then [`BlockedRequest::again`].
+    CorruptionScan(BlockedRequest, CorruptionScan),
 }
 
-impl Stopped {
+impl BlockedRequest {
     /// A fetch whose bytes were no sound batch where the answer to it said.
     #[must_use]
     pub fn fetch(ask: FetchParams) -> Self {
@@ -86,8 +86,8 @@ impl Stopped {
                 FetchStep::Lookup(lookup) => Search::read(goal, lookup, surveys),
             },
             Goal::Time(timestamp, _) => match partition.log.offset_for_timestamp(timestamp) {
-                storage::log::TimeAnswer::None => Step::Done(nothing()),
-                storage::log::TimeAnswer::Lookup(lookup) => Search::read(goal, lookup, surveys),
+                storage::log::TimestampSearch::None => Step::Done(nothing()),
+                storage::log::TimestampSearch::Lookup(lookup) => Search::read(goal, lookup, surveys),
             },
             Goal::Max(_, end) => Search::max(partition, end, surveys),
         }
@@ -112,7 +112,7 @@ impl Goal {
     fn fail(&self, error: ErrorCode) -> ShardResponse {
         match self {
             Self::Fetch(..) => ShardResponse::Fetch(FetchResult::error(error)),
-            Self::Time(..) | Self::Max(..) => crate::partitions::partition::no_offset(error),
+            Self::Time(..) | Self::Max(..) => crate::partitions::partition::list_offsets_error(error),
         }
     }
 }
@@ -150,7 +150,7 @@ impl Search {
         let &OffsetQuery { timestamp, end, .. } = query;
         let epoch = match partition.check_lister(query) {
             Ok(epoch) => epoch,
-            Err(code) => return Step::Done(crate::partitions::partition::no_offset(code)),
+            Err(code) => return Step::Done(crate::partitions::partition::list_offsets_error(code)),
         };
         let at = |offset: Offset, leader_epoch: LeaderEpoch| {
             Step::Done(ShardResponse::ListOffset {
@@ -170,8 +170,10 @@ impl Search {
             special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD => at(Offset::NONE, LeaderEpoch::NONE),
             special::MAX_TIMESTAMP => Self::max(partition, end, 0),
             _ => match partition.log.offset_for_timestamp(timestamp) {
-                storage::log::TimeAnswer::None => unseen(partition, end),
-                storage::log::TimeAnswer::Lookup(lookup) => Self::read(Goal::Time(timestamp, end), lookup, 0),
+                storage::log::TimestampSearch::None => unseen(partition, end),
+                storage::log::TimestampSearch::Lookup(lookup) => {
+                    Self::read(Goal::Time(timestamp, end), lookup, 0)
+                }
             },
         }
     }
@@ -191,7 +193,7 @@ impl Search {
 
     /// What it was asked, if it is a fetch's.
     #[must_use]
-    pub fn fetch_ask(&self) -> Option<FetchParams> {
+    pub fn fetch_params(&self) -> Option<FetchParams> {
         match self.goal {
             Goal::Fetch(ask, _) => Some(ask),
             _ => None,
@@ -212,9 +214,9 @@ impl Search {
     }
 
     /// Takes what it wanted.
-    pub fn step(mut self: Box<Self>, partition: &mut Partition, brought: &Brought) -> Step {
+    pub fn step(mut self: Box<Self>, partition: &mut Partition, brought: &SearchInput) -> Step {
         match (self.step, brought) {
-            (Reading::Lookup(mut lookup), Brought::Bytes(bytes)) => {
+            (Reading::Lookup(mut lookup), SearchInput::Bytes(bytes)) => {
                 let Some(outcome) = lookup.step(bytes) else {
                     return Self::read(self.goal, lookup, self.surveys);
                 };
@@ -225,9 +227,12 @@ impl Search {
                 }
                 if let Outcome::Damaged { segment, position, from, .. } = outcome
                     && self.surveys < SURVEYS_MAX
-                    && let Some(survey) = partition.log.survey(segment, position, from)
+                    && let Some(survey) = partition.log.scan_corruption(segment, position, from)
                 {
-                    return Step::Survey(Stopped { goal: self.goal, surveys: self.surveys + 1 }, survey);
+                    return Step::CorruptionScan(
+                        BlockedRequest { goal: self.goal, surveys: self.surveys + 1 },
+                        survey,
+                    );
                 }
                 match (self.goal, outcome) {
                     (Goal::Fetch(ask, unknown_end), outcome) => {
@@ -246,28 +251,28 @@ impl Search {
                         }
                         // Another file has taken the place of the one that was looked through: that of a move, or of a compaction.
                         None if self.surveys < SURVEYS_MAX => {
-                            Stopped { goal: self.goal, surveys: self.surveys + 1 }.again(partition)
+                            BlockedRequest { goal: self.goal, surveys: self.surveys + 1 }.again(partition)
                         }
                         None => Step::Done(nothing()),
                     },
                     (Goal::Time(timestamp, _), Outcome::Past { segment, .. }) => {
-                        match partition.log.offset_for_timestamp_behind(segment, timestamp) {
-                            storage::log::TimeAnswer::None => Step::Done(nothing()),
-                            storage::log::TimeAnswer::Lookup(lookup) => {
+                        match partition.log.offset_for_timestamp_after(segment, timestamp) {
+                            storage::log::TimestampSearch::None => Step::Done(nothing()),
+                            storage::log::TimestampSearch::Lookup(lookup) => {
                                 Self::read(self.goal, lookup, self.surveys)
                             }
                         }
                     }
                     (_, Outcome::Past { .. }) => Step::Done(nothing()),
                     (goal, Outcome::Damaged { segment, .. }) => {
-                        Stopped { goal, surveys: self.surveys }.unread(partition, segment)
+                        BlockedRequest { goal, surveys: self.surveys }.unread(partition, segment)
                     }
                 }
             }
-            (Reading::Batch(_, range), Brought::Gone) => {
-                Stopped { goal: self.goal, surveys: self.surveys }.unread(partition, range.segment)
+            (Reading::Batch(_, range), SearchInput::Gone) => {
+                BlockedRequest { goal: self.goal, surveys: self.surveys }.unread(partition, range.segment)
             }
-            (Reading::Batch(looked_up, range), Brought::Record(found)) => match (*found, self.goal) {
+            (Reading::Batch(looked_up, range), SearchInput::Record(found)) => match (*found, self.goal) {
                 (Some((offset, _)), Goal::Time(_, end) | Goal::Max(_, end))
                     if offset >= partition.end_for(end) =>
                 {
@@ -299,8 +304,8 @@ impl Search {
     /// Has the batch searched that was found.
     fn find(self: Box<Self>, partition: &Partition) -> Step {
         let sought = match self.goal {
-            Goal::Time(oldest, _) => Sought::From(partition.log.log_start(), oldest),
-            Goal::Max(time, _) => Sought::Of(time),
+            Goal::Time(oldest, _) => RecordQuery::From(partition.log.log_start(), oldest),
+            Goal::Max(time, _) => RecordQuery::Of(time),
             Goal::Fetch(..) => return Step::Done(nothing()),
         };
         match &self.step {
@@ -353,9 +358,9 @@ fn unseen(partition: &Partition, end: ReadEnd) -> Step {
 
 fn invisible(partition: &Partition, end: ReadEnd) -> ShardResponse {
     let error = if is_behind(partition, end) { ErrorCode::OffsetNotAvailable } else { ErrorCode::None };
-    crate::partitions::partition::no_offset(error)
+    crate::partitions::partition::list_offsets_error(error)
 }
 
 fn nothing() -> ShardResponse {
-    crate::partitions::partition::no_offset(ErrorCode::None)
+    crate::partitions::partition::list_offsets_error(ErrorCode::None)
 }

@@ -10,13 +10,13 @@ use crate::messages::ids::Token;
 use crate::messages::job::{Job, JobQueue, JobResult};
 
 /// See the module's comment.
-pub struct InTurn {
+pub struct SerialJobs {
     lane: JobQueue,
     waiting: VecDeque<(Token, Job)>,
     at: Option<Token>,
 }
 
-impl InTurn {
+impl SerialJobs {
     /// None yet, for this lane.
     pub fn of(lane: JobQueue) -> Self {
         Self { lane, waiting: VecDeque::new(), at: None }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Partitions;
-use super::lifecycle::{Entry, Life};
+use super::lifecycle::{Entry, ReplicaState};
 use super::maintenance::moves::FutureSize;
 use super::partition::Partition;
 use crate::messages::ids::PartitionKey;
@@ -18,7 +18,7 @@ impl Partitions {
         };
         let is_wanted = |key: &PartitionKey| wanted.is_none_or(|wanted| wanted.contains(key));
         for (key, future) in self.moves.future_sizes().filter(|(key, _)| is_wanted(key)) {
-            if let Some(Life::Open(partition)) = self.entries.get(&key).map(|entry| &entry.life) {
+            if let Some(ReplicaState::Open(partition)) = self.entries.get(&key).map(|entry| &entry.state) {
                 let log = &partition.log;
                 let lag = log.end().0 - future.end.unwrap_or(log.local_start()).0;
                 let FutureSize { dir, size_bytes, .. } = future;
@@ -30,8 +30,8 @@ impl Partitions {
 }
 
 fn of_entry(entry: &Entry) -> Option<LogSize> {
-    match &entry.life {
-        Life::Open(partition) => Some(of(partition)),
+    match &entry.state {
+        ReplicaState::Open(partition) => Some(of(partition)),
         _ => None,
     }
 }

@@ -18,7 +18,7 @@ use storage::producers::{Origin, ProducerEntry};
 
 use super::Partitions;
 use super::lifecycle::Entry;
-use super::partition::{Partition, Role, refused};
+use super::partition::{Partition, Role, error_response};
 use crate::error;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
@@ -46,7 +46,7 @@ impl Batch {
 impl Partition {
     /// Whether a batch is part of a transaction that is not open here.
     #[must_use]
-    pub fn must_be_let_in(&self, info: &BatchInfo) -> bool {
+    pub fn needs_verification(&self, info: &BatchInfo) -> bool {
         info.transactional
             && info.producer_id.0 >= 0
             && !self.log.producers().has_ongoing(info.producer_id, info.producer_epoch)
@@ -95,7 +95,7 @@ impl Partitions {
     }
 
     /// Everything that is open in any partition is in doubt: another coordinator has taken the place of the one that knew of it.
-    pub fn doubt_all(&mut self) {
+    pub fn mark_all_in_doubt(&mut self) {
         for partition in self.entries.values_mut().filter_map(Entry::open) {
             partition.doubt();
             if !partition.in_doubt.is_empty() && matches!(partition.role, Role::Leader(_)) {
@@ -105,7 +105,7 @@ impl Partitions {
     }
 
     /// The transactions of a partition that are in doubt, each with the marker that would abort it.
-    pub fn doubts_of(&mut self, key: PartitionKey) -> Vec<(OpenTransaction, Marker)> {
+    pub fn transactions_in_doubt(&mut self, key: PartitionKey) -> Vec<(OpenTransaction, Marker)> {
         let Some(partition) = self.get(key) else { return Vec::new() };
         let producers = partition.log.producers();
         let doubt = |(producer_id, first): (&ProducerId, &Offset)| {
@@ -142,7 +142,7 @@ impl Partitions {
     }
 
     /// Why the log would not take a batch of a coordinator, as far as its producer goes.
-    pub fn objects_to(&mut self, key: PartitionKey, kind: Kind) -> Option<ErrorCode> {
+    pub fn validation_error(&mut self, key: PartitionKey, kind: Kind) -> Option<ErrorCode> {
         let of = |(producer_id, producer_epoch): (ProducerId, ProducerEpoch), is_marker| BatchInfo {
             last_offset_delta: 0,
             max_timestamp: Timestamp::NONE,
@@ -172,7 +172,7 @@ impl Partitions {
     }
 
     /// A batch comes whose transaction is not open in the partition. Its answer, if it is refused at once.
-    pub(super) fn let_in(
+    pub(super) fn start_verification(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -182,11 +182,11 @@ impl Partitions {
     ) -> Option<ShardResponse> {
         let adds = batch.transaction.adds_partitions();
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            return Some(refused(ErrorCode::NotLeaderOrFollower, None));
+            return Some(error_response(ErrorCode::NotLeaderOrFollower, None));
         };
         if let Err(code) = partition.check_leader(LeaderEpoch::NONE) {
             self.rejections.insert(now.mono, key, (&batch.info).into(), code);
-            return Some(refused(code, None));
+            return Some(error_response(code, None));
         }
         let is_fenced = partition.has_fenced(&batch.info);
         if is_fenced {
@@ -199,7 +199,7 @@ impl Partitions {
             return self.write_batch(now, key, batch);
         }
         if is_fenced {
-            return Some(refused(ErrorCode::InvalidProducerEpoch, None));
+            return Some(error_response(ErrorCode::InvalidProducerEpoch, None));
         }
         let topic = AddPartitionsToTxnTopic {
             name: partition.topic.to_string().into(),
@@ -236,7 +236,13 @@ impl Partitions {
     }
 
     /// The coordinator of a transaction has answered.
-    pub fn coordinated(&mut self, now: Now, node: &mut Node, token: Token, answer: ShardResponse) {
+    pub fn on_verification_response(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        answer: ShardResponse,
+    ) {
         let ShardResponse::Transaction(response) = answer else { return };
         let Response::AddPartitions(result) = *response else { return };
         let mut retry_at = None;
@@ -254,7 +260,7 @@ impl Partitions {
     }
 
     /// Coordinators that were ending the transaction before may be done with it.
-    pub(super) fn ask_again(&mut self, now: Now, node: &mut Node) {
+    pub(super) fn retry_partition(&mut self, now: Now, node: &mut Node) {
         while let Some((place, question)) = self.verifier.due(now.mono) {
             self.ask_coordinator(now, node, place, question);
         }
@@ -268,7 +274,7 @@ impl Partitions {
                 ErrorCode::None => self.write_batch(now, key, batch),
                 code => Some(self.refuse(now, key, &batch, code)),
             };
-            self.answers.extend(answer.map(|answer| (requester, answer)));
+            self.responses.extend(answer.map(|answer| (requester, answer)));
         }
     }
 
@@ -277,12 +283,15 @@ impl Partitions {
             // Kafka meets this one in the log.
             Some(partition) if code == ErrorCode::OutOfOrderSequenceNumber => {
                 let pending = self.rejections.check(now.mono, key, &batch.info, partition);
-                pending.map_or_else(|| partition.refused_here(code, None), |error| refused(error, None))
+                pending.map_or_else(
+                    || partition.produce_error_response(code, None),
+                    |error| error_response(error, None),
+                )
             }
             _ => {
                 let (code, why) = error::of_admission(code, batch.transaction.version);
                 self.rejections.insert(now.mono, key, (&batch.info).into(), code);
-                refused(code, why)
+                error_response(code, why)
             }
         }
     }
@@ -292,22 +301,22 @@ impl Partitions {
         let place = batch.place(key);
         let Batch { records, info, acks, requester, transaction, .. } = batch;
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            return Some(refused(ErrorCode::NotLeaderOrFollower, None));
+            return Some(error_response(ErrorCode::NotLeaderOrFollower, None));
         };
         if let Some(error) = self.rejections.check(now.mono, key, &info, partition) {
-            return Some(refused(error, None));
+            return Some(error_response(error, None));
         }
         let is_known = partition.log.producers().get(info.producer_id).is_some();
         if transaction.adds_partitions() && !is_known && info.base_sequence != 0 {
             // With this version each transaction has an epoch of its own, which begins at 0.
-            return Some(partition.refused_here(ErrorCode::OutOfOrderSequenceNumber, None));
+            return Some(partition.produce_error_response(ErrorCode::OutOfOrderSequenceNumber, None));
         }
         self.page_cache.pass(records.len() as u64);
         let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
         if let Some(ShardResponse::Produce { error, .. }) = answer {
             self.rejections.insert(now.mono, key, (&info).into(), error);
         }
-        if !partition.must_be_let_in(&info) {
+        if !partition.needs_verification(&info) {
             self.verifier.on_opened(place);
         }
         if answer.is_none() && !std::mem::replace(&mut partition.dirty, true) {
@@ -344,13 +353,13 @@ impl Partitions {
         );
         for (batch, code) in decided {
             let code = if partition.has_fenced(&batch.info) { ErrorCode::InvalidProducerEpoch } else { code };
-            self.answers.push((batch.requester, partition.refused_here(code, None)));
+            self.responses.push((batch.requester, partition.produce_error_response(code, None)));
         }
         None
     }
 
     /// A partition is led elsewhere, or in another epoch: whoever waits for it is told so.
-    pub(super) fn turn_away(&mut self, key: PartitionKey, code: ErrorCode) {
+    pub(super) fn fail_unverified(&mut self, key: PartitionKey, code: ErrorCode) {
         if self.verifier.is_empty() {
             return;
         }
@@ -358,7 +367,7 @@ impl Partitions {
         self.verifier.on_resigned(key, code, &mut decided);
         for (batch, code) in decided {
             self.rejections.insert(batch.arrived_at, key, (&batch.info).into(), code);
-            self.answers.push((batch.requester, refused(code, None)));
+            self.responses.push((batch.requester, error_response(code, None)));
         }
     }
 }

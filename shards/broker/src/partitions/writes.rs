@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use protocol::{ErrorCode, Now};
-use storage::TakeBack;
+use storage::Rollback;
 use storage::jobs::perform;
 use storage::names::DirName;
 use storage::work::{SyncPlan, Work};
@@ -12,7 +12,7 @@ use storage::work::{SyncPlan, Work};
 use super::lifecycle::Entry;
 use super::maintenance::retention::Removal;
 use super::partition::{Partition, Role};
-use super::{Again, Operation, Partitions};
+use super::{Operation, Partitions, Retry};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::{IoFailure, IoResult, io_result, sync_result};
@@ -28,7 +28,7 @@ const AGAIN_MS: i64 = 250;
 
 impl Partitions {
     /// A write ended.
-    pub fn appended(
+    pub fn on_appended(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -51,7 +51,7 @@ impl Partitions {
                 self.rejections.insert(now.mono, key, rejected, ErrorCode::KafkaStorageError);
             }
         }
-        let back = partition.appended(token, result, &mut self.answers);
+        let back = partition.on_appended(token, result, &mut self.responses);
         if result.is_ok() && partition.followed().is_none() {
             let counts = node.metrics.topics.of(partition.place);
             counts.bytes_in += size;
@@ -63,14 +63,14 @@ impl Partitions {
         }
         let dir = partition.dir;
         match result {
-            Ok(()) => self.note_room(node, dir, effects),
+            Ok(()) => self.record_space(node, dir, effects),
             Err(failure) => {
                 self.failed(node, dir, failure, effects);
                 self.on_unwritable(now, node, key, size, failure, effects);
             }
         }
         if let Some(back) = back {
-            self.mend(node, key, Box::new(back), JobQueue::File, effects);
+            self.roll_back(node, key, Box::new(back), JobQueue::File, effects);
         }
         self.after_write(now, node, key, effects);
     }
@@ -115,9 +115,9 @@ impl Partitions {
     /// The time of some produces may be up.
     pub(super) fn expire_produces(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
-            let before = self.answers.len();
-            partition.expire_produces(now.mono, &mut self.answers);
-            node.metrics.produces_expired += (self.answers.len() - before) as u64;
+            let before = self.responses.len();
+            partition.expire_produces(now.mono, &mut self.responses);
+            node.metrics.produces_expired += (self.responses.len() - before) as u64;
             self.watch_produces(node, key);
         }
     }
@@ -134,7 +134,7 @@ impl Partitions {
     }
 
     /// A sync ended.
-    pub fn synced(
+    pub fn on_synced(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -143,11 +143,11 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         if let Some((key, Operation::Sync(plan))) = self.end(token) {
-            self.on_synced(now, node, key, plan, result, effects);
+            self.complete_sync(now, node, key, plan, result, effects);
         }
     }
 
-    pub(super) fn on_synced(
+    pub(super) fn complete_sync(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -162,10 +162,10 @@ impl Partitions {
                     self.on_unwritable(now, node, key, 0, failure, effects);
                 }
                 // It has not begun, and counts as under way until it has ended.
-                self.later(now, node, key, Again::Sync(plan));
+                self.later(now, node, key, Retry::Sync(plan));
                 return self.step(node, key, effects);
             }
-            let took = partition.synced(plan.upto, now, result, &mut self.answers);
+            let took = partition.on_synced(plan.upto, now, result, &mut self.responses);
             node.metrics.syncs.record(took.as_micros() as u64);
             partition.fire(&mut self.fired);
             let dir = partition.dir;
@@ -209,16 +209,16 @@ impl Partitions {
             (Work::Finish(finish), Ok(())) => {
                 partition.log.finished(&finish);
                 // Somebody may have waited for a sync of what lies there.
-                partition.advance(&mut self.answers);
+                partition.advance(&mut self.responses);
                 partition.fire(&mut self.fired);
             }
-            (Work::Sidecars(write), Ok(())) => partition.log.sidecars_written(&write.done()),
-            (Work::Sidecars(_), Err(_)) => partition.log.sidecars_failed(),
+            (Work::Sidecars(write), Ok(())) => partition.log.on_sidecars_written(&write.done()),
+            (Work::Sidecars(_), Err(_)) => partition.log.on_sidecars_failed(),
             (Work::Delete(segments), Ok(())) => {
                 partition.log.deleted(&segments);
                 self.retention.remove_later(now, node, segments.delay_ms, Removal::Segments(segments));
             }
-            (work, Err(IoFailure::Full(_))) => self.later(now, node, key, Again::Work(Box::new(work))),
+            (work, Err(IoFailure::Full(_))) => self.later(now, node, key, Retry::Work(Box::new(work))),
             _ => {}
         }
         // The recovery point may have moved.
@@ -231,16 +231,16 @@ impl Partitions {
         }
     }
 
-    pub(super) fn mend(
+    pub(super) fn roll_back(
         &mut self,
         node: &mut Node,
         key: PartitionKey,
-        back: Box<TakeBack>,
+        back: Box<Rollback>,
         lane: JobQueue,
         effects: &mut Effects,
     ) {
         let token = self.begin(node, key, Operation::Mend(back.clone()));
-        effects.job(lane, move |disk| JobResult::FileWork(token, io_result(perform::take_back(disk, &back))));
+        effects.job(lane, move |disk| JobResult::FileWork(token, io_result(perform::roll_back(disk, &back))));
     }
 
     pub(super) fn on_mended(
@@ -248,26 +248,26 @@ impl Partitions {
         now: Now,
         node: &mut Node,
         key: PartitionKey,
-        back: Box<TakeBack>,
+        back: Box<Rollback>,
         result: IoResult<()>,
         effects: &mut Effects,
     ) {
         let Some(partition) = self.get(key) else { return };
         let dir = partition.dir;
         match result {
-            Ok(()) => partition.mended(),
+            Ok(()) => partition.on_rolled_back(),
             Err(failure) => {
                 self.failed(node, dir, failure, effects);
                 // The next start cuts off what is left on a disk that has failed.
                 if !node.dirs.is_failed(dir) {
-                    self.later(now, node, key, Again::Mend(back));
+                    self.later(now, node, key, Retry::Mend(back));
                     self.on_unwritable(now, node, key, 0, failure, effects);
                 }
             }
         }
     }
 
-    pub(super) fn later(&mut self, now: Now, node: &mut Node, key: PartitionKey, what: Again) {
+    pub(super) fn later(&mut self, now: Now, node: &mut Node, key: PartitionKey, what: Retry) {
         self.again.push((key, what));
         if self.again_at.is_none() {
             let at = now.mono.after_ms(AGAIN_MS);
@@ -282,28 +282,28 @@ impl Partitions {
         for (key, what) in std::mem::take(&mut self.again) {
             match what {
                 // Something newer may have gone out meanwhile.
-                Again::Work(work) => match self.get(key) {
+                Retry::Work(work) => match self.get(key) {
                     // Its files are about to lie elsewhere. Tried again when it is released.
-                    Some(partition) if partition.log.is_held() => self.again.push((key, Again::Work(work))),
-                    Some(partition) if partition.log.is_owed(&work) => {
+                    Some(partition) if partition.log.is_held() => self.again.push((key, Retry::Work(work))),
+                    Some(partition) if partition.log.is_pending(&work) => {
                         self.work_on(node, key, *work, effects);
                     }
                     // A truncation may have waited for it.
                     _ => self.replication.cuts.push(key),
                 },
-                Again::Sync(plan) => {
+                Retry::Sync(plan) => {
                     if self.get(key).is_some() {
                         self.sync(node, key, *plan, effects);
                     } else {
                         self.idle.forget_sync(key);
                     }
                 }
-                Again::Mend(back) => {
+                Retry::Mend(back) => {
                     if self.get(key).is_some() {
-                        self.mend(node, key, back, JobQueue::File, effects);
+                        self.roll_back(node, key, back, JobQueue::File, effects);
                     }
                 }
-                Again::Replace(replacing) => {
+                Retry::Replace(replacing) => {
                     if self.get(key).is_some() {
                         self.replace(node, key, replacing, effects);
                     } else {
@@ -320,7 +320,7 @@ impl Partitions {
         let is_whole = !self.forget_again(node, key);
         if !is_whole && let Some(partition) = self.get(key) {
             // Closing cuts the file to its written end all the same.
-            partition.mended();
+            partition.on_rolled_back();
         }
         is_whole
     }
@@ -328,14 +328,14 @@ impl Partitions {
     /// Nothing of a partition is tried again any more. Whether that leaves something undone.
     pub(super) fn forget_again(&mut self, node: &mut Node, key: PartitionKey) -> bool {
         let of_it = self.again.extract_if(.., |(other, _)| *other == key);
-        let of_it: Vec<Again> = of_it.map(|(_, what)| what).collect();
-        if of_it.iter().any(|what| matches!(what, Again::Replace(_))) {
+        let of_it: Vec<Retry> = of_it.map(|(_, what)| what).collect();
+        if of_it.iter().any(|what| matches!(what, Retry::Replace(_))) {
             self.cleaner.end(node, key);
         }
-        if of_it.iter().any(|what| matches!(what, Again::Sync(_))) {
+        if of_it.iter().any(|what| matches!(what, Retry::Sync(_))) {
             self.idle.forget_sync(key);
         }
         // Whoever closes a log syncs it.
-        !of_it.iter().all(|what| matches!(what, Again::Sync(_)))
+        !of_it.iter().all(|what| matches!(what, Retry::Sync(_)))
     }
 }

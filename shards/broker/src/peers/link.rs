@@ -40,7 +40,7 @@ pub struct Call {
 }
 
 impl Call {
-    pub fn answer(self, result: Result<Bytes, PeerError>, effects: &mut Effects) {
+    pub fn respond(self, result: Result<Bytes, PeerError>, effects: &mut Effects) {
         effects.push(Effect::PeerResponse { to: self.core, token: self.token, result });
     }
 }
@@ -147,8 +147,8 @@ impl Link {
         if self.queue.len() < QUEUED_COUNT_MAX {
             self.queue.push_back(call);
         } else {
-            node.metrics.refused.peer_requests += 1;
-            call.answer(Err(PeerError::Unreachable), effects);
+            node.metrics.rejected.peer_requests += 1;
+            call.respond(Err(PeerError::Unreachable), effects);
         }
     }
 
@@ -157,7 +157,7 @@ impl Link {
         let request_ms = self.limits.request_ms;
         let expiry = |call: &Call| call.asked_at.after_ms(request_ms);
         while let Some(call) = self.queue.pop_front_if(|call| expiry(call) <= now) {
-            call.answer(Err(PeerError::Unreachable), effects);
+            call.respond(Err(PeerError::Unreachable), effects);
         }
         let next = loop {
             match self.state {
@@ -193,7 +193,7 @@ impl Link {
         match result {
             Ok(conn) => {
                 let from = effects.bytes.len();
-                let sent = wire::put_greeting(&mut effects.bytes, &self.client_id);
+                let sent = wire::put_api_versions(&mut effects.bytes, &self.client_id);
                 effects.send_since(conn, from);
                 self.state = State::Greeting { conn, sent, deadline };
             }
@@ -225,7 +225,7 @@ impl Link {
             {
                 if let State::InFlight { call, .. } = std::mem::replace(&mut self.state, State::Idle { conn })
                 {
-                    call.answer(result, effects);
+                    call.respond(result, effects);
                 }
                 (self.failures_count, self.is_rejected) = (0, false);
             }
@@ -345,7 +345,7 @@ impl Link {
             }
             None => {
                 effects.bytes.truncate(from);
-                call.answer(Err(PeerError::Unsupported), effects);
+                call.respond(Err(PeerError::Unsupported), effects);
             }
         }
     }
@@ -367,10 +367,10 @@ impl Link {
     fn disconnect(&mut self, retry_at: Mono, effects: &mut Effects) {
         effects.list.extend(self.conn().map(|conn| Effect::Close { conn }));
         if let State::InFlight { call, .. } = std::mem::replace(&mut self.state, State::Down { retry_at }) {
-            call.answer(Err(PeerError::Disconnected), effects);
+            call.respond(Err(PeerError::Disconnected), effects);
         }
         for call in self.queue.drain(..) {
-            call.answer(Err(PeerError::Unreachable), effects);
+            call.respond(Err(PeerError::Unreachable), effects);
         }
     }
 }

@@ -209,13 +209,13 @@ impl Links {
             // A broker without file descriptors cannot connect, and has to report its replicas all the same.
             Ok(ApiKey::AssignReplicasToDirs) => ApiKey::BrokerHeartbeat,
             Ok(api) => api,
-            Err(_) => return call.answer(Err(PeerError::Unsupported), effects),
+            Err(_) => return call.respond(Err(PeerError::Unsupported), effects),
         };
         let route = to.map(|(remote, address)| Route { remote, api: api.code(), address });
-        let Some(route) = route else { return call.answer(Err(PeerError::Unreachable), effects) };
+        let Some(route) = route else { return call.respond(Err(PeerError::Unreachable), effects) };
         if self.links.len() >= LINKS_COUNT_MAX && !self.links.contains_key(&route) {
-            node.metrics.refused.peer_connections += 1;
-            return call.answer(Err(PeerError::Unreachable), effects);
+            node.metrics.rejected.peer_connections += 1;
+            return call.respond(Err(PeerError::Unreachable), effects);
         }
         let link = self.links.entry(route).or_insert_with_key(|route| {
             let kind = match route.remote {

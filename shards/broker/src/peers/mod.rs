@@ -20,7 +20,7 @@ use crate::messages::peer::{Peer, PeerRequest};
 use crate::node::Node;
 
 /// Asks a peer with a message of this node's own, for itself or for a client; the answer comes as `Event::PeerResponse` with the token.
-pub fn ask<'m, Q: Request<'m>>(
+pub fn send<'m, Q: Request<'m>>(
     node: &mut Node,
     issuer: Issuer,
     peer: Peer,
@@ -41,7 +41,7 @@ pub fn ask<'m, Q: Request<'m>>(
     Ok(token)
 }
 
-/// Reads the answer to a message that went out by [`ask`].
+/// Reads the answer to a message that went out by [`send`].
 pub fn read<'m, Q: Request<'m>>(body: &'m [u8]) -> Result<Q::Response<'m>, DecodeError> {
     Q::Response::decode(&mut Reader::new(body), Q::MAX_VERSION)
 }

@@ -30,7 +30,7 @@ pub struct Sent {
 pub struct Versions(Vec<ApiVersion>);
 
 impl Versions {
-    /// Reads the answer to [`put_greeting`].
+    /// Reads the answer to [`put_api_versions`].
     pub fn read(sent: Sent, frame: &Bytes) -> Option<Self> {
         let body = sent.body_of(frame)?;
         let response = ApiVersionsResponse::decode(&mut Reader::new(&body), sent.version).ok()?;
@@ -44,7 +44,7 @@ impl Versions {
 }
 
 /// Appends the first request of a connection, in a version that every node with KRaft serves.
-pub fn put_greeting(out: &mut Vec<u8>, client_id: &str) -> Sent {
+pub fn put_api_versions(out: &mut Vec<u8>, client_id: &str) -> Sent {
     let sent = Sent { key: ApiKey::ApiVersions, version: 3, correlation_id: 0 };
     let request = ApiVersionsRequest {
         client_software_name: "corelog".into(),

@@ -16,10 +16,10 @@ use protocol::{ApiKey, EncodeError, ErrorCode, Now};
 use super::{Origin, Quorum};
 use crate::api;
 use crate::connections::reply;
-use crate::messages::request_head::RequestHead;
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{ListenerId, RequestRef};
+use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
 
 impl Quorum {

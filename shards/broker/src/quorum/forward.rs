@@ -62,7 +62,7 @@ impl Quorum {
         effects: &mut Effects,
     ) {
         if self.forwarding.deferred.len() == DEFERRED_COUNT_MAX {
-            self.node.metrics.refused.controller_requests += 1;
+            self.node.metrics.rejected.controller_requests += 1;
             return effects.push(Effect::PeerResponse {
                 to: core,
                 token,

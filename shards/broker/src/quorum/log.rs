@@ -298,8 +298,8 @@ impl Quorum {
         let Some(running) = &mut self.running else { return };
         match work {
             Work::Finish(finish) if done => running.log.finished(&finish),
-            Work::Sidecars(write) if done => running.log.sidecars_written(&write.done()),
-            Work::Sidecars(_) => running.log.sidecars_failed(),
+            Work::Sidecars(write) if done => running.log.on_sidecars_written(&write.done()),
+            Work::Sidecars(_) => running.log.on_sidecars_failed(),
             Work::Delete(segments) => {
                 if done {
                     running.log.deleted(&segments);
@@ -342,7 +342,7 @@ impl Quorum {
         }
         self.closing = true;
         // What found no space was never answered for.
-        let back = (!writes.waiting.is_empty()).then(|| running.log.take_back());
+        let back = (!writes.waiting.is_empty()).then(|| running.log.roll_back());
         let finish = running.log.close();
         let identity = Arc::clone(&self.identity);
         let own =
@@ -356,7 +356,7 @@ impl Quorum {
             }
             // What could not be done is done by the recovery at the next start.
             let _ = back
-                .map_or(Ok(()), |back| perform::take_back(disk, &back))
+                .map_or(Ok(()), |back| perform::roll_back(disk, &back))
                 .and_then(|()| perform::finish(disk, &finish));
             QuorumJobResult::Closed
         });

@@ -47,7 +47,6 @@ use storage::work::{DeleteSegments, SyncPlan};
 use storage::{Disk, Log};
 
 use crate::connections::Connections;
-use crate::messages::request_head::RequestHead;
 use crate::machine::Machine;
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
@@ -59,9 +58,10 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::peer::PeerError;
 use crate::messages::quorum::QuorumJobResult;
+use crate::messages::request_head::RequestHead;
 use crate::node::{Identity, Node};
 use crate::peers::links::Links;
-use crate::report::{Question, Report};
+use crate::report::{Report, ReportRequest};
 
 /// Lines of the log that strangers can cause: so many in so long.
 const STRANGER_LINES_MAX: u32 = 10;
@@ -328,7 +328,7 @@ impl Quorum {
                 }
                 if origin.client(&self.connections).is_some() {
                     let api = self.node.metrics.api(response.key());
-                    response.each_error_code(&mut |code| api.said_code(code));
+                    response.each_error_code(&mut |code| api.record_error_code(code));
                 }
                 let mut body = Vec::new();
                 let written = response.encode(&mut body, version);
@@ -547,19 +547,19 @@ impl Machine for Quorum {
             }
             Event::Certified { conn, user } => self.connections.certify(conn, &user),
             Event::Frame { conn, frame } => {
-                self.connections.arrived(conn, frame, effects);
+                self.connections.on_frame(conn, frame, effects);
                 self.ready.push_back(conn);
             }
             Event::InputClosed { conn } => {
-                self.connections.finished(conn, effects);
+                self.connections.on_input_closed(conn, effects);
                 self.probes.on_closed(now.mono, conn);
             }
             Event::Closed { conn } => {
-                self.connections.closed(conn);
+                self.connections.on_closed(conn);
                 self.probes.on_closed(now.mono, conn);
             }
             Event::Drained { conn } => {
-                self.connections.drained(conn);
+                self.connections.on_drained(conn);
                 self.ready.push_back(conn);
             }
             Event::Appended { token, result, .. } => self.appended(now, token, result, effects),
@@ -570,14 +570,14 @@ impl Machine for Quorum {
             }
             Event::Job(JobResult::TokenCredential(derived)) => {
                 for conn in self.node.on_token_credential(*derived) {
-                    self.connections.validated(conn);
+                    self.connections.on_validated(conn);
                     self.ready.push_back(conn);
                 }
             }
             Event::Job(JobResult::Quorum(done)) => self.job_done(now, *done, effects),
             Event::Job(JobResult::AuthenticationStep(step)) => {
                 let conn = self.connections.on_authentication_step(*step);
-                self.connections.validated(conn);
+                self.connections.on_validated(conn);
                 self.ready.push_back(conn);
             }
             Event::PeerRequest { from, token, request } => self.asked(now, from, token, request, effects),
@@ -636,14 +636,15 @@ impl Machine for Quorum {
         self.node.loggers.filter(effects);
     }
 
-    fn look(&self, question: &Question) -> Option<Report> {
+    fn report(&self, question: &ReportRequest) -> Option<Report> {
         match question {
-            Question::Alive => Some(Report::Alive),
-            Question::Core => Some(Report::Core(self.report())),
-            Question::Topics(_) | Question::Partitions(_) | Question::Positions(_) | Question::Brokers => {
-                None
-            }
-            Question::Groups(_) | Question::Clients(_) | Question::GroupEvents(_) => None,
+            ReportRequest::Alive => Some(Report::Alive),
+            ReportRequest::Core => Some(Report::Core(self.core_report())),
+            ReportRequest::Topics(_)
+            | ReportRequest::Partitions(_)
+            | ReportRequest::Positions(_)
+            | ReportRequest::Brokers => None,
+            ReportRequest::Groups(_) | ReportRequest::Clients(_) | ReportRequest::GroupEvents(_) => None,
         }
     }
 

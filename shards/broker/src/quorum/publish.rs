@@ -18,7 +18,7 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::CoreId;
 use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::node::Identity;
-use crate::node::reconfigure::configure_edge;
+use crate::node::reconfigure::reconfigure_io;
 
 /// Whether the shards get the images.
 pub(super) enum Feed {
@@ -101,7 +101,7 @@ impl Quorum {
             self.probes.publish(now.mono, identity, &published.delta);
         }
         if !identity.config.node.is_broker {
-            configure_edge(&layers, &self.node, &published.delta, effects);
+            reconfigure_io(&layers, &self.node, &published.delta, effects);
             let is_registered = self.registration.is_in(identity, image)
                 || !image.metadata_version().has_controller_registration();
             if !running.is_current && is_registered && **image != Image::empty() {

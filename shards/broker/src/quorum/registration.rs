@@ -95,7 +95,7 @@ impl Quorum {
             );
         } else if is_led && registration.asked.is_none() && registration.retry_at.is_none() {
             let asked =
-                peers::ask(&mut self.node, Issuer::Quorum, Peer::Controller, &make(identity), None, effects);
+                peers::send(&mut self.node, Issuer::Quorum, Peer::Controller, &make(identity), None, effects);
             registration.asked = asked.ok();
         }
     }

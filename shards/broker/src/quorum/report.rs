@@ -15,7 +15,7 @@ impl Quorum {
         self.running.as_ref().map(|running| (&running.raft, &self.node.image))
     }
 
-    pub(super) fn report(&self) -> Box<CoreReport> {
+    pub(super) fn core_report(&self) -> Box<CoreReport> {
         let mut report = CoreReport::of(&self.node);
         report.quorum = self.running.as_ref().map(|running| {
             let (at, log) = (running.raft.leader_and_epoch(), running.raft.log_position());

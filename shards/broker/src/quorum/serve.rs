@@ -7,17 +7,17 @@ use protocol::{ApiKey, BrokerId, ErrorCode, Now};
 
 use super::probes::Contact;
 use super::{Origin, Quorum};
-use crate::api::table::{self, By};
+use crate::api::table::{self, Handler};
 use crate::api::{self, NodeCx};
 use crate::connections::Reply;
 use crate::connections::auth::Admission;
-use crate::messages::request_head::RequestHead;
 use crate::messages::client::{ANONYMOUS, Client};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::RequestRef;
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::peer::PeerError;
 use crate::messages::quorum::QuorumJobResult;
+use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
 
 /// Bytes of requests that start in one pass, and what the smallest counts for.
@@ -62,8 +62,8 @@ impl Quorum {
     ) -> Result<(), Origin> {
         let Ok(key) = ApiKey::try_from(key) else { return Err(origin) };
         match table::by(key, ListenerKind::Controller) {
-            By::Raft => return self.start_raft_request(now, origin, (key, version), body, effects),
-            By::Controller => {}
+            Handler::Raft => return self.start_raft_request(now, origin, (key, version), body, effects),
+            Handler::Controller => {}
             _ => return Err(origin),
         }
         if let Some(client) =
@@ -176,8 +176,8 @@ impl Quorum {
     /// Sends an answer, or closes the connection where there is none.
     pub(super) fn conclude(&mut self, request: RequestRef, outcome: api::Outcome, effects: &mut Effects) {
         let may_go_on = match outcome {
-            api::Outcome::Answered(from) => self.connections.answer(request, Reply::Bytes, from, effects),
-            _ => self.connections.answer(request, Reply::Close, effects.bytes.len(), effects),
+            api::Outcome::Responded(from) => self.connections.respond(request, Reply::Bytes, from, effects),
+            _ => self.connections.respond(request, Reply::Close, effects.bytes.len(), effects),
         };
         if may_go_on {
             self.ready.push_back(request.conn);
@@ -222,14 +222,14 @@ impl Quorum {
             return None;
         }
         match table::by(head.key, ListenerKind::Controller) {
-            By::Node(serve) => {
+            Handler::Node(serve) => {
                 let active = self.running.as_ref().and_then(|r| r.raft.leader_and_epoch().leader);
                 let controller = active.unwrap_or(BrokerId::NONE);
                 let client = self.connections.client_mut(request.conn)?;
                 let (node, out) = (&mut self.node, &mut effects.bytes);
                 Some(serve(&mut NodeCx { node, client, controller, head, out }, body))
             }
-            By::Envelope => {
+            Handler::Envelope => {
                 self.open_envelope(now, request, head, body, effects);
                 None
             }

@@ -78,7 +78,7 @@ impl Quorum {
             let path = self.path.clone();
             job(effects, move |disk| {
                 disk.refill_reserve(&path);
-                let is_free = disk.room(&path).is_ok_and(|room| room.free_bytes >= FREE_BYTES_MIN);
+                let is_free = disk.space(&path).is_ok_and(|room| room.free_bytes >= FREE_BYTES_MIN);
                 QuorumJobResult::SpaceChecked { is_free }
             });
         }

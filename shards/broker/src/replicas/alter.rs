@@ -32,7 +32,7 @@ pub(super) struct Alterations {
 
 impl Alterations {
     /// Sends what waits, or says when it will.
-    pub fn maybe_ask(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
+    pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
         if self.in_flight.is_some() || self.unsent.is_empty() {
             return None;
         }
@@ -64,13 +64,13 @@ impl Alterations {
             broker_epoch: turn.node.broker_epoch.0,
             topics: topics.map(|(topic_id, partitions)| RequestTopicData { topic_id, partitions }).collect(),
         };
-        let token = peers::ask(turn.node, Issuer::Replicas, Peer::Controller, &request, None, turn.effects);
+        let token = peers::send(turn.node, Issuer::Replicas, Peer::Controller, &request, None, turn.effects);
         self.in_flight = Some((token.expect("numbers alone can always be written"), proposals));
         None
     }
 
     /// The controller has answered, or nobody did.
-    pub fn answered(&mut self, turn: &mut Turn<'_>, token: Token, body: Option<&[u8]>) {
+    pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, body: Option<&[u8]>) {
         let Some((_, proposals)) = self.in_flight.take_if(|(asked, _)| *asked == token) else { return };
         let response = body.and_then(|body| peers::read::<AlterPartitionRequest>(body).ok());
         let mut rows = Map::default();
@@ -89,7 +89,14 @@ impl Alterations {
                     }
                     error => Err(error),
                 };
-                turn.partitions.altered(turn.now, turn.node, key, &proposal, result, turn.effects)
+                turn.partitions.on_alter_partition_response(
+                    turn.now,
+                    turn.node,
+                    key,
+                    &proposal,
+                    result,
+                    turn.effects,
+                )
             });
             if is_again {
                 has_failed = true;

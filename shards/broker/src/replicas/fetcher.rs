@@ -23,14 +23,14 @@ use super::{Backoff, by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
-use crate::partitions::replication::following::{Position, Readiness, Setback};
+use crate::partitions::replication::following::{Position, Readiness, ReplicationFailure};
 use crate::partitions::replication::restore::TierBoundary;
 use crate::partitions::search::special;
 use crate::peers;
 use crate::turn::Turn;
 
 /// How long a fetch waits for writes before it goes without their partitions, and how long it may be parked while any is left out.
-const PATIENCE_MS: i64 = 50;
+const APPEND_WAIT_MS_MAX: i64 = 50;
 /// A throttled partition is looked at again after so long at most: the rate may be another by then.
 const THROTTLED_MS_MAX: i64 = 1_000;
 
@@ -40,11 +40,11 @@ pub(super) struct Fetcher {
     members: Map<PartitionKey, Member>,
     session: Session,
     /// To be looked at before the next fetch; those that have left too.
-    stirred: BTreeSet<PartitionKey>,
+    dirty: BTreeSet<PartitionKey>,
     /// Left out until they stir.
     paused: BTreeSet<PartitionKey>,
     /// Left out until then.
-    resting: BTreeSet<(Mono, PartitionKey)>,
+    backing_off: BTreeSet<(Mono, PartitionKey)>,
     /// The next fetch waits for these, until `patient_until`.
     writing: BTreeSet<PartitionKey>,
     patient_until: Mono,
@@ -86,9 +86,9 @@ impl Fetcher {
             leader,
             members: Map::default(),
             session: Session::default(),
-            stirred: BTreeSet::new(),
+            dirty: BTreeSet::new(),
             paused: BTreeSet::new(),
-            resting: BTreeSet::new(),
+            backing_off: BTreeSet::new(),
             writing: BTreeSet::new(),
             patient_until: Mono(0),
             out_of_range: BTreeMap::new(),
@@ -99,18 +99,18 @@ impl Fetcher {
     }
 
     /// A partition is new here, or something has happened to it.
-    pub fn stir(&mut self, key: PartitionKey) {
+    pub fn mark_dirty(&mut self, key: PartitionKey) {
         self.members.entry(key).or_insert_with(|| {
             // Who is given partitions is alive.
             self.backoff = Backoff::default();
             Member::default()
         });
-        self.stirred.insert(key);
+        self.dirty.insert(key);
     }
 
     pub fn remove(&mut self, key: PartitionKey) {
         self.members.remove(&key);
-        self.stirred.insert(key);
+        self.dirty.insert(key);
     }
 
     pub fn is_over(&self) -> bool {
@@ -122,7 +122,7 @@ impl Fetcher {
     }
 
     /// Sends the next request if it can. Says when to come again, unless something will happen by itself.
-    pub fn maybe_ask(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
+    pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
         let now = turn.now.mono;
         if self.in_flight.is_some() {
             return None;
@@ -138,10 +138,10 @@ impl Fetcher {
             self.ask_epochs(turn);
             return None;
         }
-        while self.resting.first().is_some_and(|(until, _)| *until <= now) {
-            self.stirred.extend(self.resting.pop_first().map(|(_, key)| key));
+        while self.backing_off.first().is_some_and(|(until, _)| *until <= now) {
+            self.dirty.extend(self.backing_off.pop_first().map(|(_, key)| key));
         }
-        while let Some(key) = self.stirred.pop_first() {
+        while let Some(key) = self.dirty.pop_first() {
             let position = self.look_at(turn, key);
             self.session.set(key, position);
         }
@@ -150,13 +150,13 @@ impl Fetcher {
         }
         self.paused.append(&mut self.writing);
         // Nothing can be added to a fetch that is parked.
-        let rested = self.resting.first().map(|(until, _)| *until);
+        let rested = self.backing_off.first().map(|(until, _)| *until);
         let mut wait_ms = i64::from(turn.node.identity.config.fixed.replica_fetch_wait_max_ms);
         if let Some(until) = rested {
             wait_ms = wait_ms.min(until.since(now).as_millis() as i64 + 1);
         }
         if !self.paused.is_empty() {
-            wait_ms = wait_ms.min(PATIENCE_MS);
+            wait_ms = wait_ms.min(APPEND_WAIT_MS_MAX);
         }
         let Some(request) = self.session.request(turn.node, wait_ms as i32) else { return rested };
         self.send(turn, &request, Asked::Fetch);
@@ -164,7 +164,7 @@ impl Fetcher {
     }
 
     /// The leader has answered, or nobody did.
-    pub fn answered(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) {
+    pub fn on_response(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) {
         let result = match self.in_flight.take() {
             Some((_, Asked::Offsets(asked))) => return self.on_offsets(turn, asked, body),
             Some((_, Asked::Epochs(asked))) => return self.on_epochs(turn, asked, body),
@@ -202,7 +202,7 @@ impl Fetcher {
                 if member.backoff.until <= now {
                     return Some(position);
                 }
-                self.resting.insert((member.backoff.until, key))
+                self.backing_off.insert((member.backoff.until, key))
             }
             Readiness::Writing if !was_paused => self.writing.insert(key),
             Readiness::Writing | Readiness::Paused => self.paused.insert(key),
@@ -210,7 +210,7 @@ impl Fetcher {
                 if member.backoff.until <= now {
                     member.backoff.until = now.after_ms(wait_ms.min(THROTTLED_MS_MAX));
                 }
-                self.resting.insert((member.backoff.until, key))
+                self.backing_off.insert((member.backoff.until, key))
             }
         };
         None
@@ -218,7 +218,7 @@ impl Fetcher {
 
     fn send<'m>(&mut self, turn: &mut Turn<'_>, request: &impl Request<'m>, asked: Asked) {
         let token =
-            peers::ask(turn.node, Issuer::Replicas, Peer::Broker(self.leader), request, None, turn.effects);
+            peers::send(turn.node, Issuer::Replicas, Peer::Broker(self.leader), request, None, turn.effects);
         self.in_flight = Some((token.expect("numbers and names of topics can always be written"), asked));
     }
 
@@ -228,8 +228,8 @@ impl Fetcher {
         if response.error_code != 0 {
             return Err(error_of(response.error_code));
         }
-        self.session.answered(response.session_id);
-        self.patient_until = turn.now.mono.after_ms(PATIENCE_MS);
+        self.session.on_response(response.session_id);
+        self.patient_until = turn.now.mono.after_ms(APPEND_WAIT_MS_MAX);
         for topic in &response.responses {
             for row in &topic.partitions {
                 let key =
@@ -238,7 +238,7 @@ impl Fetcher {
                 else {
                     continue;
                 };
-                self.stirred.insert(key);
+                self.dirty.insert(key);
                 match error_of(row.error_code) {
                     ErrorCode::None => {
                         match turn.partitions.replicate(
@@ -254,8 +254,10 @@ impl Fetcher {
                                 (member.was_served, self.session.last_served) = (true, Some(key));
                             }
                             Ok(()) => member.backoff = Backoff::default(),
-                            Err(Setback::Retry) => self.set_back(turn, key, ErrorCode::None),
-                            Err(Setback::Unsound) => self.set_back(turn, key, ErrorCode::CorruptMessage),
+                            Err(ReplicationFailure::Retry) => self.set_back(turn, key, ErrorCode::None),
+                            Err(ReplicationFailure::Corrupt) => {
+                                self.set_back(turn, key, ErrorCode::CorruptMessage)
+                            }
                         }
                     }
                     ErrorCode::OffsetOutOfRange => _ = self.out_of_range.insert(key, (asked, Wanted::Start)),
@@ -333,7 +335,9 @@ impl Fetcher {
                     if offset <= log_start {
                         // Nothing is in the remote tier.
                         let restarted = partitions.on_leader_start(node, key, &position, offset, effects);
-                        restarted.and_then(|is_explained| is_explained.then_some(None).ok_or(Setback::Retry))
+                        restarted.and_then(|is_explained| {
+                            is_explained.then_some(None).ok_or(ReplicationFailure::Retry)
+                        })
                     } else if epoch.0 > 0 {
                         self.boundaries.insert(key, (position, boundary));
                         Ok(None)
@@ -344,7 +348,7 @@ impl Fetcher {
                 }
                 // All is copied, or the leader does not know this timestamp.
                 (None, Wanted::PendingUpload(log_start)) => Ok(Some(Wanted::LocalStart(log_start))),
-                (None, _) => Err(Setback::Retry),
+                (None, _) => Err(ReplicationFailure::Retry),
             };
             match next {
                 Ok(None) => {}

@@ -43,14 +43,14 @@ impl Replicas {
     }
 
     /// A peer has answered, or nobody did.
-    pub fn answered(&mut self, turn: &mut Turn<'_>, token: Token, result: &Result<Bytes, PeerError>) {
+    pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, result: &Result<Bytes, PeerError>) {
         if turn.partitions.are_closing() {
             return;
         }
         self.is_stirred = true;
         match self.fetchers.values_mut().find(|fetcher| fetcher.awaits(token)) {
-            Some(fetcher) => fetcher.answered(turn, result.as_ref().ok()),
-            None => self.alterations.answered(turn, token, result.as_deref().ok()),
+            Some(fetcher) => fetcher.on_response(turn, result.as_ref().ok()),
+            None => self.alterations.on_response(turn, token, result.as_deref().ok()),
         }
     }
 
@@ -77,7 +77,7 @@ impl Replicas {
                 fetcher.remove(key);
             }
             if let Some(leader) = leader {
-                self.fetchers.entry(leader).or_insert_with(|| Fetcher::new(leader)).stir(key);
+                self.fetchers.entry(leader).or_insert_with(|| Fetcher::new(leader)).mark_dirty(key);
             }
         }
         self.alterations.unsent.extend(turn.partitions.replication.proposed.drain(..));
@@ -89,9 +89,9 @@ impl Replicas {
             return;
         }
         self.is_stirred = false;
-        let altering = self.alterations.maybe_ask(turn);
+        let altering = self.alterations.maybe_send(turn);
         self.deadline =
-            self.fetchers.values_mut().filter_map(|fetcher| fetcher.maybe_ask(turn)).chain(altering).min();
+            self.fetchers.values_mut().filter_map(|fetcher| fetcher.maybe_send(turn)).chain(altering).min();
     }
 }
 

@@ -96,7 +96,7 @@ impl Session {
     }
 
     /// The leader has answered, and names this session.
-    pub fn answered(&mut self, id: i32) {
+    pub fn on_response(&mut self, id: i32) {
         self.epoch = if id == 0 { 0 } else { self.epoch.checked_add(1).unwrap_or(1) };
         self.id = id;
     }

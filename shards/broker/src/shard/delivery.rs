@@ -37,15 +37,15 @@ impl Shard {
 
     /// Takes away what the partitions have to say until they have nothing more to say.
     pub(super) fn deliver(&mut self, now: Now, effects: &mut Effects) {
-        while !self.partitions.answers.is_empty()
+        while !self.partitions.responses.is_empty()
             || !self.partitions.fired.is_empty()
             || !self.partitions.in_doubt.is_empty()
             || !self.node.outbox.is_empty()
         {
             self.post(now, effects);
-            let mut answers = std::mem::take(&mut self.answers);
-            std::mem::swap(&mut answers, &mut self.partitions.answers);
-            for (requester, answer) in answers.drain(..) {
+            let mut responses = std::mem::take(&mut self.responses);
+            std::mem::swap(&mut responses, &mut self.partitions.responses);
+            for (requester, answer) in responses.drain(..) {
                 if requester.core == self.node.core {
                     self.on_response(now, requester, answer, effects);
                 } else {
@@ -55,7 +55,7 @@ impl Shard {
                     });
                 }
             }
-            self.answers = answers;
+            self.responses = responses;
             let mut fired = std::mem::take(&mut self.fired);
             std::mem::swap(&mut fired, &mut self.partitions.fired);
             for requester in fired.drain(..) {
@@ -87,11 +87,13 @@ impl Shard {
     fn on_response(&mut self, now: Now, requester: Requester, answer: ShardResponse, effects: &mut Effects) {
         match requester.kind {
             RequesterKind::Client { conn, sequence } => {
-                self.wake(now, RequestRef { conn, sequence }, Wake::Answer(requester.row, answer), effects);
+                self.wake(now, RequestRef { conn, sequence }, Wake::Response(requester.row, answer), effects);
             }
             RequesterKind::FetchSession { .. } => {}
             RequesterKind::Internal(token) => match token.issuer() {
-                Issuer::Partition => self.partitions.coordinated(now, &mut self.node, token, answer),
+                Issuer::Partition => {
+                    self.partitions.on_verification_response(now, &mut self.node, token, answer)
+                }
                 Issuer::Coordinator => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.on_response(&mut turn, token, requester.row, answer);
@@ -142,7 +144,7 @@ impl Shard {
             }
             RequesterKind::FetchSession { id, topic } => {
                 let (requests, mut turn) = self.requests(now, effects);
-                requests.rouse(&mut turn, id, topic, requester.row as i32);
+                requests.wake_idle_partition(&mut turn, id, topic, requester.row as i32);
             }
             RequesterKind::Internal(token) => match token.issuer() {
                 Issuer::Share => {
@@ -188,9 +190,11 @@ impl Shard {
 
     pub(super) fn on_mesh(&mut self, now: Now, from: CoreId, message: Mesh, effects: &mut Effects) {
         match message {
-            Mesh::PartitionRequest { requester, key, request: ask } => {
-                if let Some(answer) = self.partitions.ask(now, &mut self.node, requester, key, ask, effects) {
-                    self.partitions.answers.push((requester, answer));
+            Mesh::PartitionRequest { requester, key, request } => {
+                if let Some(answer) =
+                    self.partitions.handle_request(now, &mut self.node, requester, key, request, effects)
+                {
+                    self.partitions.responses.push((requester, answer));
                 }
             }
             Mesh::CoordinatorRequest { requester, key, request: question } => {
@@ -218,7 +222,7 @@ impl Shard {
             }
             Mesh::FetchSession(loan) => {
                 let (requests, mut turn) = self.requests(now, effects);
-                requests.on_loan(&mut turn, from, loan);
+                requests.on_session_transfer(&mut turn, from, loan);
             }
             Mesh::Share(message) => {
                 let (shares, mut turn) = self.shares(now, effects);
@@ -239,11 +243,11 @@ impl Shard {
                     self.links.on_brokers_changed(&self.node, effects);
                 }
                 if let Some(lifecycle) = &mut self.lifecycle {
-                    lifecycle.published(now, &before, &self.node, &published.delta, effects);
+                    lifecycle.on_metadata(now, &before, &self.node, &published.delta, effects);
                 }
             }
             Mesh::CheckpointResponse { token, is_durable } => {
-                self.partitions.checkpointed(now, &mut self.node, token, is_durable, effects);
+                self.partitions.on_checkpointed(now, &mut self.node, token, is_durable, effects);
             }
             Mesh::PreferLogDirs(wanted) => self.partitions.prefer(&wanted),
             Mesh::CheckpointRequest(entries) => self.dirs.merge(&mut self.node, *entries, effects),
@@ -252,7 +256,7 @@ impl Shard {
             Mesh::CloseLogs => self.partitions.close_all(now, &mut self.node, effects),
             Mesh::CloseDirs(epoch) => self.dirs.close(&mut self.node, epoch, effects),
             Mesh::LogsClosed => {
-                self.dirs.logs_closed(&mut self.node, effects);
+                self.dirs.on_logs_closed(&mut self.node, effects);
                 self.on_lifecycle(now, message, effects);
             }
             Mesh::DirsClosed | Mesh::MetadataStalled(_) | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {
@@ -269,10 +273,10 @@ impl Shard {
             }
             Mesh::DirFailed(dir) => {
                 self.node.dirs.fail(dir);
-                self.partitions.dir_failed(dir);
+                self.partitions.on_dir_failed(dir);
                 self.dirs.failed(&mut self.node, dir);
                 if let Some(lifecycle) = &mut self.lifecycle {
-                    lifecycle.dir_failed(now, &self.node, dir, effects);
+                    lifecycle.on_dir_failed(now, &self.node, dir, effects);
                 }
             }
         }
@@ -281,11 +285,11 @@ impl Shard {
     fn on_lifecycle(&mut self, now: Now, message: Mesh, effects: &mut Effects) {
         let Some(lifecycle) = &mut self.lifecycle else { return };
         match message {
-            Mesh::LogsOpened(count) => lifecycle.logs_open(now, count, effects),
-            Mesh::LogsClosed => lifecycle.logs_closed(&mut self.node),
+            Mesh::LogsOpened(count) => lifecycle.on_logs_opened(now, count, effects),
+            Mesh::LogsClosed => lifecycle.on_logs_closed(&mut self.node),
             Mesh::MetadataStalled(is_stalled) => lifecycle.on_metadata_stalled(now, is_stalled),
-            Mesh::DirsClosed => lifecycle.dirs_closed(&mut self.node),
-            Mesh::ReplicaPlaced(key, dir, seen) => lifecycle.placed(key, dir, seen),
+            Mesh::DirsClosed => lifecycle.on_dirs_closed(&mut self.node),
+            Mesh::ReplicaPlaced(key, dir, seen) => lifecycle.on_replica_placed(key, dir, seen),
             _ => {}
         }
     }

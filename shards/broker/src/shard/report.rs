@@ -4,23 +4,23 @@ use std::sync::Arc;
 
 use crate::api::requests::Requests;
 use crate::coordinators::Coordinators;
-use crate::partitions::Partitions;
-use crate::share::Shares;
 use crate::node::Node;
-use crate::report::{BrokersReport, CoreReport, Question, Report, ShardReport};
+use crate::partitions::Partitions;
+use crate::report::{BrokersReport, CoreReport, Report, ReportRequest, ShardReport};
+use crate::share::Shares;
 
 impl Report {
     pub(super) fn of_shard(
-        question: &Question,
+        request: &ReportRequest,
         node: &Node,
         requests: &Requests,
         partitions: &Partitions,
         coordinators: &Coordinators,
         shares: &Shares,
     ) -> Self {
-        match question {
-            Question::Alive => Self::Alive,
-            Question::Core => {
+        match request {
+            ReportRequest::Alive => Self::Alive,
+            ReportRequest::Core => {
                 let (mut report, rebalances) = (CoreReport::of(node), node.metrics.rebalances);
                 report.shard = Some(ShardReport {
                     cleaner: partitions.cleaner(),
@@ -38,13 +38,13 @@ impl Report {
                 });
                 Self::Core(report)
             }
-            Question::Topics(from) => Self::topics(node, *from),
-            Question::Partitions(keys) => Self::Partitions(partitions.report(keys)),
-            Question::Groups(from) => coordinators.count_groups(from),
-            Question::Clients(behind) => requests.clients(*behind),
-            Question::GroupEvents(group) => Self::GroupEvents(node.group_events.of(group)),
-            Question::Positions(from) => coordinators.report_positions(from),
-            Question::Brokers => {
+            ReportRequest::Topics(from) => Self::topics(node, *from),
+            ReportRequest::Partitions(keys) => Self::Partitions(partitions.report(keys)),
+            ReportRequest::Groups(from) => coordinators.count_groups(from),
+            ReportRequest::Clients(behind) => requests.clients(*behind),
+            ReportRequest::GroupEvents(group) => Self::GroupEvents(node.group_events.of(group)),
+            ReportRequest::Positions(from) => coordinators.report_positions(from),
+            ReportRequest::Brokers => {
                 let method = node.authentication.config.inter_broker.clone();
                 Self::Brokers(Box::new(BrokersReport {
                     image: Arc::clone(&node.image),

@@ -230,7 +230,7 @@ impl SharePartition {
             vec![PartitionProduceData { index: key.partition.0, records: Some(records[..].into()) }];
         let topic_data = vec![TopicProduceData { topic_id: key.topic, partition_data, ..Default::default() }];
         let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms, topic_data };
-        let token = peers::ask(turn.node, Issuer::Share, Peer::Broker(leader), &request, None, turn.effects);
+        let token = peers::send(turn.node, Issuer::Share, Peer::Broker(leader), &request, None, turn.effects);
         token.map(Some).map_err(|_| ErrorCode::MessageTooLarge)
     }
 
@@ -267,7 +267,7 @@ impl SharePartition {
         let request =
             CreateTopicsRequest { topics: vec![topic], timeout_ms: PRODUCE_TIMEOUT_MS, validate_only: false };
         // The outcome shows in the metadata.
-        match peers::ask(turn.node, Issuer::Untracked, Peer::Controller, &request, None, turn.effects) {
+        match peers::send(turn.node, Issuer::Untracked, Peer::Controller, &request, None, turn.effects) {
             Ok(_) => Err(Obstacle::Transient("it could not be created")),
             Err(_) => Err(Obstacle::Permanent("it could not be created")),
         }

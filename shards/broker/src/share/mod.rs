@@ -398,7 +398,7 @@ impl Shares {
 }
 
 fn respond(turn: &mut Turn<'_>, requester: Requester, response: ShareResponse) {
-    turn.partitions.answers.push((requester, ShardResponse::Share(Box::new(response))));
+    turn.partitions.responses.push((requester, ShardResponse::Share(Box::new(response))));
 }
 
 /// Tells every shard that a session has closed: it may hold records of partitions that it has forgotten.

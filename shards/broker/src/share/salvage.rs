@@ -218,7 +218,7 @@ impl SharePartition {
         let topics = vec![FetchTopic { topic_id: self.origin.key.topic, partitions, ..Default::default() }];
         let isolation_level = self.settings.reads_committed.into();
         let request = FetchRequest { max_bytes, isolation_level, topics, ..Default::default() };
-        peers::ask(turn.node, Issuer::Share, Peer::Broker(replica), &request, None, turn.effects)
+        peers::send(turn.node, Issuer::Share, Peer::Broker(replica), &request, None, turn.effects)
             .expect("numbers can always be encoded")
     }
 
@@ -259,7 +259,7 @@ impl SharePartition {
         let finding = loop {
             let Ok(header) = Header::parse(&records[len..]) else { break missing };
             let batch = records[len..].get(..header.size as usize);
-            if header.last < next || !batch.is_some_and(|batch| header.crc_fits(batch)) {
+            if header.last < next || !batch.is_some_and(|batch| header.crc_matches(batch)) {
                 break missing;
             }
             if header.magic == 2 && header.base > next {

@@ -20,7 +20,7 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::partition::{
     FetchParams, FetchResult, FetchedBy, PartitionRequest, ReadEnd, Readiness, ShardResponse,
 };
-use crate::messages::share::{BatchPlace, BatchSource, ShareJobResult};
+use crate::messages::share::{BatchPosition, BatchSource, ShareJobResult};
 use crate::turn::Turn;
 
 /// The bytes of one read plan, and so of one partition in a response, unless a single batch is larger.
@@ -67,7 +67,7 @@ struct Scan {
     segment: Option<SegmentId>,
     /// Offsets from here to the first batch have no records.
     from: Offset,
-    batches: Vec<BatchPlace>,
+    batches: Vec<BatchPosition>,
     expires_at: Mono,
 }
 
@@ -119,7 +119,7 @@ impl Origin {
         request: PartitionRequest,
     ) -> Option<ShardResponse> {
         let requester = purpose.requester(turn.node, self.token);
-        turn.partitions.ask(turn.now, turn.node, requester, self.key, request, turn.effects)
+        turn.partitions.handle_request(turn.now, turn.node, requester, self.key, request, turn.effects)
     }
 }
 
@@ -179,7 +179,7 @@ impl Source {
     }
 
     /// The batches from `offset` on, after [`Located::Scanned`].
-    pub fn scanned(&self, offset: Offset) -> Option<(BatchSource, &[BatchPlace])> {
+    pub fn scanned(&self, offset: Offset) -> Option<(BatchSource, &[BatchPosition])> {
         let scan = self.scan.as_ref()?;
         Some((
             scan.source.clone(),
@@ -258,7 +258,7 @@ impl Source {
         turn: &mut Turn<'_>,
         origin: Origin,
         (range, from): (ReadRange, Offset),
-        batches: IoResult<Vec<BatchPlace>>,
+        batches: IoResult<Vec<BatchPosition>>,
         committed: bool,
     ) -> Result<(), ErrorCode> {
         (self.reading, self.is_outdated) = (None, false);
@@ -305,8 +305,8 @@ impl Scan {
 }
 
 /// The batches of a range that [`Source::locate`] has found to be recent.
-pub fn recent_batches<'a>(log: &'a Log, range: &'a ReadRange) -> impl Iterator<Item = BatchPlace> + 'a {
-    log.recent_batches(range).map(|spot| BatchPlace {
+pub fn recent_batches<'a>(log: &'a Log, range: &'a ReadRange) -> impl Iterator<Item = BatchPosition> + 'a {
+    log.recent_batches(range).map(|spot| BatchPosition {
         first: spot.from,
         end: spot.last.plus(1),
         position: spot.position,
@@ -316,7 +316,7 @@ pub fn recent_batches<'a>(log: &'a Log, range: &'a ReadRange) -> impl Iterator<I
     })
 }
 
-fn mark_aborted(log: &Log, from: Offset, batches: &mut [BatchPlace]) {
+fn mark_aborted(log: &Log, from: Offset, batches: &mut [BatchPosition]) {
     let end = batches.last().map_or(from, |batch| batch.end);
     let mut aborted: Vec<_> =
         log.aborted(from, end).map(|txn| (txn.producer_id, txn.last, txn.first)).collect();
@@ -330,7 +330,7 @@ fn mark_aborted(log: &Log, from: Offset, batches: &mut [BatchPlace]) {
 
 /// Lists the batches that the remote store has returned and checked. As for a consumer, an aborted transaction lasts from its first
 /// offset to its producer's next marker.
-fn scan_remote(bytes: &Bytes, from: Offset, aborted: &[AbortedTransaction]) -> Vec<BatchPlace> {
+fn scan_remote(bytes: &Bytes, from: Offset, aborted: &[AbortedTransaction]) -> Vec<BatchPosition> {
     let mut aborted: Vec<_> = aborted.iter().map(|txn| (Offset(txn.first_offset), txn.producer_id)).collect();
     aborted.sort_unstable_by(|a, b| b.cmp(a));
     let (mut batches, mut aborting, mut at, mut next) = (Vec::new(), Set::default(), 0, from);
@@ -353,8 +353,8 @@ fn scan_remote(bytes: &Bytes, from: Offset, aborted: &[AbortedTransaction]) -> V
 }
 
 /// `next` is the offset after the previous batch.
-fn place_of(header: &Header, position: u32, next: Offset) -> BatchPlace {
-    BatchPlace {
+fn place_of(header: &Header, position: u32, next: Offset) -> BatchPosition {
+    BatchPosition {
         // The old formats give only the last offset of a compressed set.
         first: if header.magic == 2 { header.base } else { next },
         end: header.last.plus(1),
@@ -366,7 +366,7 @@ fn place_of(header: &Header, position: u32, next: Offset) -> BatchPlace {
 }
 
 /// Lists the whole batches of a range, up to the first corrupt one.
-fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<BatchPlace>> {
+fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<BatchPosition>> {
     let file = range.file.get(disk)?;
     // The header behind a batch confirms its offsets, which no checksum covers.
     let block_size = if range.resident { BLOCK_BYTES } else { range.len as usize + HEADER_BYTES };
@@ -382,7 +382,8 @@ fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<Batc
         let size = header.size as usize;
         let is_sound = range.resident
             || bytes.split_at_checked(size).is_some_and(|(batch, behind)| {
-                header.crc_fits(batch) && !Header::parse(behind).is_ok_and(|it| header.is_raised(next, &it))
+                header.crc_matches(batch)
+                    && !Header::parse(behind).is_ok_and(|it| header.is_raised(next, &it))
             });
         let is_beyond = header.last.0 - range.segment.base.0 >= i64::from(range.segment_span);
         if at + size > range.len as usize || !is_sound || is_beyond {

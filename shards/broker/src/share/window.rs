@@ -15,7 +15,7 @@ use coordinator::share_state::{BATCHES_COUNT_MAX, StateBatch};
 use protocol::{ErrorCode, Mono, Offset};
 
 use crate::messages::share::{
-    AcknowledgeType, Acknowledgement, BatchPlace, Delivery, Demand, Failure, Holder,
+    AcknowledgeType, Acknowledgement, BatchPosition, Delivery, Demand, Failure, Holder,
 };
 
 /// The upper bound of `share.partition.max.record.locks`.
@@ -221,7 +221,7 @@ impl Window {
         &mut self,
         now: Mono,
         from: Offset,
-        batches: impl Iterator<Item = BatchPlace>,
+        batches: impl Iterator<Item = BatchPosition>,
         demand: &Demand,
         limits: &Limits,
     ) -> Option<Acquired> {
@@ -579,7 +579,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Takes from the available ranges of a batch. Returns whether the next batch is wanted.
-    fn add_batch(&mut self, batch: &BatchPlace, available: impl Iterator<Item = Range>) -> bool {
+    fn add_batch(&mut self, batch: &BatchPosition, available: impl Iterator<Item = Range>) -> bool {
         let position = self.bytes.map_or(batch.position, |(position, _)| position);
         let len = batch.position + batch.size - position;
         if len > self.demand.bytes_max && (self.bytes.is_some() || !self.demand.is_first) {

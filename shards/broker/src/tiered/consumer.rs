@@ -333,7 +333,7 @@ fn list_offset(turn: &mut Turn<'_>, led: Led, stage: Stage) -> Token {
     let timestamp = if stage == Stage::ListingStart { special::EARLIEST } else { special::LATEST };
     if led.leader == turn.node.identity.id {
         let query = OffsetQuery::of_consumer(Timestamp(timestamp), led.epoch);
-        return topic::ask_owner(turn.node, led.key, PartitionRequest::ListOffset(query));
+        return topic::send_to_owner(turn.node, led.key, PartitionRequest::ListOffset(query));
     }
     let row = ListOffsetsPartition {
         partition_index: led.key.partition.0,
@@ -376,7 +376,7 @@ fn fetch_here(node: &mut Node, led: Led, offset: Offset) -> Token {
         watch_below: 1,
         by: FetchedBy::LeaderOnly,
     };
-    topic::ask_owner(node, led.key, PartitionRequest::Fetch(params))
+    topic::send_to_owner(node, led.key, PartitionRequest::Fetch(params))
 }
 
 fn read_here(turn: &mut Turn<'_>, token: Token, partition: PartitionIndex, from: Offset, range: ReadRange) {

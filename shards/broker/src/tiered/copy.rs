@@ -224,7 +224,7 @@ impl Copier {
                     segment: file,
                     position: at.position as u32,
                 };
-                topic::ask_owner(cx.turn.node, cx.key, request);
+                topic::send_to_owner(cx.turn.node, cx.key, request);
                 Step::Failed(format!("the batch at offset {} is corrupt", at.from))
             }
         }

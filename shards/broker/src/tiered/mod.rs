@@ -399,7 +399,7 @@ impl Tiered {
             Step::RaiseLogStart(before) => {
                 let request =
                     PartitionRequest::DeleteRecords { before, deadline: now.after_ms(FOLLOWERS_WAIT_MS) };
-                topic::ask_owner(turn.node, key, request)
+                topic::send_to_owner(turn.node, key, request)
             }
             Step::FetchReplica(replica, offset) => {
                 self.run(key, kind).query = Some(Query::Replica(offset));
@@ -444,7 +444,7 @@ impl Tiered {
 }
 
 fn send<'m>(turn: &mut Turn<'_>, peer: Peer, request: &impl Request<'m>) -> Token {
-    let token = peers::ask(turn.node, Issuer::Tiered, peer, request, None, turn.effects);
+    let token = peers::send(turn.node, Issuer::Tiered, peer, request, None, turn.effects);
     token.expect("numbers and short constant strings can always be encoded")
 }
 

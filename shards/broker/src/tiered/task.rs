@@ -14,7 +14,7 @@ use storage::store::{SegmentCopy, StoreError, StoreRequest, StoreResult, StoredS
 use crate::messages::ids::PartitionKey;
 use crate::messages::io::IoResult;
 use crate::messages::log::Level;
-use crate::metrics::{TopicCounts, TopicPlace};
+use crate::metrics::{TopicCounts, TopicSlot};
 use crate::turn::Turn;
 
 pub enum Step {
@@ -67,8 +67,7 @@ impl Context<'_, '_> {
     }
 
     pub fn counts(&mut self) -> &mut TopicCounts {
-        let place =
-            self.turn.node.topic(self.key.topic).map_or_else(TopicPlace::default, |topic| topic.place);
+        let place = self.turn.node.topic(self.key.topic).map_or_else(TopicSlot::default, |topic| topic.place);
         self.turn.node.metrics.topics.of(place)
     }
 

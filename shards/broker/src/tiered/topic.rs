@@ -50,7 +50,7 @@ pub fn requester(node: &Node, token: Token) -> Requester {
 }
 
 /// Sends a request to the shard that owns a partition of this broker.
-pub fn ask_owner(node: &mut Node, key: PartitionKey, request: PartitionRequest) -> Token {
+pub fn send_to_owner(node: &mut Node, key: PartitionKey, request: PartitionRequest) -> Token {
     let token = node.token(Issuer::Tiered);
     let requester = requester(node, token);
     node.send(node.identity.owner(key), Mesh::PartitionRequest { requester, key, request });
@@ -81,13 +81,13 @@ pub fn produce(
         let info = BatchInfo::parse(&batch).ok_or(ErrorCode::CorruptMessage)?;
         let (records, acks) = (BytesMut::from(&batch[..]), Acks::All { timeout_ms });
         let request = PartitionRequest::Produce { records, info, acks, timeout_ms, transaction: None };
-        return Ok(ask_owner(turn.node, led.key, request));
+        return Ok(send_to_owner(turn.node, led.key, request));
     }
     let partition_data =
         vec![PartitionProduceData { index: led.key.partition.0, records: Some(batch.into()) }];
     let topic_data = vec![TopicProduceData { topic_id: led.key.topic, partition_data, ..Default::default() }];
     let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms, topic_data };
-    peers::ask(turn.node, Issuer::Tiered, Peer::RemoteLogMetadata(led.leader), &request, None, turn.effects)
+    peers::send(turn.node, Issuer::Tiered, Peer::RemoteLogMetadata(led.leader), &request, None, turn.effects)
         .map_err(|_| ErrorCode::MessageTooLarge)
 }
 

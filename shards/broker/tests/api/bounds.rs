@@ -9,11 +9,11 @@ use broker::messages::ids::{CoreId, Issuer, Requester, RequesterKind};
 use broker::messages::mesh::Mesh;
 use broker::messages::partition::ShardResponse;
 use broker::messages::peer::{Address, Peer, PeerError};
-use broker::metrics::RefusedCounts;
+use broker::metrics::RejectedCounts;
 use broker::node::Node;
 use broker::peers;
 use broker::peers::links::Links;
-use broker::report::{Question, Report};
+use broker::report::{Report, ReportRequest};
 use coordinator::messages::Marker;
 use protocol::client::api_versions::ApiVersionsRequest;
 use protocol::client::create_topics::CreateTopicsRequest;
@@ -22,11 +22,11 @@ use protocol::{BrokerId, ErrorCode, Mono, ProducerEpoch, ProducerId, Rng};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 
-pub fn refused(rig: &Rig, core: u16) -> RefusedCounts {
-    let Some(Report::Core(report)) = rig.running().look(core, &Question::Core) else {
+pub fn refused(rig: &Rig, core: u16) -> RejectedCounts {
+    let Some(Report::Core(report)) = rig.running().look(core, &ReportRequest::Core) else {
         panic!("it has a core")
     };
-    report.refused
+    report.rejected
 }
 
 fn node() -> Node {
@@ -39,11 +39,11 @@ fn requests_beyond_what_links_hold_are_refused_and_counted() {
         let (mut node, mut effects) = (node(), Effects::default());
         for number in 0..4_100 {
             let peer = Peer::Voter(Arc::new(Address { host: "h".to_owned(), port: number % ports_count }));
-            peers::ask(&mut node, Issuer::Quorum, peer, &ApiVersionsRequest::default(), None, &mut effects)
+            peers::send(&mut node, Issuer::Quorum, peer, &ApiVersionsRequest::default(), None, &mut effects)
                 .unwrap();
         }
         Links::default().finish(Mono(0), &mut node, &mut effects);
-        assert_eq!((node.metrics.refused.peer_requests, node.metrics.refused.peer_connections), expected);
+        assert_eq!((node.metrics.rejected.peer_requests, node.metrics.rejected.peer_connections), expected);
         effects.list.retain(|effect| {
             matches!(effect, Effect::PeerResponse { result: Err(PeerError::Unreachable), .. })
         });
@@ -71,7 +71,7 @@ fn a_marker_behind_too_many_for_one_broker_is_refused_and_counted() {
             PendingMarker { topic: "t".into(), partition, marker },
         );
     }
-    assert_eq!(node.metrics.refused.transaction_requests, 1);
+    assert_eq!(node.metrics.rejected.transaction_requests, 1);
     let sent = node.outbox.make_contiguous();
     assert!(matches!(
         sent,

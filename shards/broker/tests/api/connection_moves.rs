@@ -3,7 +3,7 @@
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, PartitionKey};
 use broker::messages::mesh::Mesh;
-use broker::report::{Question, Report, ShardReport};
+use broker::report::{Report, ReportRequest, ShardReport};
 use protocol::client::fetch::{FetchRequest, FetchResponse};
 use protocol::client::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
 use protocol::client::heartbeat::HeartbeatRequest;
@@ -52,7 +52,7 @@ fn produce_to(rig: &mut Rig, conn: ConnRef, partitions: impl IntoIterator<Item =
 }
 
 fn report(rig: &Rig, core: u16) -> ShardReport {
-    let Some(Report::Core(report)) = rig.running().look(core, &Question::Core) else {
+    let Some(Report::Core(report)) = rig.running().look(core, &ReportRequest::Core) else {
         panic!("it is a core")
     };
     report.shard.expect("it is a shard")

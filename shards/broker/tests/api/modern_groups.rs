@@ -1,6 +1,6 @@
 //! Share groups and streams groups on a node: what the broker adds to the coordinator.
 
-use broker::report::{Question, Report};
+use broker::report::{Report, ReportRequest};
 use protocol::client::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -193,7 +193,7 @@ fn a_join_counts_as_a_rebalance_of_its_group_type_and_a_leave_does_not() {
     let mut rig = rig();
     rig.apply(&[feature("group.version", 1)]);
     let rebalances = |rig: &Rig| {
-        let of_shard = |core| match rig.running().look(core, &Question::Core) {
+        let of_shard = |core| match rig.running().look(core, &ReportRequest::Core) {
             Some(Report::Core(report)) => report.shard.unwrap().rebalances,
             _ => panic!("no report"),
         };

@@ -534,7 +534,7 @@ fn a_broker_among_others_ends_with_a_log_dir_if_its_registration_names_none() {
         let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
         first.image = replay.publish().unwrap().0.into();
         let mut effects = Effects::default();
-        Lifecycle::new(identity.clone()).dir_failed(rig.now(), &first, 1, &mut effects);
+        Lifecycle::new(identity.clone()).on_dir_failed(rig.now(), &first, 1, &mut effects);
         assert_eq!(effects.list.iter().any(|effect| matches!(effect, Effect::Fatal(_))), brokers_count == 2);
     }
 }
@@ -545,7 +545,11 @@ fn a_replicas_log_dir_is_told_although_the_first_core_gets_the_metadata_last() {
     let identity = std::sync::Arc::clone(&rig.running().identity);
     let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
     let mut assignments = Assignments::new(identity);
-    assignments.placed(PartitionKey { topic: uuid(1), partition: PartitionIndex(0) }, Some(1), Offset(5));
+    assignments.on_replica_placed(
+        PartitionKey { topic: uuid(1), partition: PartitionIndex(0) },
+        Some(1),
+        Offset(5),
+    );
     // Only with the sender's metadata does a missing topic mean that it is deleted.
     for (offset, is_kept) in [(4, true), (5, false)] {
         first.metadata_offset = Offset(offset);
@@ -574,7 +578,7 @@ fn a_log_dir_is_taken_back_although_the_metadata_does_not_show_the_other_one_yet
     let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
     first.image = replay.publish().unwrap().0.into();
     let mut assignments = Assignments::new(identity);
-    assignments.placed(key, Some(0), first.metadata_offset);
+    assignments.on_replica_placed(key, Some(0), first.metadata_offset);
     assignments.tick(rig.now(), &mut first, &mut Effects::default());
     assert!(assignments.deadline() < Mono::NEVER, "it is still to be told");
 }

@@ -13,7 +13,8 @@ fn random_bodies_are_answered_or_close_the_connection() {
     let mut rng = Rng::new(11);
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 2);
-    for info in ApiKey::all().iter().filter(|info| api::table::is_built(info.key, ListenerKind::Broker)) {
+    for info in ApiKey::all().iter().filter(|info| api::table::is_implemented(info.key, ListenerKind::Broker))
+    {
         let Some((min, max)) = api::range(info.key, ListenerKind::Broker, false) else { continue };
         for version in min..=max {
             for _ in 0..30 {

@@ -6,7 +6,7 @@ use ::metadata::records::Record;
 use broker::messages::ids::{CoreId, PartitionKey};
 use broker::node::owners::Owners;
 use broker::quorum::placement::Placement;
-use broker::report::partition_questions;
+use broker::report::partition_report_requests;
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::{BrokerId, PartitionIndex, Rng, Uuid};
 use sim::assemble::Shape;
@@ -177,7 +177,7 @@ fn a_scrape_of_metrics_does_not_fix_owners() {
     let identity = &rig.running().identity;
     let mut broker = Broker::new(4, 1);
     let id = broker.create(8, &[1]);
-    let questions = partition_questions(&broker.image, identity);
+    let questions = partition_report_requests(&broker.image, identity);
     assert!(keys(id, 8).all(|key| identity.owners.assigned(key).is_none()));
     assert!(questions.is_empty());
 }

@@ -1,6 +1,6 @@
 //! What clients cost that want little, and whoever looks at the node, counted: so it does not matter how busy a machine is.
 
-use broker::report::{Question, Report, SLICE_COUNT, partition_questions};
+use broker::report::{Report, ReportRequest, SLICE_COUNT, partition_report_requests};
 use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::find_coordinator::FindCoordinatorRequest;
@@ -88,9 +88,11 @@ fn a_heartbeat_costs_three_turns_at_most() {
 #[test]
 fn who_looks_at_ten_thousand_partitions_asks_for_a_slice_at_a_time() {
     let rig = node(&["a", "b"], 5_000);
-    let Some(Report::Core(core)) = rig.running().look(0, &Question::Core) else { panic!("it has a core") };
+    let Some(Report::Core(core)) = rig.running().look(0, &ReportRequest::Core) else {
+        panic!("it has a core")
+    };
     let mut seen = Vec::new();
-    for (core, question) in partition_questions(&core.image, &rig.running().identity) {
+    for (core, question) in partition_report_requests(&core.image, &rig.running().identity) {
         let Some(Report::Partitions(rows)) = rig.running().look(core.0, &question) else {
             panic!("it has partitions");
         };

@@ -2,7 +2,7 @@
 
 use ::metadata::records::{Resource, ResourceKind};
 use bodies::otlp::{self, gauge, sum};
-use broker::report::{Question, Report};
+use broker::report::{Report, ReportRequest};
 use protocol::Uuid;
 use protocol::client::get_telemetry_subscriptions::{
     GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse,
@@ -86,7 +86,8 @@ fn measured(metrics: &[Vec<u8>]) -> Vec<u8> {
 
 /// What whoever looks at the node is shown of its clients.
 fn shown(rig: &Rig) -> Vec<String> {
-    let Some(Report::Clients { rows, next: None }) = rig.running().look(0, &Question::Clients(None)) else {
+    let Some(Report::Clients { rows, next: None }) = rig.running().look(0, &ReportRequest::Clients(None))
+    else {
         panic!("there are few clients");
     };
     let series = rows.iter().flat_map(|client| {
@@ -101,9 +102,11 @@ fn shown(rig: &Rig) -> Vec<String> {
 
 /// How many series were left out, and how many found no room.
 fn dropped(rig: &Rig) -> (u64, u64) {
-    let Some(Report::Core(core)) = rig.running().look(0, &Question::Core) else { panic!("it has a core") };
+    let Some(Report::Core(core)) = rig.running().look(0, &ReportRequest::Core) else {
+        panic!("it has a core")
+    };
     let shard = core.shard.expect("it is a shard");
-    (shard.telemetry_left_out, shard.telemetry_without_room)
+    (shard.telemetry_left_out, shard.telemetry_over_capacity)
 }
 
 /// A node that wants all metrics, and a client that knows.

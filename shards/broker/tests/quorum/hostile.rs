@@ -34,7 +34,7 @@ fn no_request_at_the_limits_ends_the_quorum_or_has_a_larger_answer_than_it_deser
             ids: &[[0; 16], [1; 16], directory_id(&rig).0],
         };
         for info in
-            ApiKey::all().iter().filter(|info| api::table::is_built(info.key, ListenerKind::Controller))
+            ApiKey::all().iter().filter(|info| api::table::is_implemented(info.key, ListenerKind::Controller))
         {
             let Some((min, max)) = api::range(info.key, ListenerKind::Controller, false) else { continue };
             for version in min..=max {

@@ -1,6 +1,6 @@
 //! A follower beside its leader: what it writes and acknowledges, what that costs, and what holds it up.
 
-use broker::report::{Question, Report};
+use broker::report::{Report, ReportRequest};
 use metadata::records::Resource;
 use protocol::client::fetch::{FetchRequest, FetchResponse};
 
@@ -227,8 +227,10 @@ fn what_is_replicated_is_counted_apart_from_what_clients_do() {
     pair.apply(&[isr(&[1, 2])]);
     row(&mut pair.one, &fetch(1));
     let counted = [&pair.one, &pair.two].map(|rig| {
-        let Some(Report::Core(core)) = rig.running().look(0, &Question::Core) else { panic!("no report") };
-        let Some(Report::Topics { rows, .. }) = rig.running().look(0, &Question::Topics(1)) else {
+        let Some(Report::Core(core)) = rig.running().look(0, &ReportRequest::Core) else {
+            panic!("no report")
+        };
+        let Some(Report::Topics { rows, .. }) = rig.running().look(0, &ReportRequest::Topics(1)) else {
             panic!("no report")
         };
         let (of, topic) = (core.replication, rows[0].1);

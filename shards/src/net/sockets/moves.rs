@@ -61,7 +61,7 @@ impl Sockets {
         let conn = self.table.get(id)?;
         let listener = conn.listener?;
         let is_tied = conn.closing
-            || conn.input.is_passing
+            || conn.input.has_overdraft
             || conn.input.is_reserved
             || conn.input.buffered().len() > INPUT_SIZE_MAX
             || conn.output.is_loading()

@@ -18,7 +18,7 @@ use super::Sockets;
 use crate::backend::Backend;
 use crate::buffers::Buffers;
 use crate::net::conn::Conn;
-use crate::net::input::{FRAME_ROOM_MAX, RECEIVE_SIZE_MIN};
+use crate::net::input::{FRAME_ALLOCATION_MAX, RECEIVE_SIZE_MIN};
 
 /// How often starved connections are looked at.
 const STARVED_LOOK: Duration = Duration::from_millis(10);
@@ -34,7 +34,7 @@ const DISK_PATIENCE: Duration = Duration::from_secs(60);
 const PROGRESS_BYTES: usize = 1 << 20;
 /// Above this, the unsent answers of a connection are counted.
 const BULKY_SIZE: usize = 64 << 10;
-/// Frames of up to [`FRAME_ROOM_MAX`] in the reserve.
+/// Frames of up to [`FRAME_ALLOCATION_MAX`] in the reserve.
 const RESERVED_COUNT_MAX: usize = 4;
 
 #[derive(Default)]
@@ -43,7 +43,7 @@ pub(super) struct Pressure {
     starved: Vec<ConnId>,
     /// Whether the other cores know that there are some.
     is_starving: bool,
-    /// Has the node's one right to pass the budget: while its frame comes (`Input::is_passing`), and until that memory is back.
+    /// Has the node's one right to pass the budget: while its frame comes (`Input::has_overdraft`), and until that memory is back.
     holder: Option<ConnId>,
     /// When it got that right.
     held_since: Mono,
@@ -60,13 +60,13 @@ pub(super) struct Pressure {
 
 impl Pressure {
     /// Whether a connection is read from although there is no room. If not, it waits for its turn.
-    pub fn lets_go_on(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
+    pub fn allows_read(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
         // What this node has asked for is read whatever clients hold: one answer a connection, and they may wait for it.
-        if conn.listener.is_none() || conn.input.is_passing {
+        if conn.listener.is_none() || conn.input.has_overdraft {
             return true;
         }
         if !conn.input.is_mid_frame() {
-            conn.input.be_modest();
+            conn.input.shrink_buffer();
         } else if conn.input.memory_wanted() > 0
             && !try_reserve(&mut self.reserved, conn, buffers)
             && !self.try_pass(conn, buffers, now)
@@ -79,11 +79,11 @@ impl Pressure {
     }
 
     fn try_pass(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
-        conn.input.is_passing = buffers.may_pass();
-        if conn.input.is_passing {
+        conn.input.has_overdraft = buffers.acquire_overdraft();
+        if conn.input.has_overdraft {
             (self.holder, self.held_since, conn.progress_at) = (Some(conn.id), now, now);
         }
-        conn.input.is_passing
+        conn.input.has_overdraft
     }
 
     /// A connection was read from; `is_done` if that has ended a frame.
@@ -93,7 +93,7 @@ impl Pressure {
             (conn.progress_at, conn.received_since) = (now, 0);
         }
         conn.input.is_reserved &= !is_done;
-        if is_done && std::mem::take(&mut conn.input.is_passing) {
+        if is_done && std::mem::take(&mut conn.input.has_overdraft) {
             self.look_again = true;
         }
     }
@@ -108,7 +108,7 @@ impl Pressure {
         }
     }
 
-    pub fn tell_other_cores(&mut self, buffers: &Buffers) {
+    pub fn publish_pressure(&mut self, buffers: &Buffers) {
         if self.is_starving == self.starved.is_empty() {
             self.is_starving = !self.is_starving;
             buffers.note_waiting(self.is_starving);
@@ -134,7 +134,7 @@ fn try_reserve(reserved: &mut Vec<ConnId>, conn: &mut Conn, buffers: &Buffers) -
     let has_place = reserved.contains(&conn.id);
     if !is_awaited
         || (!has_place && reserved.len() == RESERVED_COUNT_MAX)
-        || conn.input.size() + conn.input.memory_wanted() > FRAME_ROOM_MAX
+        || conn.input.size() + conn.input.memory_wanted() > FRAME_ALLOCATION_MAX
         || has_large_frame(conn.id, buffers)
     {
         return false;
@@ -197,10 +197,10 @@ impl Sockets {
         let Some(id) = self.pressure.holder else { return };
         let is_kept = || self.buffers.is_over_budget() && has_large_frame(id, &self.buffers);
         let kept_until = match self.table.get(id) {
-            Some(conn) if conn.input.is_passing => {
+            Some(conn) if conn.input.has_overdraft => {
                 // One that we do not read from has done nothing wrong, and may keep a little.
-                conn.input.is_passing = !conn.is_held_up() || conn.input.size() > FRAME_ROOM_MAX;
-                conn.input.is_passing.then_some(conn.progress_at.after(PATIENCE))
+                conn.input.has_overdraft = !conn.is_held_up() || conn.input.size() > FRAME_ALLOCATION_MAX;
+                conn.input.has_overdraft.then_some(conn.progress_at.after(PATIENCE))
             }
             // The frame is whole. It waits behind another request of its client, or for the disk.
             Some(conn) => {
@@ -215,7 +215,7 @@ impl Sockets {
         match kept_until {
             None => {
                 self.pressure.holder = None;
-                self.buffers.passes_no_more();
+                self.buffers.release_overdraft();
                 self.pressure.look_again |= !self.pressure.starved.is_empty();
             }
             Some(until) if now > until && self.buffers.is_waited_for() => {
@@ -233,7 +233,7 @@ impl Sockets {
         let waits_for_disk =
             self.buffers.lent().map(|(_, size)| size).sum::<usize>() > self.buffers.share() / 2;
         let is_stuck = |conn: &&mut Conn| {
-            let is_begun = conn.input.is_mid_frame() && !conn.input.is_passing;
+            let is_begun = conn.input.is_mid_frame() && !conn.input.has_overdraft;
             let is_waiting = conn.is_held_up() || (is_begun && !conn.to_read);
             let is_starved = is_begun
                 && conn.to_read

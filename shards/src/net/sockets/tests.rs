@@ -271,7 +271,7 @@ fn many_who_wait_for_room_do_not_keep_the_core_busy() {
     let (mut sockets, mut backend, ids, _others) = connected(READS_PER_TURN_MAX + 8);
     // Another core has the right to pass, and there is room for the beginnings of these frames alone.
     sockets.buffers = Buffers::new(Budget::new(3 << 19));
-    assert!(sockets.buffers.may_pass());
+    assert!(sockets.buffers.acquire_overdraft());
     backend.frame_size = 1_000_000;
     for (conn, _) in &ids {
         sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
@@ -285,7 +285,7 @@ fn many_who_wait_for_room_do_not_keep_the_core_busy() {
 fn who_sends_fetch_behind_fetch_keeps_no_place_in_the_reserve() {
     let (mut sockets, mut backend, ids, _others) = connected(8);
     sockets.buffers = Buffers::new(Budget::new(0));
-    assert!(sockets.buffers.may_pass());
+    assert!(sockets.buffers.acquire_overdraft());
     (backend.frame_size, backend.api_key) = (20_001, ApiKey::Fetch);
     for (conn, _) in &ids {
         sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
@@ -306,7 +306,7 @@ fn beginnings_of_large_frames_do_not_keep_the_budget_from_a_smaller_one() {
     let (mut sockets, mut backend, ids, _others) = connected(71);
     // Another core has the right to pass, and hands it from one silent client to the next.
     sockets.buffers = Buffers::new(Budget::new(1 << 20));
-    assert!(sockets.buffers.may_pass());
+    assert!(sockets.buffers.acquire_overdraft());
     let mut events = Vec::new();
     for (number, (conn, _)) in ids.iter().enumerate() {
         backend.frame_size = if number < 70 { 1 << 20 } else { 100_000 };

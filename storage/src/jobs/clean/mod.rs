@@ -25,7 +25,7 @@ use super::walk::{Step, Walk};
 use crate::batch::Header;
 use crate::file::{Disk, File, OpenMode, ReserveUse};
 use crate::log::LoadedSegment;
-use crate::log::clean::{CleanPlan, LastOf, Source};
+use crate::log::clean::{CleanPlan, LastRecord, Source};
 use crate::names;
 use crate::segment::SegmentId;
 
@@ -244,7 +244,7 @@ impl Cleaning {
                 Some(copy) => copy,
                 None => {
                     let size: u64 = sources.iter().map(|source| u64::from(source.size)).sum();
-                    if disk.room(&self.plan.dir).is_ok_and(|room| room.free_bytes < size + SPARE_BYTES) {
+                    if disk.space(&self.plan.dir).is_ok_and(|room| room.free_bytes < size + SPARE_BYTES) {
                         self.dry_run = Some((self.transactions.clone(), self.has_passed_over));
                         Copy::dry_run(&self.plan.dir, base, self.plan.index_interval_bytes)
                     } else {
@@ -289,7 +289,7 @@ impl Cleaning {
         measured: &Copy,
     ) -> Result<(), CleanError> {
         self.at = group.start;
-        let free_bytes = disk.room(&self.plan.dir)?.free_bytes;
+        let free_bytes = disk.space(&self.plan.dir)?.free_bytes;
         let (sources, needed_bytes) = (&self.plan.sources[group.clone()], measured.disk_bytes());
         let (base, fits) = (sources[0].id.base, needed_bytes <= free_bytes);
         let frees_space = needed_bytes < sources.iter().map(|source| u64::from(source.size)).sum();
@@ -395,7 +395,7 @@ fn next_batch<'w>(
     // Any overlap counts, whichever batch is damaged: by a wrong offset an old record would take the place of a newer one.
     match walk.next_whole_from(Offset(i64::MIN))? {
         Step::End => Ok(None),
-        Step::Batch { header, bytes, .. } if offsets.contains(&header.last) && header.crc_fits(bytes) => {
+        Step::Batch { header, bytes, .. } if offsets.contains(&header.last) && header.crc_matches(bytes) => {
             Ok(Some((at, header, bytes)))
         }
         Step::Batch { .. } | Step::Bad => Err(unreadable(source, at)),
@@ -415,8 +415,8 @@ fn orders(plan: &CleanPlan, header: &Header, bytes: &[u8], standing: Standing) -
     };
     // Whoever sends the producer's next batch is measured by the last one.
     let is_last_of_producer = match plan.producers.get(&header.producer_id) {
-        Some(LastOf::Batch(last)) => header.last == *last,
-        Some(LastOf::Marker(epoch)) => header.control() && header.producer_epoch == *epoch,
+        Some(LastRecord::Batch(last)) => header.last == *last,
+        Some(LastRecord::Marker(epoch)) => header.control() && header.producer_epoch == *epoch,
         None => false,
     };
     Orders {

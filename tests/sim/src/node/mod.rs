@@ -20,7 +20,7 @@ use broker::messages::mesh::Mesh;
 use broker::messages::partition::{PartitionRequest, ShardResponse};
 use broker::messages::peer::{Peer, PeerError};
 use broker::messages::share::ShareMessage;
-use broker::report::{Question, Report};
+use broker::report::{Report, ReportRequest};
 use broker::{CoreId, Effects, Identity, Quorum, Shard, turn};
 use protocol::{Map, Mono, Now, PartitionIndex, Rng, Uuid};
 
@@ -265,10 +265,10 @@ impl RunningNode {
 
     /// What a core answers whoever looks at the node.
     #[must_use]
-    pub fn look(&self, core: u16, question: &Question) -> Option<Report> {
+    pub fn look(&self, core: u16, question: &ReportRequest) -> Option<Report> {
         match &self.cores[usize::from(core)].seat {
-            Seat::Shard(shard) => shard.look(question),
-            Seat::Quorum(quorum) => quorum.look(question),
+            Seat::Shard(shard) => shard.report(question),
+            Seat::Quorum(quorum) => quorum.report(question),
             Seat::Guests(_) | Seat::Test => None,
         }
     }

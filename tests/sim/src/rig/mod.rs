@@ -15,7 +15,7 @@ pub mod peers;
 pub mod records;
 
 use broker::messages::event::Event;
-use broker::node::identity::Refusal;
+use broker::node::identity::LogDirError;
 use protocol::{Now, Rng, Timestamp};
 use storage::jobs::dir::remove_clean_shutdown;
 
@@ -139,7 +139,7 @@ impl Rig {
         self.try_start().expect("a sound disk");
     }
 
-    fn try_start(&mut self) -> Result<(), Refusal> {
+    fn try_start(&mut self) -> Result<(), LogDirError> {
         self.stage.run += 1;
         let now = self.now();
         self.stage.disk.set_now(now.wall);

@@ -100,7 +100,7 @@ impl Cluster {
         let is_healthy = |id: &BrokerId| {
             let host = &self.hosts[id.0 as usize];
             let replica = replica_on(host, PartitionKey { topic: topic.id, partition });
-            replica.is_some_and(|it| host.disk.room(it.log.dir()).is_ok_and(|room| room.free_bytes > 0))
+            replica.is_some_and(|it| host.disk.space(it.log.dir()).is_ok_and(|room| room.free_bytes > 0))
         };
         let healthy: Vec<BrokerId> = state.replicas.iter().copied().filter(is_healthy).collect();
         let what = match healthy.len() {

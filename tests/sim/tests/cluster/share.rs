@@ -116,10 +116,10 @@ fn check(world: &mut World, group: ShareGroup) {
         *first = record.1.min(*first);
     }
     // A group that starts at the end owes every record from its first delivery on.
-    let is_owed = |record: &Record| {
+    let is_pending = |record: &Record| {
         !group.starts_at_latest || first_acquired.get(&record.0).is_some_and(|first| *first <= record.1)
     };
-    events.extend(visible.into_iter().filter(is_owed).map(|record| Event::Written { record }));
+    events.extend(visible.into_iter().filter(is_pending).map(|record| Event::Written { record }));
     for (partition, start, until) in lost {
         let end = ends.iter().find(|end| end.0 >= until && end.1 == partition).map_or(i64::MAX, |end| end.2);
         events.push(Event::MaybeAcquired { partition: partition as u32, offsets: start..end });

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use protocol::Offset;
 use storage::batch::HEADER_BYTES;
-use storage::checker::{Checker, Unsound};
+use storage::checker::{Checker, CorruptBatch};
 use storage::lookup::Outcome;
 use storage::{FileRef, ReadRange, SegmentId};
 
@@ -109,7 +109,7 @@ impl ColdRange {
 
     /// Whether all was asked for.
     #[must_use]
-    pub fn is_asked(&self) -> bool {
+    pub fn is_requested(&self) -> bool {
         self.asked == self.end
     }
 
@@ -120,7 +120,7 @@ impl ColdRange {
     }
 
     /// Asks for the next bytes, `most` at most; says for how many.
-    pub fn ask(&mut self, token: Token, most: u32, effects: &mut Effects) -> u32 {
+    pub fn request_next(&mut self, token: Token, most: u32, effects: &mut Effects) -> u32 {
         let len = (self.end - self.asked).min(u64::from(most)) as u32;
         let position = self.asked;
         self.asked += u64::from(len);
@@ -134,7 +134,7 @@ impl ColdRange {
 
     /// Takes what was read; false if it was not asked for here. A read that failed brought nothing: who owns the partition
     /// finds out why.
-    pub fn came(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
+    pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
         let asked = self.pieces.iter_mut().find(|(other, _)| *other == token);
         let Some((_, piece @ Piece::Asked(_))) = asked else { return false };
         if let Piece::Asked(len) = *piece {
@@ -150,7 +150,7 @@ impl ColdRange {
     }
 
     /// Hands on the next bytes if they are there and sound.
-    pub fn take(&mut self) -> Option<Result<Bytes, Unsound>> {
+    pub fn take(&mut self) -> Option<Result<Bytes, CorruptBatch>> {
         if !self.is_ready() {
             return None;
         }

@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 use metadata::delta::Delta;
 use protocol::{BrokerId, ErrorCode, Mono};
 
-use super::wait::{FetchRow, FetchWait};
-use super::{ask_again, key_in, place_of, proceed};
+use super::wait::{FetchEntry, FetchWait};
+use super::{key_in, place_of, proceed, retry_partition};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::fetch_session::FollowerSession;
@@ -28,7 +28,7 @@ use crate::node::Node;
 const SWEEP_MS: i64 = 500;
 const SWEEP_MS_MAX: i64 = 8_000;
 /// For so long after this broker has begun to lead something, no follower waits longer than that.
-pub const HURRY_MS: i64 = 1_000;
+pub const EXPEDITE_MS: i64 = 1_000;
 pub(super) const HURRIED_WAIT_MS: i64 = 25;
 /// How long a new high watermark waits for records to travel with. Sent alone, it doubles the fetches of a steady producer.
 const HW_LINGER_MS: i64 = 50;
@@ -54,7 +54,7 @@ impl FollowerSession {
 }
 
 /// Whether there is nothing more to be said of a row until its watch fires.
-pub(super) fn is_quiet(row: &FetchRow) -> bool {
+pub(super) fn is_quiet(row: &FetchEntry) -> bool {
     row.watching && row.answer.as_ref().is_some_and(|it| it.error == ErrorCode::None && it.plan.is_none())
 }
 
@@ -73,11 +73,11 @@ pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, place: u64) -> Outcom
     let row = fetch.rows.len() as u32;
     fetch.row(topic, member.partition, member.wanted, Some(key), place);
     fetch.missing += 1;
-    ask_again(cx, fetch, row)
+    retry_partition(cx, fetch, row)
 }
 
 /// A parked fetch waits no longer.
-pub fn hurry(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
+pub fn expedite(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
     let now = cx.now.mono;
     shorten(cx, fetch, now)
 }
@@ -86,7 +86,7 @@ pub fn hurry(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
 pub(super) fn park(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
     // Consumers may read from the follower only with a replica selector (KIP-392).
     let deadline = cx.now.mono.after_ms(if cx.node.selects_by_rack { 0 } else { HW_LINGER_MS });
-    if deadline < fetch.deadline && fetch.rows.iter().any(FetchRow::has_newer_hw) {
+    if deadline < fetch.deadline && fetch.rows.iter().any(FetchEntry::has_newer_hw) {
         return shorten(cx, fetch, deadline);
     }
     cx.wait(Wait::Fetch(fetch))

@@ -11,11 +11,11 @@
 //! 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark.
 //! A follower's fetch is one like any other here, but that no client's quota holds for it, and for `idle_partitions`.
 
-pub mod response;
 pub mod cold;
-mod remote;
-pub mod session;
 pub mod idle_partitions;
+mod remote;
+pub mod response;
+pub mod session;
 pub mod stream;
 pub mod wait;
 
@@ -26,12 +26,12 @@ use bytes::BytesMut;
 use protocol::client::fetch::{FetchPartitionView, FetchRequestView};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::writers::{FetchResponseWriter, FetchRow as SaidRow};
+use protocol::writers::{FetchResponseWriter, FetchRow};
 use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex};
 
 use super::{Cx, Outcome};
 use crate::api::fetch::session::{Opening, SessionCache};
-use crate::api::fetch::wait::{Damage, FetchRow, FetchWait};
+use crate::api::fetch::wait::{CorruptionState, FetchEntry, FetchWait};
 use crate::api::waiting::{Wait, Waiting};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::fetch_session::{
@@ -41,7 +41,7 @@ use crate::messages::ids::{CoreId, Issuer, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchResult, FetchedBy, FetchingReplica, PartitionRequest, ShardResponse};
 use crate::messages::quota::QuotaKind;
-use crate::metrics::TopicPlace;
+use crate::metrics::TopicSlot;
 use crate::node::{Node, TopicEntry};
 use crate::partitions::Partitions;
 use crate::turn::Turn;
@@ -74,7 +74,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 }
 
 /// Goes on with a request whose session another core held.
-pub fn session_taken(
+pub fn on_session_borrowed(
     cx: &mut Cx<'_>,
     body: &[u8],
     id: i32,
@@ -100,18 +100,18 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     fetch.since = cx.now.mono;
     fetch.by = fetched_by(cx, request);
     cx.client.is_follower =
-        fetch.is_of_follower() && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
-    fetch.committed = request.isolation_level == 1 && !fetch.is_of_follower();
+        fetch.is_from_follower() && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
+    fetch.committed = request.isolation_level == 1 && !fetch.is_from_follower();
     fetch.max_bytes = i64::from(request.max_bytes.min(cx.node.identity.config.fixed.fetch_max_bytes));
-    if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_of_follower() {
-        fetch.max_bytes = fetch.max_bytes.min(cx.client.most_at_once(cx.node, QuotaKind::Fetch) as i64);
+    if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_from_follower() {
+        fetch.max_bytes = fetch.max_bytes.min(cx.client.burst_max(cx.node, QuotaKind::Fetch) as i64);
     }
     fetch.min_bytes = i64::from(request.min_bytes).min(fetch.max_bytes);
     fetch.deadline = cx.now.mono.after_ms(i64::from(request.max_wait_ms));
-    if fetch.is_of_follower() && cx.now.mono < cx.fetch_sessions.hurried_until {
+    if fetch.is_from_follower() && cx.now.mono < cx.fetch_sessions.expedited_until {
         fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(idle_partitions::HURRIED_WAIT_MS));
     }
-    collect(cx, request, opening, fetch.is_of_follower(), &mut fetch);
+    collect(cx, request, opening, fetch.is_from_follower(), &mut fetch);
     if !(0..=1).contains(&request.isolation_level) && fetch.rows.iter().any(|row| row.answer.is_none()) {
         if !fetch.incremental {
             cx.fetch_sessions.remove(fetch.session);
@@ -129,50 +129,54 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     let mut watch = request.max_wait_ms > 0 && fetch.min_bytes > 0;
     if !cx.waiting.admit(&mut fetch) && watch {
         (fetch.deadline, watch) = (cx.now.mono, false);
-        cx.node.metrics.refused.fetch_waits += 1;
-        if !fetch.is_of_follower() {
+        cx.node.metrics.rejected.fetch_waits += 1;
+        if !fetch.is_from_follower() {
             cx.waiting.has_throttled = true;
             cx.client.throttled_ms = cx.client.throttled_ms.max(request.max_wait_ms.min(NO_ROOM_THROTTLE_MS));
         }
     }
     fetch.watch_below = if watch { fetch.min_bytes.clamp(0, i64::from(i32::MAX)) as i32 } else { 0 };
-    ask_all(cx, &mut fetch);
+    dispatch_all(cx, &mut fetch);
     proceed(cx, fetch)
 }
 
 /// Goes on with a fetch that was told something or whose time is up: it is answered, or waits on.
 pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if !fetch.is_due(cx.now.mono) {
-        return if fetch.is_of_follower() { idle_partitions::park(cx, fetch) } else { cx.wait(Wait::Fetch(fetch)) };
+        return if fetch.is_from_follower() {
+            idle_partitions::park(cx, fetch)
+        } else {
+            cx.wait(Wait::Fetch(fetch))
+        };
     }
-    if fetch.reading == 0 && fetch.rows.iter().any(|row| row.damage == Damage::Met) {
+    if fetch.reading == 0 && fetch.rows.iter().any(|row| row.damage == CorruptionState::Met) {
         ask_damaged(cx, &mut fetch);
         if !fetch.is_due(cx.now.mono) {
             return cx.wait(Wait::Fetch(fetch));
         }
     }
-    if fetch.is_shared_out {
-        fetch.is_shared_out = false;
+    if fetch.is_budget_allocated {
+        fetch.is_budget_allocated = false;
         read_cold(cx, &mut fetch);
     } else if fetch.reading == 0 && fetch.rows.iter().all(|row| row.cold.is_none()) {
         let has_remote = fetch.share();
         if has_remote && remote::read(cx, &mut fetch) {
             return proceed(cx, fetch);
         }
-        if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_of_follower() {
+        if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_from_follower() {
             charge(cx, &mut fetch);
         }
         if has_remote {
             remote::attach(&mut fetch);
         }
-        if fetch.rows.iter().any(FetchRow::is_cold) {
+        if fetch.rows.iter().any(FetchEntry::is_cold) {
             check_cache_or_read(cx, &mut fetch);
         }
     }
     if fetch.reading > 0 {
         return cx.wait(Wait::Fetch(fetch));
     }
-    let outcome = response::answer(cx, &mut fetch);
+    let outcome = response::respond(cx, &mut fetch);
     drop_watches(cx.node, cx.partitions, cx.request, &fetch, cx.effects);
     return_session(cx.node, cx.fetch_sessions, fetch.session);
     if !cx.waiting.end_fetch(&mut cx.node.timers, cx.request, fetch) {
@@ -182,7 +186,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
 }
 
 /// A watch has fired: its row is asked for again.
-pub fn ask_again(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, row: u32) -> Outcome {
+pub fn retry_partition(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, row: u32) -> Outcome {
     if let Some(answer) = ask_row(cx, &fetch, row, false) {
         fetch.fill(row, answer);
     }
@@ -211,12 +215,12 @@ pub fn abandon(
 /// A session that was borrowed from another core goes back.
 fn return_session(node: &mut Node, sessions: &mut SessionCache, id: i32) {
     if let Some(session) = sessions.give_back(id) {
-        send_home(node, sessions, id, session);
+        send_to_home_shard(node, sessions, id, session);
     }
 }
 
 /// Sends a session to the shard that its id names.
-pub fn send_home(node: &mut Node, sessions: &SessionCache, id: i32, session: FetchSession) {
+pub fn send_to_home_shard(node: &mut Node, sessions: &SessionCache, id: i32, session: FetchSession) {
     let home = CoreId(sessions.core_of(id));
     node.send(home, Mesh::FetchSession(SessionTransfer::Return { id, session: Box::new(session) }));
 }
@@ -224,7 +228,7 @@ pub fn send_home(node: &mut Node, sessions: &SessionCache, id: i32, session: Fet
 /// An error at the top, with no rows.
 fn top_error(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
     let throttle_ms = cx.client.throttle_ms();
-    cx.node.metrics.api(cx.head.key).said(code);
+    cx.node.metrics.api(cx.head.key).record_error(code);
     super::encode(&mut cx.effects.bytes, cx.head, |out, version| {
         FetchResponseWriter::begin(out, version, throttle_ms, code.code(), 0, 0)?.end(out, &[])
     })
@@ -240,12 +244,12 @@ fn unreadable(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Outcome {
         for topic in request.topics.iter().take(topics) {
             writer.topic(out, &topic.topic.to_lossy(), topic.topic_id, topic.partitions.len())?;
             for partition in topic.partitions {
-                let row = SaidRow {
+                let row = FetchRow {
                     partition_index: partition.partition,
                     error_code: code,
                     high_watermark: -1,
                     aborted_transactions: Some(&[]),
-                    ..SaidRow::default()
+                    ..FetchRow::default()
                 };
                 writer.partition(out, &row, Some(0))?;
             }
@@ -301,7 +305,7 @@ fn collect(
             let weight = if acts { usize::MAX } else { count() };
             cx.fetch_sessions.create(by_id, weight, sizes.sum(), cx.now.mono).map(|(id, session)| {
                 fetch.session = id;
-                session.standing = acts.then(Box::default);
+                session.follower_state = acts.then(Box::default);
                 session
             })
         }
@@ -350,9 +354,12 @@ fn collect(
     }
     let mut last: Option<(&Arc<TopicRef>, _, _)> = None;
     if !acts {
-        session.standing = None;
+        session.follower_state = None;
     }
-    let awake = session.standing.as_mut().and_then(|standing| standing.begin(cx.now.mono, node, cx.request));
+    let awake = session
+        .follower_state
+        .as_mut()
+        .and_then(|follower_state| follower_state.begin(cx.now.mono, node, cx.request));
     let mut add = |place, member| {
         let member: &CachedPartition = member;
         let (_, number, entry) = *match &mut last {
@@ -371,7 +378,7 @@ fn collect(
                 .into_iter()
                 .filter_map(|at| Some((at, session.member(at)?)))
                 .for_each(|(at, it)| add(at, it));
-            fetch.has_sleepers = fetch.rows.len() < session.len();
+            fetch.has_idle_partitions = fetch.rows.len() < session.len();
         }
         None => session.members().for_each(|(place, member)| add(place, member)),
     }
@@ -441,8 +448,8 @@ fn wanted(partition: &FetchPartitionView) -> FetchPosition {
 }
 
 /// Where it is counted what is given of a topic.
-fn place_of(entry: Option<&Arc<TopicEntry>>) -> TopicPlace {
-    entry.map_or_else(TopicPlace::default, |entry| entry.place)
+fn place_of(entry: Option<&Arc<TopicEntry>>) -> TopicSlot {
+    entry.map_or_else(TopicSlot::default, |entry| entry.place)
 }
 
 /// The partition of that number, if its topic is there and has it.
@@ -472,14 +479,14 @@ fn refuse_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn
         answer.aborted = Some(Box::default());
         fetch.rows[number].answer = Some(answer);
     }
-    let is_absent = |row: &FetchRow| row.key.is_none() && !row.is_of_another_id();
+    let is_absent = |row: &FetchEntry| row.key.is_none() && !row.has_topic_id_mismatch();
     if !fetch.rows.is_sorted_by_key(is_absent) {
         fetch.rows.sort_by_key(is_absent);
     }
 }
 
 /// Asks the owners of all rows that have a partition and were not told anything yet.
-fn ask_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
+fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     fetch.missing = fetch.rows.iter().filter(|row| row.answer.is_none()).count() as u32;
     for number in 0..fetch.rows.len() {
         if fetch.rows[number].answer.is_some() {
@@ -494,11 +501,11 @@ fn ask_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 /// Asks the owner of one row; `None` when the answer comes later.
 fn ask_row(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32, is_fresh: bool) -> Option<FetchResult> {
     let key = fetch.rows[number as usize].key?;
-    send_ask(cx, number, key, PartitionRequest::Fetch(fetch.ask(number as usize, is_fresh)))
+    send_ask(cx, number, key, PartitionRequest::Fetch(fetch.params(number as usize, is_fresh)))
 }
 
 fn send_ask(cx: &mut Cx<'_>, number: u32, key: PartitionKey, ask: PartitionRequest) -> Option<FetchResult> {
-    match cx.ask_owner(number, key, ask) {
+    match cx.send_to_owner(number, key, ask) {
         Some(ShardResponse::Fetch(row)) => Some(row),
         _ => None,
     }
@@ -539,7 +546,7 @@ fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         let Some(mut range) = row.answer.as_ref().and_then(|answer| row.cold_range(answer)) else { continue };
         let token = cx.node.token(Issuer::Request);
         cx.waiting.own(token, cx.request);
-        let asked = range.ask(token, left, cx.effects);
+        let asked = range.request_next(token, left, cx.effects);
         cx.waiting.cold.take(asked);
         fetch.held += asked;
         left -= asked;
@@ -555,15 +562,15 @@ fn ask_damaged(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     for number in 0..fetch.rows.len() {
         let row = &mut fetch.rows[number];
         row.cold = None;
-        if row.damage != Damage::Met {
+        if row.damage != CorruptionState::Met {
             continue;
         }
-        row.damage = Damage::Reported;
+        row.damage = CorruptionState::Reported;
         let (Some(key), Some(plan)) = (row.key, row.answer.take().and_then(|answer| answer.plan)) else {
             continue;
         };
         fetch.missing += 1;
-        let ask = fetch.ask(number, false);
+        let ask = fetch.params(number, false);
         let ask = PartitionRequest::FetchAfterCorruption {
             params: ask,
             segment: plan.segment,

@@ -31,7 +31,7 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
         }
         cx.waiting.cold.take(size);
         (fetch.held, left, has_started) = (fetch.held + size, left - size, true);
-        let params = FetchParams { max_bytes: size as i32, watch_below: 0, ..fetch.ask(number, false) };
+        let params = FetchParams { max_bytes: size as i32, watch_below: 0, ..fetch.params(number, false) };
         fetch.reopen(number as u32);
         if let Some(result) = send_ask(cx, number as u32, key, PartitionRequest::FetchRemote(params)) {
             fetch.fill(number as u32, result);

@@ -5,12 +5,12 @@ use std::collections::VecDeque;
 use protocol::ErrorCode;
 use protocol::client::fetch::{EpochEndOffset, LeaderIdAndEpoch, NodeEndpoint};
 use protocol::wire::EncodeError;
-use protocol::writers::{FetchResponseWriter, FetchRow as SaidRow};
+use protocol::writers::{FetchResponseWriter, FetchRow};
 
 use crate::api::fetch::cold::ColdRange;
 use crate::api::fetch::idle_partitions::is_quiet;
 use crate::api::fetch::stream::{self, Source, Stream};
-use crate::api::fetch::wait::{FetchRow, FetchWait};
+use crate::api::fetch::wait::{FetchEntry, FetchWait};
 use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
 use crate::connections::reply::{self, FileRange};
@@ -29,8 +29,8 @@ struct Ranges<'a> {
 }
 
 /// Answers, or begins to where something is cold.
-pub fn answer(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
-    if fetch.is_of_follower() {
+pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
+    if fetch.is_from_follower() {
         let throttled = fetch.rows.iter().filter(|row| row.answer.as_ref().is_some_and(|it| it.is_throttled));
         cx.partitions.replication.throttles.record(
             cx.now.mono,
@@ -52,7 +52,7 @@ pub fn answer(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
         return Outcome::Close;
     }
     if ranges.cold.is_empty() {
-        return Outcome::Answered(from);
+        return Outcome::Responded(from);
     }
     let text = out.split_off(from);
     let files = ranges.files.drain(..).map(|(at, range)| (at - from, Source::File(range)));
@@ -62,7 +62,7 @@ pub fn answer(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     let stream = Stream::new(fetch.head, fetch.since, text, parts);
     cx.waiting.cold.give(std::mem::take(&mut fetch.held));
     cx.waiting.cold.take(stream.held());
-    stream::go_on(cx, stream)
+    stream::resume(cx, stream)
 }
 
 /// Tells the session what its rows are about to say; rows that have nothing new to say lose their answer.
@@ -71,11 +71,11 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         return;
     }
     let (id, incremental, core) = (fetch.session, fetch.incremental, cx.node.core);
-    let is_of_follower = fetch.is_of_follower();
-    let may_sleep = is_of_follower && cx.fetch_sessions.holds(id);
+    let is_from_follower = fetch.is_from_follower();
+    let may_sleep = is_from_follower && cx.fetch_sessions.holds(id);
     let Some(session) = cx.fetch_sessions.get(fetch.session) else { return };
-    if let Some(standing) = &mut session.standing {
-        standing.parked = None;
+    if let Some(follower_state) = &mut session.follower_state {
+        follower_state.parked = None;
     }
     for (number, row) in (0..).zip(&mut fetch.rows) {
         let Some(answer) = &row.answer else { continue };
@@ -86,12 +86,12 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             records: row.given,
             is_urgent: answer.alternative.is_some()
                 || answer.readiness == Readiness::Urgent
-                || (is_of_follower && row.has_newer_hw()),
+                || (is_from_follower && row.has_newer_hw()),
         };
         let say = session.note(row.place, row_said);
         if may_sleep
             && is_quiet(row)
-            && let Some((key, topic)) = row.key.zip(session.lull(row.place))
+            && let Some((key, topic)) = row.key.zip(session.mark_idle(row.place))
         {
             row.watching = false;
             let requester = Requester::row_of(core, cx.request, number);
@@ -129,7 +129,7 @@ fn put_body(
             continue;
         }
         let topic = fetch.rows[number].topic;
-        let of_topic = |row: &FetchRow| row.answer.is_none() || row.topic == topic;
+        let of_topic = |row: &FetchEntry| row.answer.is_none() || row.topic == topic;
         let end = number + fetch.rows[number..].iter().take_while(|row| of_topic(row)).count();
         let count = fetch.rows[number..end].iter().filter(|row| row.answer.is_some()).count();
         writer.topic(out, fetch.name(topic), fetch.id(topic), count)?;
@@ -192,7 +192,7 @@ fn put_row(
     writer: &mut FetchResponseWriter,
     ranges: &mut Ranges<'_>,
     mut answer: FetchResult,
-    row: &mut FetchRow,
+    row: &mut FetchEntry,
     current_leader: LeaderIdAndEpoch,
 ) -> Result<(), EncodeError> {
     let hot = answer.plan.take_if(|plan| row.given > 0 && plan.resident);
@@ -202,7 +202,7 @@ fn put_row(
         None => row.cold.take().or_else(|| row.cold_range(&answer)).filter(|range| !range.is_empty()),
     };
     let len = cold.as_ref().map_or(0, |range| range.len()) + hot.as_ref().map_or(0, |range| range.len);
-    let mut said = SaidRow {
+    let mut said = FetchRow {
         partition_index: row.partition,
         error_code: answer.error.code(),
         high_watermark: answer.hw.0,
@@ -211,7 +211,7 @@ fn put_row(
         aborted_transactions: answer.aborted.as_deref().map(|all| if len == 0 { &[] } else { all }),
         current_leader,
         preferred_read_replica: answer.preferred.0,
-        ..SaidRow::default()
+        ..FetchRow::default()
     };
     if let Some(Alternative::Diverging(epoch, end_offset)) = answer.alternative.as_deref() {
         said.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };

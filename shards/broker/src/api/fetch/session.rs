@@ -37,7 +37,7 @@ pub struct SessionCache {
     /// How many sessions had to give way, for the metric.
     pub evictions: u64,
     /// Until then followers are answered soon (`idle_partitions`).
-    pub hurried_until: Mono,
+    pub expedited_until: Mono,
 }
 
 /// What a request's session id and epoch come to.
@@ -67,7 +67,7 @@ impl SessionCache {
             core_bits,
             rng,
             evictions: 0,
-            hurried_until: Mono(0),
+            expedited_until: Mono(0),
         }
     }
 
@@ -123,7 +123,7 @@ impl SessionCache {
         if self.make_room(session.weight(), session.size(), now).is_none() {
             return Some(session);
         }
-        self.take_back(id, session);
+        self.on_returned(id, session);
         None
     }
 
@@ -138,9 +138,9 @@ impl SessionCache {
 
     /// Takes a session of another core in for one request.
     pub fn borrow(&mut self, id: i32, mut session: FetchSession) {
-        if let Some(standing) = &mut session.standing {
+        if let Some(follower_state) = &mut session.follower_state {
             // Its watches fire where it is not, and a request of another core means nothing here.
-            **standing = FollowerSession::default();
+            **follower_state = FollowerSession::default();
         }
         self.borrowed.insert(id, session);
     }
@@ -155,25 +155,28 @@ impl SessionCache {
     }
 
     /// Takes a session back that was lent.
-    pub fn take_back(&mut self, id: i32, mut session: FetchSession) {
-        if let Some(standing) = &mut session.standing {
-            **standing = FollowerSession::default();
+    pub fn on_returned(&mut self, id: i32, mut session: FetchSession) {
+        if let Some(follower_state) = &mut session.follower_state {
+            **follower_state = FollowerSession::default();
         }
         self.sessions.insert(id, session);
     }
 
     /// Followers are answered soon from now on. Answers their fetches that are parked.
-    pub fn hurry(&mut self, until: Mono) -> Vec<RequestRef> {
-        self.hurried_until = until;
+    pub fn expedite(&mut self, until: Mono) -> Vec<RequestRef> {
+        self.expedited_until = until;
         let mut parked: Vec<_> =
-            self.sessions.values().filter_map(|it| it.standing.as_ref()?.parked).collect();
+            self.sessions.values().filter_map(|it| it.follower_state.as_ref()?.parked).collect();
         parked.sort_unstable_by_key(|request| request.conn);
         parked
     }
 
     /// The metadata has changed, and a follower may be let into an ISR that it was kept out of.
     pub fn sweep_soon(&mut self, now: Mono) {
-        self.sessions.values_mut().filter_map(|it| it.standing.as_mut()).for_each(|it| it.sweep_soon(now));
+        self.sessions
+            .values_mut()
+            .filter_map(|it| it.follower_state.as_mut())
+            .for_each(|it| it.sweep_soon(now));
     }
 
     /// Ends a session.
@@ -204,7 +207,8 @@ impl SessionCache {
 
     /// Whether all slots are taken.
     fn is_full(&self) -> bool {
-        let followers_count = self.sessions.values().filter(|session| session.standing.is_some()).count();
+        let followers_count =
+            self.sessions.values().filter(|session| session.follower_state.is_some()).count();
         self.sessions.len() - followers_count + followers_count / usize::from(self.cores) >= self.capacity
     }
 
@@ -267,7 +271,9 @@ pub mod tests {
     use protocol::{LeaderEpoch, Offset, Uuid};
 
     use super::*;
-    use crate::messages::fetch_session::{FetchPosition, MEMBER_SIZE, SentPartition, TopicRef, session_size};
+    use crate::messages::fetch_session::{
+        CACHED_PARTITION_SIZE, FetchPosition, SentPartition, TopicRef, session_size,
+    };
 
     fn topic(name: &str) -> TopicRef {
         TopicRef { name: name.into(), id: Uuid::ZERO }
@@ -340,7 +346,7 @@ pub mod tests {
         let session = home.lend(id, 1, true, Mono(1)).expect("the epoch is right");
         away.borrow(id, session);
         assert_eq!(away.get(id).map(|session| session.len()), Some(1));
-        home.take_back(id, away.give_back(id).expect("it was borrowed"));
+        home.on_returned(id, away.give_back(id).expect("it was borrowed"));
         assert_eq!(home.open(id, 2, true, Mono(2)), Opening::Incremental(id));
     }
 
@@ -361,7 +367,7 @@ pub mod tests {
         let mut cache = SessionCache::new(1000_usize.div_ceil(127), 0, 127, Rng::new(1));
         for _ in 0..9 {
             let (_, session) = cache.create(true, usize::MAX, 0, Mono(0)).expect("there is room");
-            session.standing = Some(Box::default());
+            session.follower_state = Some(Box::default());
         }
         let consumers_count = (0..20).filter(|_| cache.create(true, 0, 0, Mono(0)).is_some()).count();
         assert_eq!((consumers_count, cache.evictions), (8, 0));
@@ -387,7 +393,7 @@ pub mod tests {
     fn sessions_have_a_bound_of_what_they_take_together() {
         let mut cache = SessionCache::new(10, 0, 1, Rng::new(1));
         assert!(cache.create(false, 1, SESSIONS_SIZE_MAX + 1, Mono(0)).is_none());
-        let count = SESSIONS_SIZE_MAX / 2 / MEMBER_SIZE - 1;
+        let count = SESSIONS_SIZE_MAX / 2 / CACHED_PARTITION_SIZE - 1;
         let half = session_size(1, count);
         let fill = |session: &mut FetchSession, count| {
             session.want(topic("a"), (0..count).map(|part| (part, WANTED)))

@@ -15,18 +15,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use protocol::{LeaderEpoch, Mono};
-use storage::checker::Unsound;
+use storage::checker::CorruptBatch;
 
 use crate::api::fetch::cold::ColdRange;
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
-use crate::connections::reply::{FileRange};
-use crate::messages::request_head::RequestHead;
+use crate::connections::reply::FileRange;
 use crate::messages::effect::Effect;
 use crate::messages::ids::{Issuer, Token};
 use crate::messages::io::IoResult;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchParams, FetchedBy, PartitionRequest};
+use crate::messages::request_head::RequestHead;
 
 /// A piece: small enough to stay in a core's cache between being read, checked and sent.
 pub const PIECE_SIZE: u32 = 256 << 10;
@@ -154,10 +154,10 @@ impl Stream {
     }
 
     /// Takes what was read; whether the answer can go on.
-    pub fn came(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
+    pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
         for (_, source) in self.parts.iter_mut().take(self.asked + 1) {
             if let Source::Cold(range) = source
-                && range.came(token, result)
+                && range.on_read(token, result)
             {
                 self.reading -= 1;
                 break;
@@ -168,13 +168,13 @@ impl Stream {
 }
 
 /// Goes on with an answer whose last piece was sent.
-pub fn drained(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
+pub fn on_drained(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
     cx.waiting.cold.give(std::mem::take(&mut stream.unsent));
-    go_on(cx, stream)
+    resume(cx, stream)
 }
 
 /// Goes on with an answer as far as that can be done now.
-pub fn go_on(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
+pub fn resume(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
     if stream.unsent == 0 {
         if let Err((range, unsound)) = hand_over(cx, &mut stream) {
             cx.waiting.cold.give(stream.held());
@@ -182,7 +182,7 @@ pub fn go_on(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
             return Outcome::Close;
         }
         if stream.unsent == 0 && stream.parts.is_empty() {
-            return Outcome::Answered(cx.effects.bytes.len());
+            return Outcome::Responded(cx.effects.bytes.len());
         }
     }
     read_ahead(cx, &mut stream);
@@ -190,7 +190,7 @@ pub fn go_on(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
 }
 
 /// Gives the edge what comes next, up to the first bytes that have not been read, or one piece of them.
-fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>, Unsound)> {
+fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>, CorruptBatch)> {
     let conn = cx.request.conn;
     while stream.unsent < PIECE_SIZE {
         let upto = stream.parts.front().map_or(stream.text.len(), |(at, _)| *at);
@@ -246,7 +246,7 @@ fn read_ahead(cx: &mut Cx<'_>, stream: &mut Stream) {
         && let Some((_, source)) = stream.parts.get_mut(stream.asked)
     {
         match source {
-            Source::Cold(range) if !range.is_asked() => {
+            Source::Cold(range) if !range.is_requested() => {
                 let piece = cx.waiting.cold.piece(stream.ahead + stream.unsent);
                 let pieces = if piece == PIECE_SIZE { AHEAD_COUNT } else { 1 };
                 let most = piece.min((pieces * piece).saturating_sub(stream.ahead));
@@ -255,7 +255,7 @@ fn read_ahead(cx: &mut Cx<'_>, stream: &mut Stream) {
                 }
                 let token = cx.node.token(Issuer::Request);
                 cx.waiting.own(token, cx.request);
-                let asked = range.ask(token, most, cx.effects);
+                let asked = range.request_next(token, most, cx.effects);
                 cx.waiting.cold.take(asked);
                 stream.ahead += asked;
                 stream.reading += 1;
@@ -266,7 +266,7 @@ fn read_ahead(cx: &mut Cx<'_>, stream: &mut Stream) {
 }
 
 /// Sends the partition's owner to what was met too late to be said. Nobody waits for its answer.
-fn report(cx: &mut Cx<'_>, range: &ColdRange, unsound: Unsound) {
+fn report(cx: &mut Cx<'_>, range: &ColdRange, unsound: CorruptBatch) {
     let ask = FetchParams {
         offset: unsound.from,
         max_bytes: 0,
@@ -281,7 +281,7 @@ fn report(cx: &mut Cx<'_>, range: &ColdRange, unsound: Unsound) {
         segment: range.segment,
         position: unsound.position as u32,
     };
-    cx.ask_owner(0, range.key, ask);
+    cx.send_to_owner(0, range.key, ask);
 }
 
 #[cfg(test)]

@@ -14,16 +14,16 @@ use storage::batch::Header;
 
 use crate::api::fetch::cold::ColdRange;
 use crate::api::gather::is_small;
-use crate::messages::request_head::RequestHead;
 use crate::messages::fetch_session::FetchPosition;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::IoResult;
 use crate::messages::partition::{FetchParams, FetchResult, FetchedBy, Readiness};
-use crate::metrics::TopicPlace;
+use crate::messages::request_head::RequestHead;
+use crate::metrics::TopicSlot;
 use crate::partitions::reads::WATCH_SIZE;
 
 /// One partition of a fetch.
-pub struct FetchRow {
+pub struct FetchEntry {
     /// Which of the fetch's topics.
     pub topic: u32,
     /// Its number.
@@ -43,14 +43,14 @@ pub struct FetchRow {
     /// What is given, where it may have to come from a disk and its first bytes were asked for.
     pub cold: Option<Box<ColdRange>>,
     /// What became of a cold range that begins with no sound batch.
-    pub damage: Damage,
+    pub damage: CorruptionState,
 }
 
-impl FetchRow {
+impl FetchEntry {
     /// Whether the session knew its topic by an id that is gone: an error of reading, where a partition that never was is
     /// none.
     #[must_use]
-    pub fn is_of_another_id(&self) -> bool {
+    pub fn has_topic_id_mismatch(&self) -> bool {
         self.answer.as_ref().is_some_and(|answer| answer.error == ErrorCode::InconsistentTopicId)
     }
 
@@ -77,7 +77,7 @@ impl FetchRow {
 
 /// How far the damage that a row has met is dealt with. It is measured once: what is unsound again then is an error.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Damage {
+pub enum CorruptionState {
     /// None was met.
     None,
     /// Its owner is to be told.
@@ -93,7 +93,7 @@ pub struct FetchTopic {
     /// Zero up to version 12.
     pub id: Uuid,
     /// Where it is counted what is given of it.
-    pub place: TopicPlace,
+    pub place: TopicSlot,
 }
 
 /// See the module's comment.
@@ -117,19 +117,19 @@ pub struct FetchWait {
     /// Whether unchanged rows are left out.
     pub incremental: bool,
     /// Whether it waits for partitions that have no rows as well (`idle_partitions`).
-    pub has_sleepers: bool,
+    pub has_idle_partitions: bool,
     /// What rows leave watches below, 0 for none.
     pub watch_below: i32,
     /// Whether a timer runs for the deadline.
     pub timed: bool,
     /// The rows, in the order in which they are to be read.
-    pub rows: Vec<FetchRow>,
+    pub rows: Vec<FetchEntry>,
     /// Rows that have not been told yet.
     pub missing: u32,
     /// Cold reads under way.
     pub reading: u32,
     /// The budget was shared out before the page cache was checked, and stays as it is.
-    pub is_shared_out: bool,
+    pub is_budget_allocated: bool,
     /// Cold bytes that were asked for.
     pub held: u32,
     /// Its memory, with the watches that it may leave; 0 in a small one.
@@ -154,13 +154,13 @@ impl FetchWait {
             by: FetchedBy::LeaderOnly,
             session: 0,
             incremental: false,
-            has_sleepers: false,
+            has_idle_partitions: false,
             watch_below: 0,
             timed: false,
             rows: Vec::new(),
             missing: 0,
             reading: 0,
-            is_shared_out: false,
+            is_budget_allocated: false,
             held: 0,
             size: 0,
             absent_size: 0,
@@ -174,13 +174,13 @@ impl FetchWait {
         self.head = head;
         self.session = 0;
         self.incremental = false;
-        self.has_sleepers = false;
+        self.has_idle_partitions = false;
         self.watch_below = 0;
         self.timed = false;
         self.rows.clear();
         self.missing = 0;
         self.reading = 0;
-        self.is_shared_out = false;
+        self.is_budget_allocated = false;
         self.held = 0;
         self.size = 0;
         self.absent_size = 0;
@@ -197,17 +197,17 @@ impl FetchWait {
     /// Sets `size` and `absent_size`.
     pub fn measure(&mut self) {
         let present = self.rows.iter().filter(|row| row.key.is_some()).count();
-        self.size = self.rows.len() * size_of::<FetchRow>()
+        self.size = self.rows.len() * size_of::<FetchEntry>()
             + present * WATCH_SIZE
             + self.topics.len() * size_of::<FetchTopic>()
             + self.names.len();
-        self.absent_size = (self.rows.len() - present) * size_of::<FetchRow>()
+        self.absent_size = (self.rows.len() - present) * size_of::<FetchEntry>()
             + self.topics.len().saturating_sub(present) * size_of::<FetchTopic>()
             + self.names.len().saturating_sub(present * NAME_LENGTH_MAX);
     }
 
     /// Adds a topic unless it is the last one added; returns its number.
-    pub fn topic(&mut self, name: &str, id: Uuid, place: TopicPlace) -> u32 {
+    pub fn topic(&mut self, name: &str, id: Uuid, place: TopicSlot) -> u32 {
         if let Some(last) = self.topics.len().checked_sub(1)
             && self.topics[last].id == id
             && self.name(last as u32) == name
@@ -235,7 +235,7 @@ impl FetchWait {
 
     /// Where it is counted what is given of a topic.
     #[must_use]
-    pub fn place(&self, topic: u32) -> TopicPlace {
+    pub fn place(&self, topic: u32) -> TopicSlot {
         self.topics[topic as usize].place
     }
 
@@ -248,7 +248,7 @@ impl FetchWait {
         key: Option<PartitionKey>,
         place: u64,
     ) {
-        self.rows.push(FetchRow {
+        self.rows.push(FetchEntry {
             topic,
             partition,
             wanted,
@@ -258,13 +258,13 @@ impl FetchWait {
             answer: None,
             given: 0,
             cold: None,
-            damage: Damage::None,
+            damage: CorruptionState::None,
         });
     }
 
     /// What the owner of a row's partition is asked; `is_fresh` when the request has just come.
     #[must_use]
-    pub fn ask(&self, row: usize, is_fresh: bool) -> FetchParams {
+    pub fn params(&self, row: usize, is_fresh: bool) -> FetchParams {
         let FetchPosition { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw } =
             self.rows[row].wanted;
         let Self { committed, watch_below, mut by, .. } = *self;
@@ -278,7 +278,7 @@ impl FetchWait {
 
     /// Whether another replica fetches.
     #[must_use]
-    pub fn is_of_follower(&self) -> bool {
+    pub fn is_from_follower(&self) -> bool {
         matches!(self.by, FetchedBy::Follower(_))
     }
 
@@ -292,19 +292,19 @@ impl FetchWait {
     }
 
     /// Takes what was read of a cold row, as far as its batches are sound. Whether nothing more is being read.
-    pub fn came(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
+    pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
         let mut rows = self.rows.iter_mut();
-        let Some(row) = rows.find_map(|row| row.cold.as_mut()?.came(token, result).then_some(row)) else {
+        let Some(row) = rows.find_map(|row| row.cold.as_mut()?.on_read(token, result).then_some(row)) else {
             return false;
         };
         self.reading -= 1;
         if row.cold.as_mut().is_some_and(|range| range.open()) {
             row.given = row.cold.as_ref().map_or(0, |range| range.len());
-        } else if row.damage == Damage::Reported {
+        } else if row.damage == CorruptionState::Reported {
             row.answer = Some(FetchResult::error(ErrorCode::KafkaStorageError));
             row.given = 0;
         } else {
-            row.damage = Damage::Met;
+            row.damage = CorruptionState::Met;
         }
         self.reading == 0
     }
@@ -322,7 +322,7 @@ impl FetchWait {
     pub fn on_cache_checked(&mut self, cached: &[bool]) {
         self.checked_plans().zip(cached).for_each(|((plan, _), is_cached)| plan.resident = *is_cached);
         self.reading -= 1;
-        self.is_shared_out = true;
+        self.is_budget_allocated = true;
     }
 
     /// A row is about to be asked for again. False if it is being asked for already.
@@ -344,10 +344,10 @@ impl FetchWait {
             return true;
         }
         let mut bytes = 0;
-        let mut asked = self.has_sleepers;
+        let mut asked = self.has_idle_partitions;
         for row in &self.rows {
             let Some(answer) = &row.answer else { continue };
-            if row.key.is_none() && !row.is_of_another_id() {
+            if row.key.is_none() && !row.has_topic_id_mismatch() {
                 continue;
             }
             asked = true;

@@ -22,7 +22,7 @@ use protocol::wire::Reader;
 use protocol::{ErrorCode, Set};
 
 use super::sliced::{self, Collector, Decode};
-use super::{Part, REPEATS_COUNT_MAX, allows, allows_topic, ask_all_led, repeats_count};
+use super::{Part, REPEATS_COUNT_MAX, allows, allows_topic, dispatch_to_all_led, repeats_count};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{self, group_errors, has_consumer_protocol};
@@ -75,7 +75,7 @@ struct Describe {
 impl Collector for Describe {
     fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part> {
         let Some(Response::Describe(group)) = denial(cx, AclOperation::Describe, &request) else {
-            return Some(Part::Ask(request));
+            return Some(Part::Dispatch(request));
         };
         self.denied.push(group);
         None
@@ -120,14 +120,14 @@ pub(super) struct ModernDescribe<G> {
 impl<G: Described> Collector for ModernDescribe<G> {
     fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part> {
         if !G::is_enabled(cx.node) {
-            return Some(Part::Told(group_errors::to_request(
+            return Some(Part::Resolved(group_errors::to_request(
                 &request,
                 cx.head.version,
                 ErrorCode::UnsupportedVersion,
             )));
         }
         let Some(group) = denial(cx, AclOperation::Describe, &request).and_then(G::from_response) else {
-            return Some(Part::Ask(request));
+            return Some(Part::Dispatch(request));
         };
         self.denied.push(group);
         None
@@ -187,7 +187,7 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     let filter = GroupFilter::new(&request.states_filter, &request.types_filter);
-    let gather = ask_all_led(cx, coordinators::TOPIC, || Request::List(filter.clone()), listed);
+    let gather = dispatch_to_all_led(cx, coordinators::TOPIC, || Request::List(filter.clone()), listed);
     cx.wait_for(gather)
 }
 
@@ -196,7 +196,7 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     for response in gather.take_responses() {
         let Response::List(response) = response else { return Outcome::Close };
         if response.error_code != ErrorCode::None.code() {
-            return cx.answer(response);
+            return cx.respond(response);
         }
         groups.extend(response.groups);
     }
@@ -230,7 +230,7 @@ struct Delete {
 impl Collector for Delete {
     fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part> {
         let Some(Response::Delete(result)) = denial(cx, AclOperation::Delete, &request) else {
-            return Some(Part::Ask(request));
+            return Some(Part::Dispatch(request));
         };
         self.denied.push(result);
         None

@@ -23,7 +23,7 @@ use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::{Part, allows, ask_all};
+use super::{Part, allows, dispatch_all};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{group_errors, has_consumer_protocol};
@@ -31,7 +31,7 @@ use crate::coordinators::{group_errors, has_consumer_protocol};
 /// Starts a JoinGroup.
 pub fn join(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match JoinGroupRequest::decode(&mut Reader::new(&body), cx.head.version) {
-        Ok(request) => pass_on(cx, Request::Join(request.into_owned())),
+        Ok(request) => forward_body(cx, Request::Join(request.into_owned())),
         Err(_) => Outcome::Close,
     }
 }
@@ -42,9 +42,9 @@ pub fn sync(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         // Kafka looks at this before it looks at who asks.
         Ok(request) if names_no_protocol(cx.head.version, &request) => {
             let error_code = ErrorCode::InconsistentGroupProtocol.code();
-            cx.answer(SyncGroupResponse { error_code, ..Default::default() })
+            cx.respond(SyncGroupResponse { error_code, ..Default::default() })
         }
-        Ok(request) => pass_on(cx, Request::Sync(request.into_owned())),
+        Ok(request) => forward_body(cx, Request::Sync(request.into_owned())),
         Err(_) => Outcome::Close,
     }
 }
@@ -52,7 +52,7 @@ pub fn sync(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Starts a Heartbeat.
 pub fn heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match HeartbeatRequest::decode(&mut Reader::new(&body), cx.head.version) {
-        Ok(request) => pass_on(cx, Request::Heartbeat(request.into_owned())),
+        Ok(request) => forward_body(cx, Request::Heartbeat(request.into_owned())),
         Err(_) => Outcome::Close,
     }
 }
@@ -60,7 +60,7 @@ pub fn heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Starts a LeaveGroup.
 pub fn leave(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match LeaveGroupRequest::decode(&mut Reader::new(&body), cx.head.version) {
-        Ok(request) => pass_on(cx, Request::Leave(request.into_owned())),
+        Ok(request) => forward_body(cx, Request::Leave(request.into_owned())),
         Err(_) => Outcome::Close,
     }
 }
@@ -78,26 +78,26 @@ pub fn consumer_heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     {
         ErrorCode::TopicAuthorizationFailed
     } else {
-        return pass_on(cx, Request::ConsumerHeartbeat(request.into_owned()));
+        return forward_body(cx, Request::ConsumerHeartbeat(request.into_owned()));
     };
-    cx.answer(ConsumerGroupHeartbeatResponse { error_code: refusal.code(), ..Default::default() })
+    cx.respond(ConsumerGroupHeartbeatResponse { error_code: refusal.code(), ..Default::default() })
 }
 
 /// Has the group's coordinator answer, if the client may read the group.
-fn pass_on(cx: &mut Cx<'_>, request: Request) -> Outcome {
+fn forward_body(cx: &mut Cx<'_>, request: Request) -> Outcome {
     let may_read = request.group().is_some_and(|group| allows(cx, AclOperation::Read, group));
     let refuse = || group_errors::to_request(&request, cx.head.version, ErrorCode::GroupAuthorizationFailed);
-    let part = if may_read { Part::Ask(request) } else { Part::Told(refuse()) };
-    ask_all(cx, vec![part], finish)
+    let part = if may_read { Part::Dispatch(request) } else { Part::Resolved(refuse()) };
+    dispatch_all(cx, vec![part], finish)
 }
 
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match gather.take_responses().pop() {
-        Some(Response::Join(answer)) => cx.answer(answer),
-        Some(Response::Sync(answer)) => cx.answer(answer),
-        Some(Response::Heartbeat(answer)) => cx.answer(answer),
-        Some(Response::Leave(answer)) => cx.answer(answer),
-        Some(Response::ConsumerHeartbeat(answer)) => cx.answer(answer),
+        Some(Response::Join(answer)) => cx.respond(answer),
+        Some(Response::Sync(answer)) => cx.respond(answer),
+        Some(Response::Heartbeat(answer)) => cx.respond(answer),
+        Some(Response::Leave(answer)) => cx.respond(answer),
+        Some(Response::ConsumerHeartbeat(answer)) => cx.respond(answer),
         _ => Outcome::Close,
     }
 }

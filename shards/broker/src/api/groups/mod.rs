@@ -59,13 +59,13 @@ fn numbering<T: Hash + Eq>() -> impl FnMut(T) -> usize {
 /// What becomes of a part of a request.
 pub enum Part {
     /// The group's coordinator answers it.
-    Ask(Request),
+    Dispatch(Request),
     /// It is answered here.
-    Told(Response),
+    Resolved(Response),
 }
 
 /// Has every part answered; `finish` makes one answer of the responses, which come in the order of the parts.
-pub fn ask_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
+pub fn dispatch_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
     let mut gather = begin(cx, finish);
     for part in parts {
         let row = gather.row(0);
@@ -79,8 +79,8 @@ pub fn ask_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
 /// Sends a part to its coordinator, whose response fills the row; or returns the response at once.
 fn route(cx: &mut Cx<'_>, row: u32, part: Part) -> Option<Response> {
     let request = match part {
-        Part::Told(response) => return Some(response),
-        Part::Ask(request) => request,
+        Part::Resolved(response) => return Some(response),
+        Part::Dispatch(request) => request,
     };
     let Some(key) = coordinators::of_request(cx.node, &request) else {
         return Some(group_errors::without_coordinator(
@@ -95,7 +95,7 @@ fn route(cx: &mut Cx<'_>, row: u32, part: Part) -> Option<Response> {
 }
 
 /// Asks the coordinators of all partitions of a topic that this broker leads.
-pub fn ask_all_led(
+pub fn dispatch_to_all_led(
     cx: &mut Cx<'_>,
     topic: &str,
     mut request: impl FnMut() -> Request,

@@ -89,10 +89,12 @@ impl Collector for Fetch {
         }
         self.rejected.push_back(rejected);
         Some(match is_allowed {
-            true => Part::Ask(request),
-            false => {
-                Part::Told(group_errors::to_request(&request, version, ErrorCode::GroupAuthorizationFailed))
-            }
+            true => Part::Dispatch(request),
+            false => Part::Resolved(group_errors::to_request(
+                &request,
+                version,
+                ErrorCode::GroupAuthorizationFailed,
+            )),
         })
     }
 

@@ -18,7 +18,7 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::{ErrorCode, Map, Uuid};
 
-use super::{Part, allows, ask_all};
+use super::{Part, allows, dispatch_all};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::group_errors::uncommitted;
@@ -64,14 +64,14 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     });
     let refused = OffsetCommitResponse { topics: refused, ..Default::default() };
     if request.topics.is_empty() {
-        return cx.answer(refused);
+        return cx.respond(refused);
     }
     let mut parts = Vec::with_capacity(2);
     if !refused.topics.is_empty() {
-        parts.push(Part::Told(Response::Commit(refused)));
+        parts.push(Part::Resolved(Response::Commit(refused)));
     }
-    parts.push(Part::Ask(Request::Commit(request)));
-    ask_all(cx, parts, committed)
+    parts.push(Part::Dispatch(Request::Commit(request)));
+    dispatch_all(cx, parts, committed)
 }
 
 /// Puts behind what was refused what the coordinator says.
@@ -81,7 +81,7 @@ fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         let Response::Commit(response) = response else { return Outcome::Close };
         merge(&mut topics, response.topics, |topic| topic.name.clone(), |topic| &mut topic.partitions);
     }
-    cx.answer(OffsetCommitResponse { topics, ..Default::default() })
+    cx.respond(OffsetCommitResponse { topics, ..Default::default() })
 }
 
 /// Starts an OffsetDelete.
@@ -91,7 +91,7 @@ pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     if !allows(cx, AclOperation::Delete, &request.group_id) {
         let error_code = ErrorCode::GroupAuthorizationFailed.code();
-        return cx.answer(OffsetDeleteResponse { error_code, ..Default::default() });
+        return cx.respond(OffsetDeleteResponse { error_code, ..Default::default() });
     }
     let mut request = request.into_owned();
     let mut refused = Vec::new();
@@ -114,9 +114,11 @@ pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         !topic.partitions.is_empty()
     });
     let refused = OffsetDeleteResponse { topics: refused, ..Default::default() };
-    let parts =
-        vec![Part::Told(Response::DeleteOffsets(refused)), Part::Ask(Request::DeleteOffsets(request))];
-    ask_all(cx, parts, deleted)
+    let parts = vec![
+        Part::Resolved(Response::DeleteOffsets(refused)),
+        Part::Dispatch(Request::DeleteOffsets(request)),
+    ];
+    dispatch_all(cx, parts, deleted)
 }
 
 fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
@@ -125,11 +127,11 @@ fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         let Response::DeleteOffsets(response) = response else { return Outcome::Close };
         if response.error_code != ErrorCode::None.code() {
             // Then it is about the group, and no topic counts.
-            return cx.answer(response);
+            return cx.respond(response);
         }
         merge(&mut topics, response.topics, |topic| topic.name.clone(), |topic| &mut topic.partitions);
     }
-    cx.answer(OffsetDeleteResponse { topics, ..Default::default() })
+    cx.respond(OffsetDeleteResponse { topics, ..Default::default() })
 }
 
 /// The id of a topic that the client may read, and how many partitions it has.

@@ -22,7 +22,7 @@ use protocol::{ErrorCode, Uuid};
 
 use super::administration::{Described, DescribedFields, ModernDescribe, describe_each};
 use super::sliced::{self, Decode};
-use super::{Part, allows, allows_topic, ask_all};
+use super::{Part, allows, allows_topic, dispatch_all};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::has_share_groups;
@@ -46,9 +46,15 @@ pub fn heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         Ok(()) if !topics.all(|topic| allows_topic(cx, AclOperation::Describe, topic)) => {
             ErrorCode::TopicAuthorizationFailed
         }
-        Ok(()) => return ask_all(cx, vec![Part::Ask(Request::ShareHeartbeat(request.into_owned()))], finish),
+        Ok(()) => {
+            return dispatch_all(
+                cx,
+                vec![Part::Dispatch(Request::ShareHeartbeat(request.into_owned()))],
+                finish,
+            );
+        }
     };
-    cx.answer(ShareGroupHeartbeatResponse { error_code: error.code(), ..Default::default() })
+    cx.respond(ShareGroupHeartbeatResponse { error_code: error.code(), ..Default::default() })
 }
 
 /// Starts a ShareGroupDescribe.
@@ -67,7 +73,11 @@ pub fn alter_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     if let Err(error) = check_group(cx, AclOperation::Read, &request.group_id) {
         let (error_code, error_message) = (error.code(), share_offsets_message(error.code()));
-        return cx.answer(AlterShareGroupOffsetsResponse { error_code, error_message, ..Default::default() });
+        return cx.respond(AlterShareGroupOffsetsResponse {
+            error_code,
+            error_message,
+            ..Default::default()
+        });
     }
     let mut request = request.into_owned();
     let denied =
@@ -84,9 +94,11 @@ pub fn alter_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             .collect(),
     });
     let denied = AlterShareGroupOffsetsResponse { responses: denied.collect(), ..Default::default() };
-    let parts =
-        [Part::Told(Response::AlterShareOffsets(denied)), Part::Ask(Request::AlterShareOffsets(request))];
-    ask_all(cx, parts.into(), finish)
+    let parts = [
+        Part::Resolved(Response::AlterShareOffsets(denied)),
+        Part::Dispatch(Request::AlterShareOffsets(request)),
+    ];
+    dispatch_all(cx, parts.into(), finish)
 }
 
 /// Starts a DeleteShareGroupOffsets.
@@ -96,7 +108,7 @@ pub fn delete_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     if let Err(error) = check_group(cx, AclOperation::Delete, &request.group_id) {
         let (error_code, error_message) = (error.code(), share_offsets_message(error.code()));
-        return cx.answer(DeleteShareGroupOffsetsResponse {
+        return cx.respond(DeleteShareGroupOffsetsResponse {
             error_code,
             error_message,
             ..Default::default()
@@ -112,9 +124,11 @@ pub fn delete_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         error_message: Some(TOPIC_DENIED.into()),
     });
     let denied = DeleteShareGroupOffsetsResponse { responses: denied.collect(), ..Default::default() };
-    let parts =
-        [Part::Told(Response::DeleteShareOffsets(denied)), Part::Ask(Request::DeleteShareOffsets(request))];
-    ask_all(cx, parts.into(), finish)
+    let parts = [
+        Part::Resolved(Response::DeleteShareOffsets(denied)),
+        Part::Dispatch(Request::DeleteShareOffsets(request)),
+    ];
+    dispatch_all(cx, parts.into(), finish)
 }
 
 /// Whether share groups are enabled and the client may do this to the group.
@@ -132,18 +146,18 @@ pub(super) fn check_group(cx: &Cx<'_>, operation: AclOperation, group: &str) -> 
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut responses = gather.take_responses();
     match (responses.pop(), responses.pop()) {
-        (Some(Response::ShareHeartbeat(response)), None) => cx.answer(response),
+        (Some(Response::ShareHeartbeat(response)), None) => cx.respond(response),
         (Some(Response::AlterShareOffsets(mut response)), Some(Response::AlterShareOffsets(denied))) => {
             if response.error_code == ErrorCode::None.code() {
                 response.responses.splice(..0, denied.responses);
             }
-            cx.answer(response)
+            cx.respond(response)
         }
         (Some(Response::DeleteShareOffsets(mut response)), Some(Response::DeleteShareOffsets(denied))) => {
             if response.error_code == ErrorCode::None.code() {
                 response.responses.splice(..0, denied.responses);
             }
-            cx.answer(response)
+            cx.respond(response)
         }
         _ => Outcome::Close,
     }

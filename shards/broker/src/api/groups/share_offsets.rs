@@ -28,11 +28,11 @@ use super::share::{TOPIC_DENIED, check_group};
 use super::{Part, REPEATS_COUNT_MAX, allows_topic, repeats_count, route, sliced};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
-use crate::messages::request_head::RequestHead;
 use crate::coordinators::persister;
 use crate::messages::ids::{Issuer, PartitionKey, Requester};
 use crate::messages::partition::{OffsetQuery, PartitionRequest, ShardResponse};
 use crate::messages::peer::{Peer, PeerError};
+use crate::messages::request_head::RequestHead;
 use crate::partitions::search::special;
 use crate::peers;
 
@@ -184,7 +184,7 @@ impl Lookup {
     fn list_partitions(&mut self, cx: &mut Cx<'_>, index: usize) {
         let request = Request::SharePartitions(self.groups[self.whole_groups[index]].group_id.to_string());
         self.missing_count += 1;
-        if let Some(response) = route(cx, index as u32, Part::Ask(request)) {
+        if let Some(response) = route(cx, index as u32, Part::Dispatch(request)) {
             self.fill(index as u32, ShardResponse::Coordinator(Box::new(response)));
         }
     }
@@ -264,7 +264,7 @@ impl Lookup {
             LeaderEpoch::NONE,
         ));
         self.missing_count += 1;
-        if let Some(response) = cx.ask_owner(index as u32, key, request) {
+        if let Some(response) = cx.send_to_owner(index as u32, key, request) {
             self.fill(index as u32, response);
         }
     }
@@ -309,7 +309,7 @@ fn ask_next_broker(cx: &mut Cx<'_>, mut lookup: Box<Lookup>) -> Outcome {
         });
         let request = ListOffsetsRequest { replica_id: -1, topics: topics.collect(), ..Default::default() };
         if let Ok(token) =
-            peers::ask(cx.node, Issuer::Request, Peer::Broker(broker), &request, None, cx.effects)
+            peers::send(cx.node, Issuer::Request, Peer::Broker(broker), &request, None, cx.effects)
         {
             cx.waiting.own(token, cx.request);
             return cx.wait(Wait::ShareOffsets(lookup));

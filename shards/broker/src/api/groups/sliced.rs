@@ -13,9 +13,9 @@ use protocol::{Message, Mono};
 use super::{Part, route};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
-use crate::messages::request_head::RequestHead;
 use crate::messages::coordinator::DecodedGroups;
 use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::request_head::RequestHead;
 
 /// Before any response shows how large the groups are.
 const FIRST_SLICE_COUNT: usize = 32;
@@ -129,13 +129,13 @@ pub fn respond<M: Message<'static> + Send + 'static>(
     entries_count: usize,
 ) -> Outcome {
     if entries_count <= cx.node.identity.slices.response_entries_count {
-        return cx.answer(message);
+        return cx.respond(message);
     }
     cx.node.metrics.deferred.responses += 1;
     message.set_throttle_time_ms(cx.client.throttle_ms());
     let api = cx.node.metrics.api(cx.head.key);
-    message.each_error_code(&mut |code| api.said_code(code));
-    cx.answer_by_job(JobQueue::Compute, move |_, out, version| message.encode(out, version))
+    message.each_error_code(&mut |code| api.record_error_code(code));
+    cx.respond_from_job(JobQueue::Compute, move |_, out, version| message.encode(out, version))
 }
 
 fn entries_count(response: &Response) -> usize {

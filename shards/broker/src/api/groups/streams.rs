@@ -30,7 +30,7 @@ use protocol::wire::Reader;
 
 use super::administration::{Described, DescribedFields, ModernDescribe, describe_each};
 use super::sliced::{self, Decode};
-use super::{Part, allows, allows_topic, ask_all};
+use super::{Part, allows, allows_topic, dispatch_all};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::has_streams_groups;
@@ -50,13 +50,13 @@ pub fn heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if let Err((error, error_message)) =
         check_group(cx, &request.group_id).and_then(|()| check_topics(cx, &request))
     {
-        return cx.answer(StreamsGroupHeartbeatResponse {
+        return cx.respond(StreamsGroupHeartbeatResponse {
             error_code: error.code(),
             error_message,
             ..Default::default()
         });
     }
-    ask_all(cx, vec![Part::Ask(Request::StreamsHeartbeat(Box::new(request.into_owned())))], finish)
+    dispatch_all(cx, vec![Part::Dispatch(Request::StreamsHeartbeat(Box::new(request.into_owned())))], finish)
 }
 
 /// Starts a StreamsGroupDescribe.
@@ -81,7 +81,7 @@ pub fn update_description(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         .err()
         .unwrap_or((ErrorCode::UnsupportedVersion, Some(no_plugin.into())));
     let error_code = error.code();
-    cx.answer(StreamsGroupTopologyDescriptionUpdateResponse {
+    cx.respond(StreamsGroupTopologyDescriptionUpdateResponse {
         error_code,
         error_message,
         ..Default::default()
@@ -134,12 +134,12 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         status.status_detail = format!("{}; {reason}", status.status_detail).into();
     }
     if !result.has_more_entries_than(cx.node.identity.slices.response_entries_count) {
-        return cx.answer(result.full_response());
+        return cx.respond(result.full_response());
     }
     cx.node.metrics.deferred.responses += 1;
-    cx.node.metrics.api(cx.head.key).said_code(result.response.error_code);
+    cx.node.metrics.api(cx.head.key).record_error_code(result.response.error_code);
     result.response.throttle_time_ms = cx.client.throttle_ms();
-    cx.answer_by_job(JobQueue::Compute, move |_, out, version| result.full_response().encode(out, version))
+    cx.respond_from_job(JobQueue::Compute, move |_, out, version| result.full_response().encode(out, version))
 }
 
 /// Requests the topics if the member may create all of them. Returns what is known to keep them from being created.

@@ -66,7 +66,7 @@ impl Requests {
         if let Some((id, session)) = fetch_session
             && let Some(session) = sessions.adopt(id, session, turn.now.mono)
         {
-            fetch::send_home(turn.node, sessions, id, session);
+            fetch::send_to_home_shard(turn.node, sessions, id, session);
         }
     }
 

@@ -129,7 +129,7 @@ impl Acquisition {
         next.is_none()
     }
 
-    pub fn hurry(&mut self, node: &mut Node, request: RequestRef) {
+    pub fn expedite(&mut self, node: &mut Node, request: RequestRef) {
         self.deadline = Mono(0);
         self.cancel(node, request);
     }

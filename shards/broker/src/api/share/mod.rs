@@ -19,11 +19,11 @@ use protocol::{ErrorCode, Mono, Offset, PartitionIndex, Uuid};
 
 use super::waiting::Wait;
 use super::{Cx, Outcome};
-use crate::messages::request_head::RequestHead;
 use crate::coordinators::has_share_groups;
 use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::quota::QuotaKind;
+use crate::messages::request_head::RequestHead;
 use crate::messages::share::{
     AcknowledgeType, Acknowledgement, ConnectionTag, Demand, Failure, Holder, Records, SESSIONS_SHARD,
     SessionRequest, SessionState, SessionUpdate, ShareMessage, ShareResponse, WAITING_ROWS_COUNT_MAX,
@@ -107,7 +107,7 @@ pub fn fetch(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let mut bytes_max =
             request.max_bytes.min(cx.node.identity.config.fixed.fetch_max_bytes).max(0) as u32;
         if cx.node.quotas.are_set(QuotaKind::Fetch) {
-            bytes_max = bytes_max.min(cx.client.most_at_once(cx.node, QuotaKind::Fetch) as u32);
+            bytes_max = bytes_max.min(cx.client.burst_max(cx.node, QuotaKind::Fetch) as u32);
         }
         let demand = Demand {
             holder: Holder(0),
@@ -204,9 +204,9 @@ impl ShareWait {
     }
 
     /// The client has left, or sends no more: the request stops waiting for records.
-    pub fn hurry(&mut self, node: &mut Node, request: RequestRef) {
+    pub fn expedite(&mut self, node: &mut Node, request: RequestRef) {
         if let Some(acquisition) = &mut self.acquisition {
-            acquisition.hurry(node, request);
+            acquisition.expedite(node, request);
         }
     }
 
@@ -260,7 +260,7 @@ impl ShareWait {
             }
         }
         if self.rows.len() > WAITING_ROWS_COUNT_MAX {
-            acquisition.hurry(cx.node, cx.request);
+            acquisition.expedite(cx.node, cx.request);
         }
         if !acquisition.start(cx, &self.group, &session, readable) {
             self.acquisition = None;

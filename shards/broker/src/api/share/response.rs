@@ -20,8 +20,8 @@ use crate::messages::share::{BatchSource, Failure, Records};
 pub fn reject(cx: &mut Cx<'_>, error: ErrorCode) -> Outcome {
     let error_code = error.code();
     match cx.head.key {
-        ApiKey::ShareFetch => cx.answer(ShareFetchResponse { error_code, ..Default::default() }),
-        _ => cx.answer(ShareAcknowledgeResponse { error_code, ..Default::default() }),
+        ApiKey::ShareFetch => cx.respond(ShareFetchResponse { error_code, ..Default::default() }),
+        _ => cx.respond(ShareAcknowledgeResponse { error_code, ..Default::default() }),
     }
 }
 
@@ -56,7 +56,7 @@ pub fn respond(cx: &mut Cx<'_>, mut rows: Vec<Row>, lock_duration_ms: i32) -> Ou
         cx.scratch.pieces.clear();
         return Outcome::Close;
     }
-    Outcome::Answered(from)
+    Outcome::Responded(from)
 }
 
 impl Row {
@@ -121,7 +121,7 @@ fn acknowledged(cx: &mut Cx<'_>, rows: &[Row], acquisition_lock_timeout_ms: i32)
             let (host, rack) = (host.to_owned().into(), rack.map(|rack| rack.to_owned().into()));
             share_acknowledge::NodeEndpoint { node_id, host, port, rack }
         });
-    cx.answer(ShareAcknowledgeResponse {
+    cx.respond(ShareAcknowledgeResponse {
         acquisition_lock_timeout_ms,
         responses,
         node_endpoints,
@@ -134,7 +134,7 @@ fn put_fetched(cx: &mut Cx<'_>, rows: &[Row], lock_duration_ms: i32) -> Result<(
     let (out, version) = (&mut cx.effects.bytes, cx.head.version);
     let mut leaders = Leaders::new(&cx.node.image);
     let counts = cx.node.metrics.api(ApiKey::ShareFetch);
-    counts.said_code(ErrorCode::None.code());
+    counts.record_error_code(ErrorCode::None.code());
     put_i32(out, cx.client.throttle_ms());
     put_i16(out, ErrorCode::None.code());
     put_null(out, true);
@@ -145,7 +145,7 @@ fn put_fetched(cx: &mut Cx<'_>, rows: &[Row], lock_duration_ms: i32) -> Result<(
         put_array(out, rows, true, |out, row| {
             let ((error, message), (leader_id, leader_epoch)) =
                 (row.acknowledge_error(), row.leader(&mut leaders));
-            counts.said_code(row.fetch_error().code());
+            counts.record_error_code(row.fetch_error().code());
             put_i32(out, row.key.partition.0);
             put_i16(out, row.fetch_error().code());
             put_null(out, true);

@@ -14,7 +14,7 @@ use protocol::client::list_transactions::{ListTransactionsRequest, ListTransacti
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::{Part, allows, ask_all, begin, send, take_responses};
+use super::{Part, allows, begin, dispatch_all, send, take_responses};
 use crate::api::gather::Gather;
 use crate::api::groups::{REPEATS_COUNT_MAX, repeats_count};
 use crate::api::{Cx, Outcome};
@@ -37,12 +37,12 @@ pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let request = Request::DescribeTransaction(id.into_owned());
         let code = ErrorCode::TransactionalIdAuthorizationFailed;
         match is_allowed {
-            true => Part::Ask(request),
-            false => Part::Told(transaction_errors::to_request(&request, code)),
+            true => Part::Dispatch(request),
+            false => Part::Resolved(transaction_errors::to_request(&request, code)),
         }
     });
     let parts = parts.collect();
-    ask_all(cx, parts, described)
+    dispatch_all(cx, parts, described)
 }
 
 fn described(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
@@ -54,7 +54,7 @@ fn described(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         Some(state)
     });
     let transaction_states = states.collect();
-    cx.answer(DescribeTransactionsResponse { transaction_states, ..Default::default() })
+    cx.respond(DescribeTransactionsResponse { transaction_states, ..Default::default() })
 }
 
 /// A state that Kafka knows and no transaction is ever in.
@@ -68,7 +68,7 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let pattern = match pattern(&request) {
         Ok(pattern) => pattern,
         Err(code) => {
-            return cx.answer(ListTransactionsResponse { error_code: code.code(), ..Default::default() });
+            return cx.respond(ListTransactionsResponse { error_code: code.code(), ..Default::default() });
         }
     };
     if request.state_filters.len() + request.producer_id_filters.len() > FILTERS_COUNT_MAX {
@@ -77,7 +77,7 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if cx.node.topic_named(TRANSACTION_TOPIC).is_none() {
         let unknown = request.state_filters.into_iter().filter(|name| !State::is_known(name));
         let unknown_state_filters = unknown.collect();
-        return cx.answer(ListTransactionsResponse { unknown_state_filters, ..Default::default() });
+        return cx.respond(ListTransactionsResponse { unknown_state_filters, ..Default::default() });
     }
     // Names that are unknown may be long. The first coordinator gets them, and says so; the others get one that finds nothing.
     let states = request.state_filters.iter().map(|name| if State::is_known(name) { name } else { NO_STATE });
@@ -103,7 +103,7 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     for response in take_responses(gather) {
         let Response::ListTransactions(response) = response else { return Outcome::Close };
         if response.error_code != ErrorCode::None.code() {
-            return cx.answer(response);
+            return cx.respond(response);
         }
         all.unknown_state_filters.extend(response.unknown_state_filters);
         all.transaction_states.extend(response.transaction_states);
@@ -116,9 +116,9 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             &state.transactional_id,
         )
     });
-    let Some(pattern) = pattern else { return cx.answer(all) };
+    let Some(pattern) = pattern else { return cx.respond(all) };
     all.throttle_time_ms = cx.client.throttle_ms();
-    cx.answer_by_job(JobQueue::Long, move |_, out, version| {
+    cx.respond_from_job(JobQueue::Long, move |_, out, version| {
         all.transaction_states.retain(|state| pattern.matches(&state.transactional_id));
         all.encode(out, version)
     })

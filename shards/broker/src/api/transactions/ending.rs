@@ -10,7 +10,7 @@ use protocol::client::end_txn::EndTxnRequest;
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 
-use super::{Part, allows, ask_all, take_responses};
+use super::{Part, allows, dispatch_all, take_responses};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::transaction_errors;
@@ -24,15 +24,15 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let request = Request::EndTransaction(request.into_owned());
     let code = ErrorCode::TransactionalIdAuthorizationFailed;
     let part = match may_end {
-        true => Part::Ask(request),
-        false => Part::Told(transaction_errors::to_request(&request, code)),
+        true => Part::Dispatch(request),
+        false => Part::Resolved(transaction_errors::to_request(&request, code)),
     };
-    ask_all(cx, vec![part], finish)
+    dispatch_all(cx, vec![part], finish)
 }
 
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match take_responses(gather).pop() {
-        Some(Response::EndTransaction(answer)) => cx.answer(answer),
+        Some(Response::EndTransaction(answer)) => cx.respond(answer),
         _ => Outcome::Close,
     }
 }

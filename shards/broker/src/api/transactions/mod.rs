@@ -24,19 +24,19 @@ use crate::node::moves::REQUEST_VOTES;
 /// The part of a request that is about one transactional id.
 pub enum Part {
     /// For its coordinator.
-    Ask(Request),
+    Dispatch(Request),
     /// Rejected here.
-    Told(Response),
+    Resolved(Response),
 }
 
 /// Sends each part to its coordinator. `finish` gets the responses in the order of the parts.
-pub fn ask_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
+pub fn dispatch_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
     let mut gather = begin(cx, finish);
     for part in parts {
         let row = gather.row(0);
         let response = match part {
-            Part::Told(response) => response,
-            Part::Ask(request) => {
+            Part::Resolved(response) => response,
+            Part::Dispatch(request) => {
                 let key =
                     request.transactional_id().and_then(|id| coordinators::transactions_of(cx.node, id));
                 if let Some(key) = key {
@@ -55,7 +55,7 @@ pub fn ask_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
 pub fn take_responses(gather: &mut Gather) -> Vec<Response> {
     let response =
         |answer| if let ShardResponse::Transaction(response) = answer { Some(*response) } else { None };
-    gather.take_answers().filter_map(response).collect()
+    gather.take_results().filter_map(response).collect()
 }
 
 fn begin(cx: &mut Cx<'_>, finish: Finish) -> Box<Gather> {

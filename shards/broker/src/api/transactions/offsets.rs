@@ -19,7 +19,7 @@ use protocol::wire::Reader;
 use super::allows;
 use crate::api::gather::Gather;
 use crate::api::groups::offsets::merge;
-use crate::api::groups::{Part, ask_all};
+use crate::api::groups::{Part, dispatch_all};
 use crate::api::{Cx, Outcome};
 use crate::coordinators::group_errors;
 
@@ -41,7 +41,7 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     if !denied.is_none() {
         let refusal = group_errors::to_request(&Request::CommitInTransaction(request), version, denied);
-        return ask_all(cx, vec![Part::Told(refusal)], committed);
+        return dispatch_all(cx, vec![Part::Resolved(refusal)], committed);
     }
     let mut refused = Vec::new();
     request.topics.retain_mut(|topic| {
@@ -71,13 +71,13 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     });
     let refused = TxnOffsetCommitResponse { topics: refused, ..Default::default() };
     if request.topics.is_empty() {
-        return cx.answer(refused);
+        return cx.respond(refused);
     }
     let parts = vec![
-        Part::Told(Response::CommitInTransaction(refused)),
-        Part::Ask(Request::CommitInTransaction(request)),
+        Part::Resolved(Response::CommitInTransaction(refused)),
+        Part::Dispatch(Request::CommitInTransaction(request)),
     ];
-    ask_all(cx, parts, committed)
+    dispatch_all(cx, parts, committed)
 }
 
 fn uncommitted(
@@ -106,5 +106,5 @@ fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             row.error_code = ErrorCode::CoordinatorNotAvailable.code();
         }
     }
-    cx.answer(TxnOffsetCommitResponse { topics, ..Default::default() })
+    cx.respond(TxnOffsetCommitResponse { topics, ..Default::default() })
 }

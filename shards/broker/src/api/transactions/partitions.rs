@@ -18,7 +18,7 @@ use protocol::client::add_partitions_to_txn::{
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::{Part, allows, ask_all, take_responses};
+use super::{Part, allows, dispatch_all, take_responses};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{self, transaction_errors};
@@ -41,14 +41,14 @@ pub fn add(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 topics: request.v3_and_below_topics,
             },
         );
-        return ask_all(cx, vec![part], added);
+        return dispatch_all(cx, vec![part], added);
     }
     if !cx.client.allows_cluster(cx.node, AclOperation::ClusterAction) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        return cx.answer(AddPartitionsToTxnResponse { error_code, ..Default::default() });
+        return cx.respond(AddPartitionsToTxnResponse { error_code, ..Default::default() });
     }
     let parts = request.transactions.into_iter().map(|transaction| part(cx, transaction)).collect();
-    ask_all(cx, parts, added)
+    dispatch_all(cx, parts, added)
 }
 
 /// A transaction of the request, refused if one of its partitions is.
@@ -66,10 +66,10 @@ fn part(cx: &Cx<'_>, transaction: AddPartitionsToTxnTransaction<'static>) -> Par
     let request = Request::AddPartitions(transaction);
     if is_denied {
         let code = ErrorCode::TransactionalIdAuthorizationFailed;
-        return Part::Told(transaction_errors::to_request(&request, code));
+        return Part::Resolved(transaction_errors::to_request(&request, code));
     }
     if codes.iter().all(|code| code.is_none()) {
-        return Part::Ask(request);
+        return Part::Dispatch(request);
     }
     let mut response = transaction_errors::to_request(&request, ErrorCode::OperationNotAttempted);
     if let Response::AddPartitions(result) = &mut response {
@@ -78,7 +78,7 @@ fn part(cx: &Cx<'_>, transaction: AddPartitionsToTxnTransaction<'static>) -> Par
             row.partition_error_code = code.code();
         }
     }
-    Part::Told(response)
+    Part::Resolved(response)
 }
 
 /// Whether these partitions can be added.
@@ -101,11 +101,11 @@ fn added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     });
     if cx.head.version >= 4 {
         let results_by_transaction = results.collect();
-        return cx.answer(AddPartitionsToTxnResponse { results_by_transaction, ..Default::default() });
+        return cx.respond(AddPartitionsToTxnResponse { results_by_transaction, ..Default::default() });
     }
     let Some(result) = results.next() else { return Outcome::Close };
     let results_by_topic_v3_and_below = result.topic_results;
-    cx.answer(AddPartitionsToTxnResponse { results_by_topic_v3_and_below, ..Default::default() })
+    cx.respond(AddPartitionsToTxnResponse { results_by_topic_v3_and_below, ..Default::default() })
 }
 
 /// Starts an AddOffsetsToTxn: the partition that the group lives in is added.
@@ -122,7 +122,7 @@ pub fn add_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         ErrorCode::None
     };
     if !denied.is_none() {
-        return cx.answer(AddOffsetsToTxnResponse { error_code: denied.code(), ..Default::default() });
+        return cx.respond(AddOffsetsToTxnResponse { error_code: denied.code(), ..Default::default() });
     }
     // The first group may still have to make the topic.
     let count = match cx.node.topic_named(coordinators::TOPIC) {
@@ -140,12 +140,12 @@ pub fn add_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             partitions: vec![partition.0],
         }],
     };
-    ask_all(cx, vec![Part::Ask(Request::AddPartitions(transaction))], offsets_added)
+    dispatch_all(cx, vec![Part::Dispatch(Request::AddPartitions(transaction))], offsets_added)
 }
 
 fn offsets_added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let Some(Response::AddPartitions(result)) = take_responses(gather).pop() else { return Outcome::Close };
     let mut rows = result.topic_results.iter().flat_map(|topic| &topic.results_by_partition);
     let Some(row) = rows.next() else { return Outcome::Close };
-    cx.answer(AddOffsetsToTxnResponse { error_code: row.partition_error_code, ..Default::default() })
+    cx.respond(AddOffsetsToTxnResponse { error_code: row.partition_error_code, ..Default::default() })
 }

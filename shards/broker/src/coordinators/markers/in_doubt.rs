@@ -65,14 +65,14 @@ impl Coordinators {
     /// Puts all open transactions in doubt: a newly created `__transaction_state` knows none of them.
     pub(in crate::coordinators) fn doubt_all(&mut self, turn: &mut Turn<'_>) {
         self.in_doubt.rounds.clear();
-        turn.partitions.doubt_all();
+        turn.partitions.mark_all_in_doubt();
     }
 
     /// Starts a round for new leader partitions that have in-doubt transactions.
     pub fn resolve(&mut self, turn: &mut Turn<'_>, partitions: Vec<PartitionKey>) {
         let (mut doubts, mut open) = (Vec::new(), Vec::new());
         for key in partitions {
-            for (transaction, marker) in turn.partitions.doubts_of(key) {
+            for (transaction, marker) in turn.partitions.transactions_in_doubt(key) {
                 let topic = Arc::clone(&transaction.topic);
                 doubts.push((key, PendingMarker { topic, partition: transaction.partition, marker }));
                 open.push(transaction);

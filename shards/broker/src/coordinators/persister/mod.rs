@@ -90,7 +90,7 @@ impl Persister {
             return respond(node, requester, Box::new(Response::ok(PartitionState::default())));
         }
         if self.pending.len() >= PENDING_COUNT_MAX {
-            node.metrics.refused.share_state_requests += 1;
+            node.metrics.rejected.share_state_requests += 1;
             return respond(node, requester, Box::new(Response::error(ErrorCode::CoordinatorNotAvailable)));
         }
         while self.pending.contains_key(&self.next_number) {

@@ -54,7 +54,7 @@ impl Api {
                     $module::$topic { topic_id: requests[0].key.topic, partitions: requests.iter().map(partition).collect() }
                 });
                 let request = $request { group_id: (&*requests[0].key.group).into(), topics: topics.collect() };
-                peers::ask(node, Issuer::Persister, Peer::Broker(broker), &request, None, effects)
+                peers::send(node, Issuer::Persister, Peer::Broker(broker), &request, None, effects)
             }};
         }
         match self {

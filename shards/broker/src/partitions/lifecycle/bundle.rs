@@ -43,7 +43,7 @@ impl<T: Send + 'static> Bundle<T> {
         if self.0.is_empty() {
             return;
         }
-        queue.under_way += 1;
+        queue.in_flight += 1;
         let (tokens, partitions): (Vec<Token>, Vec<T>) = self.0.drain(..).unzip();
         effects
             .job(JobQueue::File, move |disk| done(tokens.into_iter().zip(work(disk, partitions)).collect()));
@@ -53,6 +53,6 @@ impl<T: Send + 'static> Bundle<T> {
 impl Queue {
     /// Whether another bundle may be handed over.
     pub fn has_room(&self) -> bool {
-        self.under_way < UNDER_WAY_MAX
+        self.in_flight < UNDER_WAY_MAX
     }
 }

@@ -8,7 +8,7 @@ use storage::names::DirName;
 use storage::work::Finish;
 
 use super::bundle::Bundle;
-use super::{Entry, Life, Stage, is_wanted};
+use super::{Entry, ReplicaState, Stage, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey, Token};
@@ -60,34 +60,35 @@ impl Partitions {
 
     fn begin_to_close(&mut self, node: &mut Node, key: PartitionKey) -> Option<(Token, Finish)> {
         let entry = self.entries.get(&key)?;
-        match &entry.life {
-            Life::Open(open) if entry.under_way == 0 && !open.has_queued() => {}
-            Life::Waiting | Life::Offline => {
+        match &entry.state {
+            ReplicaState::Open(open) if entry.in_flight == 0 && !open.has_queued() => {}
+            ReplicaState::Waiting | ReplicaState::Offline => {
                 self.give_up(node, key);
                 return None;
             }
-            Life::Truncating(_) => {
+            ReplicaState::Truncating(_) => {
                 // It may have found no room, and is tried once more.
                 self.replication.cuts.push(key);
                 return None;
             }
-            Life::Leaving(_) => {
+            ReplicaState::Leaving(_) => {
                 // Something was in its way, and may be no more.
                 self.lifecycle.leaving.push(key);
                 return None;
             }
             _ => return None,
         }
-        self.turn_away(key, ErrorCode::NotLeaderOrFollower);
+        self.fail_unverified(key, ErrorCode::NotLeaderOrFollower);
         let is_whole = self.abandon(node, key);
         let entry = self.entries.get_mut(&key)?;
-        let Life::Open(mut partition) = std::mem::replace(&mut entry.life, Life::Offline) else {
+        let ReplicaState::Open(mut partition) = std::mem::replace(&mut entry.state, ReplicaState::Offline)
+        else {
             return None;
         };
         let nobody = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
-        partition.become_role(nobody, &mut self.answers, &mut self.fired);
+        partition.become_role(nobody, &mut self.responses, &mut self.fired);
         let finish = partition.log.close();
-        entry.life = Life::Closing(partition);
+        entry.state = ReplicaState::Closing(partition);
         Some((self.begin(node, key, Operation::Close { is_whole }), finish))
     }
 
@@ -102,22 +103,28 @@ impl Partitions {
     }
 
     /// Logs are closed, or cannot be.
-    pub fn closed(&mut self, node: &mut Node, closed: Vec<(Token, IoResult<()>)>, effects: &mut Effects) {
-        self.lifecycle.queue.under_way -= 1;
+    pub fn on_logs_closed(
+        &mut self,
+        node: &mut Node,
+        closed: Vec<(Token, IoResult<()>)>,
+        effects: &mut Effects,
+    ) {
+        self.lifecycle.queue.in_flight -= 1;
         let mut by_dir: Vec<Option<CheckpointEntries>> =
             (0..self.identity.dirs.len()).map(|_| None).collect();
         for (token, result) in closed {
             let Some((key, Operation::Close { is_whole })) = self.end(token) else { continue };
             if let Some(entry) = self.entries.get_mut(&key)
-                && let Life::Closing(partition) = &entry.life
+                && let ReplicaState::Closing(partition) = &entry.state
                 && !is_wanted(node, key)
             {
                 // Its topic was deleted meanwhile: the next start would not know why the directory is there.
-                entry.life = Life::Leaving(partition.log.dir().to_path_buf());
+                entry.state = ReplicaState::Leaving(partition.log.dir().to_path_buf());
                 self.step(node, key, effects);
                 continue;
             }
-            let Some(Entry { life: Life::Closing(partition), .. }) = self.entries.remove(&key) else {
+            let Some(Entry { state: ReplicaState::Closing(partition), .. }) = self.entries.remove(&key)
+            else {
                 continue;
             };
             let entries = &mut by_dir[usize::from(partition.dir)];

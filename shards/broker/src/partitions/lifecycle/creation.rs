@@ -1,11 +1,11 @@
 //! Partitions that begin: in which log dir, and their directories.
 
 use protocol::Now;
-use storage::jobs::create::{NewPartition, is_there, make_partitions};
+use storage::jobs::create::{NewPartition, create_partitions, is_there};
 use storage::names::DirName;
 use storage::{Loaded, LogConfig};
 
-use super::Life;
+use super::ReplicaState;
 use super::bundle::Bundle;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
@@ -66,7 +66,7 @@ impl Partitions {
         let root = self.identity.dirs[usize::from(place)].path.clone();
         let make = move |disk: &dyn storage::Disk, new: Vec<(NewPartition, LogConfig)>| {
             let (partitions, configs): (Vec<NewPartition>, Vec<LogConfig>) = new.into_iter().unzip();
-            let made = make_partitions(disk, &root, &partitions).into_iter();
+            let made = create_partitions(disk, &root, &partitions).into_iter();
             let opened = made.zip(partitions).zip(configs).map(|((made, partition), config)| match made {
                 Err(error) if is_there(&error) => Ok(OpenedLog::Busy),
                 made => io_result(made).map(|()| {
@@ -98,8 +98,8 @@ impl Partitions {
         }
         if counts.is_empty() {
             counts.resize(dirs.len(), 0);
-            let open = self.entries.values().filter_map(|entry| match &entry.life {
-                Life::Open(partition) => Some(partition.dir),
+            let open = self.entries.values().filter_map(|entry| match &entry.state {
+                ReplicaState::Open(partition) => Some(partition.dir),
                 _ => None,
             });
             let opening = self.operations.values().filter_map(|(_, operation)| match operation {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use protocol::{Now, Offset};
 use storage::Log;
 
-use super::{Life, is_electable, is_wanted};
+use super::{ReplicaState, is_electable, is_wanted};
 use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 use crate::partitions::Partitions;
@@ -90,7 +90,8 @@ impl Partitions {
         if self.restorable.contains(&key) && self.awaits_remote_deletion(node, key) {
             return false;
         }
-        let is_opening = self.entries.get(&key).is_some_and(|entry| matches!(entry.life, Life::Opening));
+        let is_opening =
+            self.entries.get(&key).is_some_and(|entry| matches!(entry.state, ReplicaState::Opening));
         !is_opening && !is_wanted(node, key) && self.lifecycle.deleted.remove(&key).is_some()
     }
 }

@@ -8,14 +8,14 @@
 
 use protocol::{ErrorCode, Map, Mono, Now};
 
-use super::{Entry, Life, Stage};
+use super::{Entry, ReplicaState, Stage};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::PartitionRequest;
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::partition::refused;
+use crate::partitions::partition::error_response;
 
 /// How long one waits, and no longer than half of what its client gives it.
 const WAIT_MS_MAX: i64 = 10_000;
@@ -49,7 +49,7 @@ impl Partitions {
         // Nor does one wait again where there was no room.
         let is_made = |entry: &Entry| {
             let is_new = entry.found.is_none() && entry.tries_count == 0;
-            is_new && matches!(entry.life, Life::Waiting | Life::Opening)
+            is_new && matches!(entry.state, ReplicaState::Waiting | ReplicaState::Opening)
         };
         let is_opening =
             self.lifecycle.queue.stage < Stage::Closing && self.entries.get(&key).is_some_and(is_made);
@@ -71,8 +71,8 @@ impl Partitions {
     /// The log is open: whoever has waited for that is asked for again.
     pub(super) fn ask_early(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         for Waiting { requester, ask, .. } in self.lifecycle.early.produces.remove(&key).unwrap_or_default() {
-            let answer = self.ask(now, node, requester, key, ask, effects);
-            self.answers.extend(answer.map(|answer| (requester, answer)));
+            let answer = self.handle_request(now, node, requester, key, ask, effects);
+            self.responses.extend(answer.map(|answer| (requester, answer)));
         }
     }
 
@@ -84,7 +84,7 @@ impl Partitions {
             if let PartitionRequest::Produce { info, .. } = &ask {
                 self.rejections.insert(until, key, info.into(), code);
             }
-            self.answers.push((requester, refused(code, None)));
+            self.responses.push((requester, error_response(code, None)));
         }
     }
 

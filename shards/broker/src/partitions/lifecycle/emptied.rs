@@ -12,7 +12,7 @@
 use metadata::topics::{self, directory};
 use protocol::{Now, Offset};
 
-use super::{Life, Stage, is_electable};
+use super::{ReplicaState, Stage, is_electable};
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::node::{LogDir, Node, TopicEntry};
@@ -63,7 +63,7 @@ impl Partitions {
         if self.lifecycle.unreported.replicas.is_empty() {
             return false;
         }
-        self.entries.entry(key).and_modify(|entry| entry.life = Life::Waiting);
+        self.entries.entry(key).and_modify(|entry| entry.state = ReplicaState::Waiting);
         self.lifecycle.unreported.deferred.push(key);
         true
     }
@@ -126,7 +126,7 @@ impl Partitions {
             entry.is_emptied = false;
             return false;
         }
-        entry.life = Life::Waiting;
+        entry.state = ReplicaState::Waiting;
         if is_lost {
             self.settle(key);
             self.tell_first(node);

@@ -15,12 +15,12 @@
 
 mod bundle;
 mod closing;
+mod creation;
 mod deleted;
 mod early;
 mod emptied;
-mod removal;
-mod creation;
 mod opening;
+mod removal;
 mod strays;
 
 use std::collections::VecDeque;
@@ -63,9 +63,9 @@ pub struct Entry {
     /// Its topic's name: it is needed when the topic is no more.
     pub topic: Arc<str>,
     /// Where it stands.
-    pub life: Life,
+    pub state: ReplicaState,
     /// Operations that have not ended.
-    pub under_way: u32,
+    pub in_flight: u32,
     /// The node is not ready before it is open, or known not to open.
     pub is_awaited: bool,
     /// The directory that an earlier run has left under its name.
@@ -79,7 +79,7 @@ pub struct Entry {
 }
 
 /// See the module's comment.
-pub enum Life {
+pub enum ReplicaState {
     /// Its log is to be opened.
     Waiting,
     /// A job looks at its directory, recovers what is there or makes it.
@@ -99,16 +99,16 @@ pub enum Life {
 impl Entry {
     /// The partition, if it serves. While its log is being closed nothing may be begun on it.
     pub fn open(&mut self) -> Option<&mut Partition> {
-        match &mut self.life {
-            Life::Open(partition) => Some(partition),
+        match &mut self.state {
+            ReplicaState::Open(partition) => Some(partition),
             _ => None,
         }
     }
 
     /// The partition, also while its log is being truncated.
     pub(super) fn partition(&mut self) -> Option<&mut Partition> {
-        match &mut self.life {
-            Life::Open(partition) | Life::Truncating(partition) => Some(partition),
+        match &mut self.state {
+            ReplicaState::Open(partition) | ReplicaState::Truncating(partition) => Some(partition),
             _ => None,
         }
     }
@@ -120,7 +120,7 @@ pub(super) struct Queue {
     /// To be opened, or while the node stops to be closed; an entry that stands elsewhere by then is passed over.
     pub waiting: VecDeque<PartitionKey>,
     /// Bundles.
-    pub under_way: usize,
+    pub in_flight: usize,
     /// Partitions of the first metadata that are still awaited.
     awaited: u32,
     first_count: u32,
@@ -163,7 +163,7 @@ impl Partitions {
                     let is_switched = was_tiered != partition.log.config().tiering.is_some();
                     if partition.replica_count > 1 && is_wanted(node, key) {
                         // `min.insync.replicas` may be another, or who is throttled.
-                        self.lead(now, node, key, effects);
+                        self.apply_role(now, node, key, effects);
                     }
                     if is_switched {
                         if let Some(remote) = self.remote_logs.get_mut(&key) {
@@ -192,7 +192,7 @@ impl Partitions {
                 let is_wanted = topic.kind != TopicChange::Deleted && is_wanted(node, key);
                 match (is_wanted, self.entries.contains_key(&key)) {
                     (true, false) => self.enter(key, Arc::clone(&topic.topic.name)),
-                    (true, true) => self.lead(now, node, key, effects),
+                    (true, true) => self.apply_role(now, node, key, effects),
                     (false, true) => {
                         crate::partitions::events::log_deleted(
                             now.mono,
@@ -240,8 +240,8 @@ impl Partitions {
         let found = if is_awaited { found.dir_of(&topic, key.partition, key.topic) } else { None };
         let entry = Entry {
             topic,
-            life: Life::Waiting,
-            under_way: 0,
+            state: ReplicaState::Waiting,
+            in_flight: 0,
             is_awaited,
             found,
             is_suspect: false,
@@ -270,7 +270,7 @@ impl Partitions {
     }
 
     /// Gives a partition the role that the metadata has for it.
-    pub(super) fn lead(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+    pub(super) fn apply_role(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
             return self.check_writable(now, node, key, effects);
         };
@@ -308,7 +308,7 @@ impl Partitions {
             partition.log.allow_rewinds();
         }
         let has_followed = partition.followed().is_some();
-        partition.become_role(role, &mut self.answers, &mut self.fired);
+        partition.become_role(role, &mut self.responses, &mut self.fired);
         if !is_same {
             partition.log_role(now.mono, node, &image, effects);
         }
@@ -321,7 +321,7 @@ impl Partitions {
         // The replica that was waited for may be in sync no more.
         self.settle_leader(now, node, key);
         if !is_same {
-            self.turn_away(key, ErrorCode::NotLeaderOrFollower);
+            self.fail_unverified(key, ErrorCode::NotLeaderOrFollower);
         }
         self.check_writable(now, node, key, effects);
     }
@@ -330,29 +330,29 @@ impl Partitions {
     pub(super) fn leave(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         self.replication.dirty.push(key);
         self.settle(key);
-        self.turn_away(key, ErrorCode::NotLeaderOrFollower);
+        self.fail_unverified(key, ErrorCode::NotLeaderOrFollower);
         self.refuse_early(key, ErrorCode::NotLeaderOrFollower);
         self.forget_cleaning(node, Some(key), effects);
         self.forget_move(node, key, effects);
         self.replication.unwritable.forget(key);
         let Some(entry) = self.entries.get_mut(&key) else { return };
-        let path = match &mut entry.life {
-            Life::Open(partition) => {
+        let path = match &mut entry.state {
+            ReplicaState::Open(partition) => {
                 partition.become_role(
                     Role::Follower(BrokerId::NONE, LeaderEpoch::NONE),
-                    &mut self.answers,
+                    &mut self.responses,
                     &mut self.fired,
                 );
                 partition.log.give_up();
                 self.lifecycle.deleted.insert(key, Deleted::of(&partition.log));
                 partition.log.dir().to_path_buf()
             }
-            Life::Waiting | Life::Offline => {
+            ReplicaState::Waiting | ReplicaState::Offline => {
                 // What an earlier run has left of it goes; this one has not begun it.
                 let own = entry.found.filter(|copy| copy.may_be_of(key.topic) && !copy.is_blank);
                 let Some(place) = own.map(|copy| copy.dir) else {
                     // It was to give way when the log is opened, and would keep the name from the next topic.
-                    if let Some(Entry { topic, found: Some(copy), life: Life::Waiting, .. }) =
+                    if let Some(Entry { topic, found: Some(copy), state: ReplicaState::Waiting, .. }) =
                         self.entries.remove(&key)
                     {
                         self.clear_stray(node, &topic, key.partition, copy, effects);
@@ -364,9 +364,12 @@ impl Partitions {
                     .join(DirName::current(&entry.topic, key.partition))
             }
             // Looked at again when its job has ended.
-            Life::Opening | Life::Truncating(_) | Life::Closing(_) | Life::Leaving(_) => return,
+            ReplicaState::Opening
+            | ReplicaState::Truncating(_)
+            | ReplicaState::Closing(_)
+            | ReplicaState::Leaving(_) => return,
         };
-        entry.life = Life::Leaving(path);
+        entry.state = ReplicaState::Leaving(path);
         self.forget_again(node, key);
         self.step(node, key, effects);
     }
@@ -378,22 +381,26 @@ impl Partitions {
         if entry.open().is_some_and(|partition| partition.followed().is_some()) {
             self.replication.dirty.push(key);
         }
-        if entry.under_way > 0 {
+        if entry.in_flight > 0 {
             return;
         }
-        match &entry.life {
-            Life::Leaving(path) => {
+        match &entry.state {
+            ReplicaState::Leaving(path) => {
                 let (path, topic) = (path.clone(), Arc::clone(&entry.topic));
                 match self.dir_of(&path) {
                     Some(place) => self.forget(node, key, place, &topic),
                     None => self.lifecycle.leaving.push(key),
                 }
             }
-            Life::Open(_) | Life::Waiting | Life::Offline if self.lifecycle.queue.stage == Stage::Closing => {
+            ReplicaState::Open(_) | ReplicaState::Waiting | ReplicaState::Offline
+                if self.lifecycle.queue.stage == Stage::Closing =>
+            {
                 self.lifecycle.queue.waiting.push_back(key);
                 self.close_next(node, effects);
             }
-            Life::Open(partition) | Life::Truncating(partition) if partition.following.cut.is_some() => {
+            ReplicaState::Open(partition) | ReplicaState::Truncating(partition)
+                if partition.following.cut.is_some() =>
+            {
                 self.replication.cuts.push(key);
             }
             _ => {}
@@ -401,14 +408,14 @@ impl Partitions {
     }
 
     /// A log dir is out of service: nothing from it is acknowledged any more.
-    pub fn dir_failed(&mut self, dir: u16) {
+    pub fn on_dir_failed(&mut self, dir: u16) {
         let mut keys = Vec::new();
         for partition in self.entries.values_mut().filter_map(Entry::open).filter(|open| open.dir == dir) {
-            partition.become_role(Role::Offline, &mut self.answers, &mut self.fired);
+            partition.become_role(Role::Offline, &mut self.responses, &mut self.fired);
             keys.push(partition.key);
         }
         self.replication.dirty.extend(&keys);
-        keys.into_iter().for_each(|key| self.turn_away(key, ErrorCode::KafkaStorageError));
+        keys.into_iter().for_each(|key| self.fail_unverified(key, ErrorCode::KafkaStorageError));
     }
 
     /// Somebody wants to hear what becomes of a partition.
@@ -417,13 +424,13 @@ impl Partitions {
         requester: crate::messages::ids::Requester,
         key: PartitionKey,
     ) -> ShardResponse {
-        let feed = self.feeds.entry(key).or_default();
-        feed.push(requester);
-        let feed = feed.clone();
+        let subscribers = self.feeds.entry(key).or_default();
+        subscribers.push(requester);
+        let subscribers = subscribers.clone();
         match self.get(key) {
             Some(partition) => {
-                partition.feed = feed;
-                ShardResponse::Notification(partition.stands())
+                partition.subscribers = subscribers;
+                ShardResponse::Notification(partition.current_state())
             }
             None => ShardResponse::Notification(PartitionChange::Resigned),
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use metadata::topics::directory;
 use protocol::{ErrorCode, Now, Offset, Rng, Uuid};
-use storage::jobs::create::{self, NewPartition, make_partitions};
+use storage::jobs::create::{self, NewPartition, create_partitions};
 use storage::jobs::open::{self, OpenReport, OpenRules};
 use storage::jobs::{dir, log_start, truncate};
 use storage::names::{DirKind, DirName};
@@ -16,7 +16,7 @@ use storage::{Disk, Loaded, Log};
 
 use super::bundle::Bundle;
 use super::creation::New;
-use super::{Life, Stage, is_electable, is_wanted};
+use super::{ReplicaState, Stage, is_electable, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey, Token};
@@ -69,7 +69,7 @@ impl Partitions {
         while self.lifecycle.queue.has_room() && self.lifecycle.queue.stage < Stage::Closing {
             let Some(key) = self.lifecycle.queue.waiting.pop_front() else { break };
             let Some(entry) = self.entries.get_mut(&key) else { continue };
-            if !matches!(entry.life, Life::Waiting) {
+            if !matches!(entry.state, ReplicaState::Waiting) {
                 continue;
             }
             let Some(topic) = node.topic(key.topic).map(Arc::clone) else {
@@ -77,12 +77,12 @@ impl Partitions {
                 self.entries.remove(&key);
                 continue;
             };
-            entry.life = Life::Opening;
+            entry.state = ReplicaState::Opening;
             let (found, is_suspect) = (entry.found, entry.is_suspect);
             let own = found.filter(|copy| copy.may_be_of(key.topic));
             let is_awaited = entry.is_awaited;
             if is_awaited && self.may_be_lost(node, key, own) {
-                self.entries.entry(key).and_modify(|entry| entry.life = Life::Offline);
+                self.entries.entry(key).and_modify(|entry| entry.state = ReplicaState::Offline);
                 self.settle(key);
                 self.refuse_early(key, ErrorCode::KafkaStorageError);
                 continue;
@@ -254,14 +254,14 @@ impl Partitions {
     }
 
     /// Logs are open or made, or could not be.
-    pub fn opened(
+    pub fn on_logs_opened(
         &mut self,
         now: Now,
         node: &mut Node,
         opened: Vec<(Token, IoResult<OpenedLog>)>,
         effects: &mut Effects,
     ) {
-        self.lifecycle.queue.under_way -= 1;
+        self.lifecycle.queue.in_flight -= 1;
         for (token, opened) in opened {
             let Some((key, Operation::Open(place))) = self.end(token) else { continue };
             self.take_in(now, node, key, place, opened, effects);
@@ -293,20 +293,20 @@ impl Partitions {
         let name = DirName::current(&entry.topic, key.partition);
         let field = ("partition", name.clone());
         if matches!(opened, Ok(OpenedLog::Busy)) {
-            entry.life = Life::Waiting;
+            entry.state = ReplicaState::Waiting;
             let what = "partition directory still belongs to a deleted topic; retrying";
             return self.try_later(now, node, key, what, effects);
         }
         let topic = node.topic(key.topic).filter(|_| is_wanted(node, key)).map(Arc::clone);
         if topic.is_some() && matches!(opened, Ok(OpenedLog::Suspect)) {
-            (entry.life, entry.is_suspect) = (Life::Waiting, true);
+            (entry.state, entry.is_suspect) = (ReplicaState::Waiting, true);
             return self.lifecycle.queue.waiting.push_back(key);
         }
         self.settle(key);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let Some(topic) = topic else {
             // The topic was deleted while its log was being opened.
-            entry.life = Life::Leaving(self.identity.dirs[usize::from(place)].path.join(name));
+            entry.state = ReplicaState::Leaving(self.identity.dirs[usize::from(place)].path.join(name));
             return;
         };
         match opened {
@@ -332,7 +332,7 @@ impl Partitions {
                 log.restore_high_watermark(hw.unwrap_or_default());
                 let (name, config) = (Arc::clone(&topic.name), Arc::clone(&topic.config));
                 let mut partition = Box::new(Partition::new(key, name, place, log, config));
-                partition.feed = self.feeds.get(&key).cloned().unwrap_or_default();
+                partition.subscribers = self.feeds.get(&key).cloned().unwrap_or_default();
                 partition.doubt();
                 partition.place = topic.place;
                 if is_resolved || is_start_mended || (is_new && entry.found.is_some()) {
@@ -344,13 +344,13 @@ impl Partitions {
                 if is_new {
                     partition.log_created(now.mono, node, effects);
                 }
-                entry.life = Life::Open(partition);
+                entry.state = ReplicaState::Open(partition);
                 (entry.found, entry.tries_count) = (None, 0);
                 self.note_changed(key);
-                self.lead(now, node, key, effects);
+                self.apply_role(now, node, key, effects);
                 // Only with its role does it know its epoch.
-                if let Some(Life::Open(partition) | Life::Truncating(partition)) =
-                    self.entries.get(&key).map(|entry| &entry.life)
+                if let Some(ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) =
+                    self.entries.get(&key).map(|entry| &entry.state)
                 {
                     for hole in partition.log.holes() {
                         let what = "found corrupt batches; fetches of these offsets fail";
@@ -368,7 +368,7 @@ impl Partitions {
             Err(IoFailure::Full(lack)) => {
                 node.metrics.faults.without_room += 1;
                 // Said of the first one: on a full disk there may be thousands.
-                if node.dirs.note_room(place, false) {
+                if node.dirs.record_space(place, false) {
                     effects.log(
                         Level::Warn,
                         "failed to open log for lack of a resource; retrying",
@@ -380,14 +380,14 @@ impl Partitions {
                         ],
                     );
                 }
-                entry.life = Life::Waiting;
+                entry.state = ReplicaState::Waiting;
                 entry.tries_count = entry.tries_count.max(1);
                 self.refuse_early(key, ErrorCode::KafkaStorageError);
                 node.timers.insert(now.mono.after_ms(FULL_RETRY_MS), Timer::RetryOpen(key));
                 self.on_unwritable(now, node, key, 0, IoFailure::Full(lack), effects);
             }
             Err(failure) => {
-                entry.life = Life::Offline;
+                entry.state = ReplicaState::Offline;
                 let message = "failed to open log; its log dir is offline until restart";
                 effects.log(Level::Error, message, vec![field, self.dir_field(place), failure.field()]);
                 self.refuse_early(key, ErrorCode::KafkaStorageError);
@@ -408,7 +408,7 @@ impl Opening {
     fn open(self, disk: &dyn Disk) -> io::Result<OpenedLog> {
         match self.directory {
             Directory::Unknown(unknown) => unknown.open(disk, self.path, &self.rules),
-            Directory::Own => match open::look_at_log(disk, &self.path, &self.rules) {
+            Directory::Own => match open::try_open_log_quickly(disk, &self.path, &self.rules) {
                 Ok(Some((loaded, report))) => Ok(OpenedLog::Log(loaded, Some(report), None)),
                 Ok(None) => Ok(OpenedLog::Suspect),
                 // Somebody took it away since it was found.
@@ -473,7 +473,7 @@ impl Unknown {
         }
         let root = path.parent().ok_or(ErrorKind::InvalidInput)?.to_owned();
         let new = [NewPartition { path, topic_id: self.topic_id, epoch: None }];
-        match make_partitions(disk, &root, &new).pop() {
+        match create_partitions(disk, &root, &new).pop() {
             Some(Err(error)) if create::is_there(&error) => return Ok(OpenedLog::Busy),
             made => made.unwrap_or(Ok(()))?,
         }

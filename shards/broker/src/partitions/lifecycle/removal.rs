@@ -9,7 +9,7 @@ use storage::jobs::{dir, perform};
 use storage::names::{DirKind, DirName};
 
 use super::bundle::Bundle;
-use super::{Life, Stage, is_wanted};
+use super::{ReplicaState, Stage, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Token};
@@ -41,7 +41,7 @@ impl Partitions {
         entries.remove(topic, key.partition);
         if self.lifecycle.queue.stage < Stage::Closing {
             let token = self.begin(node, key, Operation::Forget);
-            entries.tell_noted(self.core, token);
+            entries.notify_partition_when_durable(self.core, token);
         } else {
             self.lifecycle.leaving.push(key);
         }
@@ -49,7 +49,7 @@ impl Partitions {
     }
 
     /// The checkpoint files say what they were to say of a partition, or cannot be written.
-    pub fn checkpointed(
+    pub fn on_checkpointed(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -86,8 +86,8 @@ impl Partitions {
     pub(in crate::partitions) fn rename_leaving(&mut self, node: &mut Node, effects: &mut Effects) {
         let mut bundles: Vec<Bundle<Leaving>> = Vec::new();
         for key in std::mem::take(&mut self.lifecycle.leaving) {
-            let Some(entry) = self.entries.get(&key).filter(|entry| entry.under_way == 0) else { continue };
-            let Life::Leaving(path) = &entry.life else { continue };
+            let Some(entry) = self.entries.get(&key).filter(|entry| entry.in_flight == 0) else { continue };
+            let ReplicaState::Leaving(path) = &entry.state else { continue };
             let (path, topic) = (path.clone(), entry.topic.clone());
             let to = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
             let place = usize::from(self.dir_of(&path).unwrap_or_default());
@@ -112,7 +112,7 @@ impl Partitions {
                     return Ok(());
                 }
                 // Only to spare Kafka an error in its log. A full disk must not keep a topic from going.
-                let _ = dir::make_missing_indexes(disk, &path);
+                let _ = dir::create_missing_indexes(disk, &path);
                 perform::rename_with_reserve(disk, &path, &root.join(to))
             };
             let renamed: Vec<IoResult<()>> = leaving.into_iter().map(|one| io_result(rename(one))).collect();
@@ -127,14 +127,14 @@ impl Partitions {
     }
 
     /// Directories have their other names, so that their own are free again, or could not get them.
-    pub fn left(
+    pub fn on_dirs_renamed(
         &mut self,
         now: Now,
         node: &mut Node,
         left: Vec<(Token, IoResult<()>)>,
         effects: &mut Effects,
     ) {
-        self.lifecycle.queue.under_way -= 1;
+        self.lifecycle.queue.in_flight -= 1;
         for (token, result) in left {
             let Some((key, Operation::Rename(to))) = self.end(token) else { continue };
             match result {

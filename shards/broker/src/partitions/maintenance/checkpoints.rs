@@ -27,7 +27,7 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::node::{Identity, Node};
-use crate::partitions::partition::{Partition, not_deleted};
+use crate::partitions::partition::{Partition, delete_records_error};
 
 /// A line of a checkpoint file without its topic.
 const NUMBERS_BYTES_MAX: u64 = 32;
@@ -62,12 +62,12 @@ impl CheckpointEntries {
     }
 
     /// Somebody is answered once these entries are durable.
-    pub fn owe(&mut self, requester: Requester, answer: ShardResponse) {
+    pub fn respond_when_durable(&mut self, requester: Requester, answer: ShardResponse) {
         self.waiters.push(CheckpointWaiter::Requester(requester, answer));
     }
 
     /// A partition of `core` hears of it once these entries are durable.
-    pub fn tell_noted(&mut self, core: CoreId, token: Token) {
+    pub fn notify_partition_when_durable(&mut self, core: CoreId, token: Token) {
         self.waiters.push(CheckpointWaiter::Partition(core, token));
     }
 
@@ -83,7 +83,7 @@ impl CheckpointEntries {
         let offsets = CheckpointOffsets {
             recovery_point: Some(recovery_point),
             // As long as the files before it are there, a start would find them. The files do not tell a tiered log's start.
-            log_start: (start > first || partition.log.has_given_up() || is_tiered).then_some(start),
+            log_start: (start > first || partition.log.has_pending_deletions() || is_tiered).then_some(start),
             hw: Some(partition.hw()),
             cleaned: partition.log.cleaned(),
         };
@@ -329,7 +329,7 @@ impl Dirs {
 
     /// A core has closed its partitions. Its entries have come before this; the word of the core that asks for the marker
     /// may come before those of others.
-    pub fn logs_closed(&mut self, node: &mut Node, effects: &mut Effects) {
+    pub fn on_logs_closed(&mut self, node: &mut Node, effects: &mut Effects) {
         self.closed_cores += 1;
         self.maybe_mark(node, effects);
     }
@@ -368,7 +368,8 @@ fn answer(node: &mut Node, waiters: Vec<CheckpointWaiter>, is_durable: bool) {
     for waiters in waiters {
         match waiters {
             CheckpointWaiter::Requester(requester, answer) => {
-                let answer = if is_durable { answer } else { not_deleted(ErrorCode::KafkaStorageError) };
+                let answer =
+                    if is_durable { answer } else { delete_records_error(ErrorCode::KafkaStorageError) };
                 node.send(requester.core, Mesh::Response { requester, response: answer });
             }
             CheckpointWaiter::Partition(core, token) => {

@@ -14,7 +14,7 @@ use crate::messages::mesh::CleanerPermit;
 use crate::messages::timer::MaintenanceTask;
 use crate::node::Node;
 use crate::partitions::lifecycle::Entry;
-use crate::partitions::{Again, Operation, Partitions};
+use crate::partitions::{Operation, Partitions, Retry};
 
 impl Partitions {
     /// The cleaner's round has come to a partition.
@@ -46,7 +46,7 @@ impl Partitions {
     }
 
     /// A step of a compaction has ended.
-    pub fn cleaned(
+    pub fn on_cleaned(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -150,7 +150,7 @@ impl Partitions {
                     self.discard_cleaning(node, key, replacing.cleaning, effects);
                 } else {
                     // No segment of the log may be deleted until the copy has its place.
-                    self.later(now, node, key, Again::Replace(replacing));
+                    self.later(now, node, key, Retry::Replace(replacing));
                 }
             }
         }
@@ -162,7 +162,7 @@ impl Partitions {
             matches!(operation, Operation::Clean | Operation::Replace(_)).then_some(*key)
         });
         let of_retries =
-            self.again.iter().filter_map(|(key, what)| matches!(what, Again::Replace(_)).then_some(*key));
+            self.again.iter().filter_map(|(key, what)| matches!(what, Retry::Replace(_)).then_some(*key));
         let mut in_flight: Vec<PartitionKey> = of_operations.chain(of_retries).collect();
         in_flight.sort_unstable();
         let expected = self.cleaner.running().filter(|(_, is_throttled)| !is_throttled).map(|(key, _)| key);

@@ -45,7 +45,7 @@ impl Partitions {
     pub(super) fn weigh_idleness(&mut self, now: Now, key: PartitionKey) -> bool {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return false };
         let end = partition.log.planned_end();
-        if std::mem::replace(&mut partition.end_then, end) != end {
+        if std::mem::replace(&mut partition.checkpointed_end, end) != end {
             partition.idle_since = now.mono;
         }
         let is_lost = partition.role == Role::Offline;

@@ -14,7 +14,7 @@ mod permits;
 pub(super) mod retention;
 
 use protocol::Now;
-use storage::Room;
+use storage::DiskSpace;
 use storage::work::Work;
 
 use crate::messages::checkpoint::CheckpointEntries;
@@ -161,7 +161,7 @@ impl Partitions {
             Timer::ProduceTimeout(key) => self.expire_produces(now, node, key),
             Timer::DeleteRecordsTimeout(key) => self.settle_leader(now, node, key),
             Timer::EarlyProduceTimeout(key) => self.expire_early(now, key),
-            Timer::RetryVerification => self.ask_again(now, node),
+            Timer::RetryVerification => self.retry_partition(now, node),
             Timer::RetryOpen(key) => {
                 self.lifecycle.queue.waiting.push_back(key);
                 self.open_next(now, node, effects);
@@ -187,7 +187,7 @@ impl Partitions {
         round: MaintenanceTask,
         effects: &mut Effects,
     ) {
-        if self.schedule.rounds.iter().any(|(under_way, _)| *under_way == round) {
+        if self.schedule.rounds.iter().any(|(in_flight, _)| *in_flight == round) {
             return;
         }
         let mut keys = match round {
@@ -322,24 +322,24 @@ impl Partitions {
         for dir in 0..self.identity.dirs.len() as u16 {
             // The question may hang there.
             if node.dirs.is_failed(dir) {
-                node.quotas.measured(dir, None);
+                node.quotas.on_free_space(dir, None);
                 continue;
             }
             let path = self.identity.dirs[usize::from(dir)].path.clone();
             effects.job(JobQueue::File, move |disk| {
                 disk.refill_reserve(&path);
-                JobResult::FreeSpace(dir, io_result(disk.room(&path)))
+                JobResult::FreeSpace(dir, io_result(disk.space(&path)))
             });
         }
     }
 
     /// It is known how much is free where a log dir lies. What this core's logs keep ahead of their tails already counts.
-    pub fn measured(&mut self, node: &mut Node, dir: u16, room: IoResult<Room>) {
+    pub fn on_free_space(&mut self, node: &mut Node, dir: u16, room: IoResult<DiskSpace>) {
         // Nobody has to keep room free in a log dir that is out of service.
         let Some(room) = room.ok().filter(|_| !node.dirs.is_failed(dir)) else {
-            return node.quotas.measured(dir, None);
+            return node.quotas.on_free_space(dir, None);
         };
-        node.quotas.measured(dir, Some(room));
+        node.quotas.on_free_space(dir, Some(room));
         let mut kept = 0;
         // One that went and came again may be there twice.
         self.schedule.preallocating.sort_unstable();

@@ -28,8 +28,8 @@ use crate::messages::job::JobQueue;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::partitions::serial_jobs::InTurn;
-use crate::partitions::partition::Answers;
+use crate::partitions::partition::Responses;
+use crate::partitions::serial_jobs::SerialJobs;
 
 /// The backoff after a full disk, or a step that copied nothing.
 pub(super) const RETRY_MS: i64 = 1_000;
@@ -49,7 +49,7 @@ pub(in crate::partitions) struct Moves {
     /// DeleteRecords of held logs: the other log dir's checkpoints must learn of them.
     deletes: Vec<(PartitionKey, Requester, PartitionRequest)>,
     /// The jobs that create the directories of future replicas.
-    pub(super) creations: InTurn,
+    pub(super) creations: SerialJobs,
 }
 
 struct Move {
@@ -129,7 +129,7 @@ impl Default for Moves {
             current: None,
             preferred: Map::default(),
             deletes: Vec::new(),
-            creations: InTurn::of(JobQueue::File),
+            creations: SerialJobs::of(JobQueue::File),
         }
     }
 }
@@ -205,7 +205,7 @@ impl Moves {
         node: &mut Node,
         key: PartitionKey,
         situation: &Situation,
-        answers: &mut Answers,
+        responses: &mut Responses,
     ) -> Step {
         let Some(one) = self.moves.get_mut(&key).filter(|one| one.stage != Stage::Working) else {
             return Step::Wait;
@@ -249,7 +249,7 @@ impl Moves {
             one.stage = Stage::Working;
             return Step::Create(one.to);
         }
-        one.complete_requests(ErrorCode::None, answers);
+        one.complete_requests(ErrorCode::None, responses);
         // A move that backs off lets others go first.
         if one.stage == Stage::BackingOff || *self.current.get_or_insert(key) != key {
             return Step::Wait;
@@ -368,10 +368,10 @@ impl Moves {
         &mut self,
         key: PartitionKey,
         code: ErrorCode,
-        answers: &mut Answers,
+        responses: &mut Responses,
     ) -> Option<(u16, Box<FutureReplica>)> {
         let mut one = self.moves.remove(&key)?;
-        one.complete_requests(code, answers);
+        one.complete_requests(code, responses);
         one.replica
     }
 
@@ -407,7 +407,7 @@ impl Move {
         self.replica.as_ref().map_or(self.to, |(dir, _)| *dir)
     }
 
-    fn complete_requests(&mut self, code: ErrorCode, answers: &mut Answers) {
-        answers.extend(self.requesters.drain(..).map(|it| (it, ShardResponse::AlterLogDir(code))));
+    fn complete_requests(&mut self, code: ErrorCode, responses: &mut Responses) {
+        responses.extend(self.requesters.drain(..).map(|it| (it, ShardResponse::AlterLogDir(code))));
     }
 }

@@ -23,10 +23,10 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::partitions::lifecycle::{Entry, Life};
-use crate::partitions::partition::{Role, not_deleted};
+use crate::partitions::lifecycle::{Entry, ReplicaState};
+use crate::partitions::partition::{Role, delete_records_error};
 use crate::partitions::replication::throttle::Side;
-use crate::partitions::{Again, Operation, Partitions};
+use crate::partitions::{Operation, Partitions, Retry};
 
 /// How often it is checked whether the metadata still assigns the log dir in which a future replica is to be created.
 const ASSIGNED_CHECK_MS: i64 = 100;
@@ -118,7 +118,7 @@ impl Partitions {
             is_stopping,
             is_truncation_pending: partition.following.cut.is_some(),
         };
-        match self.moves.next_step(now.mono, node, key, &situation, &mut self.answers) {
+        match self.moves.next_step(now.mono, node, key, &situation, &mut self.responses) {
             Step::Wait => {}
             Step::End(code) => self.end_move(now, node, key, code, effects),
             Step::Abandon { dir, replica, has_timed_out } => {
@@ -208,7 +208,7 @@ impl Partitions {
     /// The log is held: once nothing works on its files, the rest is copied.
     fn settle_copy(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let is_at_work = self.operations.values().any(|(other, operation)| {
-            *other == key && !matches!(operation, Operation::Search(..) | Operation::Survey(..))
+            *other == key && !matches!(operation, Operation::Search(..) | Operation::CorruptionScan(..))
         });
         if is_at_work || self.has_trouble(key) {
             return;
@@ -222,7 +222,7 @@ impl Partitions {
 
     /// Whether a retry that touches the log's files is pending.
     fn has_trouble(&self, key: PartitionKey) -> bool {
-        self.again.iter().any(|(other, what)| *other == key && !matches!(what, Again::Work(_)))
+        self.again.iter().any(|(other, what)| *other == key && !matches!(what, Retry::Work(_)))
     }
 
     fn work_on_copy(
@@ -285,7 +285,7 @@ impl Partitions {
     ) {
         self.take_back_note(node, key);
         if self.moves.is_moving(key) {
-            self.moves.remove(key, code, &mut self.answers);
+            self.moves.remove(key, code, &mut self.responses);
             self.release(now, node, key, effects);
             self.moves.yield_turn(now.mono, node, key);
         }
@@ -310,12 +310,12 @@ impl Partitions {
         if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
             self.dirty.push(key);
         }
-        if self.again.iter().any(|(other, what)| *other == key && matches!(what, Again::Work(_))) {
+        if self.again.iter().any(|(other, what)| *other == key && matches!(what, Retry::Work(_))) {
             self.retry_all(node, effects);
         }
         for (requester, ask) in self.moves.take_deletes(key) {
-            let answer = self.ask(now, node, requester, key, ask, effects);
-            self.answers.extend(answer.map(|answer| (requester, answer)));
+            let answer = self.handle_request(now, node, requester, key, ask, effects);
+            self.responses.extend(answer.map(|answer| (requester, answer)));
         }
         self.after_write(now, node, key, effects);
     }
@@ -335,9 +335,10 @@ impl Partitions {
             self.forget_rows(node, key, told);
         }
         for (requester, _) in self.moves.take_deletes(key) {
-            self.answers.push((requester, not_deleted(ErrorCode::UnknownTopicOrPartition)));
+            self.responses.push((requester, delete_records_error(ErrorCode::UnknownTopicOrPartition)));
         }
-        if let Some((to, replica)) = self.moves.remove(key, ErrorCode::ReplicaNotAvailable, &mut self.answers)
+        if let Some((to, replica)) =
+            self.moves.remove(key, ErrorCode::ReplicaNotAvailable, &mut self.responses)
         {
             self.give_up_copy(node, key, to, replica, effects);
         }
@@ -364,7 +365,14 @@ impl Partitions {
     }
 
     /// A job of a move has ended.
-    pub fn moved(&mut self, now: Now, node: &mut Node, token: Token, moved: MoveStep, effects: &mut Effects) {
+    pub fn on_moved(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        moved: MoveStep,
+        effects: &mut Effects,
+    ) {
         self.moves.creations.ended(token, effects);
         self.retention.removals.ended(token, effects);
         let Some((key, _)) = self.end(token) else { return };
@@ -410,7 +418,7 @@ impl Partitions {
                 }
                 // Its directory is another one than the one that was to go.
                 if let Some(entry) = self.entries.get_mut(&key)
-                    && let Life::Leaving(path) = &mut entry.life
+                    && let ReplicaState::Leaving(path) = &mut entry.state
                 {
                     *path = dir;
                 }
@@ -441,7 +449,7 @@ impl Partitions {
         if let Some(partition) = self.get(key) {
             entries.open(partition);
         }
-        entries.tell_noted(self.core, token);
+        entries.notify_partition_when_durable(self.core, token);
         node.send(self.identity.dir_owner(to), Mesh::CheckpointRequest(Box::new(entries)));
         if node.image.metadata_version().has_directory_assignment() {
             node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(to), node.metadata_offset));
@@ -472,18 +480,18 @@ impl Partitions {
     ) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let from = std::mem::replace(&mut partition.dir, to);
-        partition.moved(dir);
+        partition.on_moved(dir);
         // The old log dir may have failed meanwhile, and the copy is whole.
         let is_back = partition.role == Role::Offline && !node.dirs.is_failed(to);
         if is_back {
             partition.role = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
         }
         for (_, what) in self.again.iter_mut().filter(|(other, _)| *other == key) {
-            if let Again::Work(work) = what {
+            if let Retry::Work(work) = what {
                 partition.log.redirect(work);
             }
         }
-        partition.advance(&mut self.answers);
+        partition.advance(&mut self.responses);
         partition.fire(&mut self.fired);
         let mut entries = CheckpointEntries::of(from);
         entries.remove(&partition.topic, key.partition);
@@ -496,10 +504,10 @@ impl Partitions {
         node.send(self.identity.dir_owner(from), Mesh::CheckpointRequest(Box::new(entries)));
         self.moves.on_promoted(key);
         if is_back {
-            self.lead(now, node, key, effects);
+            self.apply_role(now, node, key, effects);
         } else if node.dirs.is_failed(to) {
             // It was not yet among that dir's partitions when those went offline.
-            self.dir_failed(to);
+            self.on_dir_failed(to);
         }
         self.release(now, node, key, effects);
         self.tell_place(node, key, to);

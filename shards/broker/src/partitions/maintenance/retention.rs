@@ -19,9 +19,9 @@ use crate::messages::log::Level;
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::serial_jobs::InTurn;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::Partition;
+use crate::partitions::serial_jobs::SerialJobs;
 
 /// How often it is checked whether a deleted directory may still be restored.
 const REMOVAL_RETRY_MS: i64 = 1_000;
@@ -33,7 +33,7 @@ const FAILURE_BACKOFF_MS: i64 = 5_000;
 pub(in crate::partitions) struct Retention {
     pending: Vec<(Mono, Removal)>,
     /// The jobs that remove files, which may take long.
-    pub removals: InTurn,
+    pub removals: SerialJobs,
     /// What those jobs remove, and whether it has failed before.
     in_flight: Map<Token, (Removal, bool)>,
     /// Removals that have failed, with the time of their retry.
@@ -66,7 +66,7 @@ impl Default for Retention {
     fn default() -> Self {
         Self {
             pending: Vec::new(),
-            removals: InTurn::of(JobQueue::Long),
+            removals: SerialJobs::of(JobQueue::Long),
             in_flight: Map::default(),
             failed: Vec::new(),
         }
@@ -134,7 +134,7 @@ impl Partitions {
         }
         self.idle.closed.extend(partition.log.close_files(false));
         warn_of_future_timestamp(now, partition, effects);
-        if partition.log.owes_work() {
+        if partition.log.has_pending_work() {
             self.note_changed(key);
             self.work(node, key, effects);
         }

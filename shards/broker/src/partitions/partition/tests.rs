@@ -48,20 +48,20 @@ fn produce(partition: &mut Partition, row: u32, acks: Acks) {
 
 #[test]
 fn a_produce_for_one_ack_does_not_wait_behind_one_for_all() {
-    let (mut partition, mut answers) = (leader(), Vec::new());
+    let (mut partition, mut responses) = (leader(), Vec::new());
     produce(&mut partition, 0, Acks::All { timeout_ms: 10 });
     produce(&mut partition, 1, Acks::Leader);
     let token = Token::new(Issuer::Partition, 1);
     partition.write(token, &mut 0, &mut Effects::default());
-    assert!(partition.appended(token, Ok(()), &mut answers).is_none());
-    let rows: Vec<u32> = answers.iter().map(|(requester, _)| requester.row).collect();
+    assert!(partition.on_appended(token, Ok(()), &mut responses).is_none());
+    let rows: Vec<u32> = responses.iter().map(|(requester, _)| requester.row).collect();
     assert_eq!(rows, [1], "the other one waits for the follower");
-    answers.clear();
+    responses.clear();
     assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(10)));
-    partition.expire_produces(NOW.mono.after_ms(9), &mut answers);
-    assert!(answers.is_empty());
-    partition.expire_produces(NOW.mono.after_ms(10), &mut answers);
-    let [(_, ShardResponse::Produce { error, base_offset, .. })] = answers[..] else {
+    partition.expire_produces(NOW.mono.after_ms(9), &mut responses);
+    assert!(responses.is_empty());
+    partition.expire_produces(NOW.mono.after_ms(10), &mut responses);
+    let [(_, ShardResponse::Produce { error, base_offset, .. })] = responses[..] else {
         panic!("one is answered")
     };
     assert_eq!(
@@ -73,24 +73,24 @@ fn a_produce_for_one_ack_does_not_wait_behind_one_for_all() {
 
 #[test]
 fn each_produce_waits_for_replicas_as_long_as_it_says() {
-    let (mut partition, mut answers) = (leader(), Vec::new());
+    let (mut partition, mut responses) = (leader(), Vec::new());
     let mut write = |partition: &mut Partition, row, timeout_ms| {
         produce(partition, row, Acks::All { timeout_ms });
         let token = Token::new(Issuer::Partition, u64::from(row) + 1);
         partition.write(token, &mut 0, &mut Effects::default());
-        assert!(partition.appended(token, Ok(()), &mut answers).is_none());
+        assert!(partition.on_appended(token, Ok(()), &mut responses).is_none());
         partition.next_expiry()
     };
     assert_eq!(write(&mut partition, 0, 1_000), Some(NOW.mono.after_ms(1_000)));
     assert_eq!(write(&mut partition, 1, 2_000), None, "a timer runs");
     assert_eq!(write(&mut partition, 2, 10), Some(NOW.mono.after_ms(10)));
-    partition.expire_produces(NOW.mono.after_ms(10), &mut answers);
-    let rows: Vec<u32> = answers.iter().map(|(requester, _)| requester.row).collect();
+    partition.expire_produces(NOW.mono.after_ms(10), &mut responses);
+    let rows: Vec<u32> = responses.iter().map(|(requester, _)| requester.row).collect();
     assert_eq!(rows, [2]);
     assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(1_000)));
     // By now two timers run out then, and one goes on.
     for next in [Some(NOW.mono.after_ms(2_000)), None] {
-        partition.expire_produces(NOW.mono.after_ms(1_000), &mut answers);
+        partition.expire_produces(NOW.mono.after_ms(1_000), &mut responses);
         assert_eq!(partition.next_expiry(), next);
     }
 }

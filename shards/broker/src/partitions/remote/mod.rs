@@ -19,7 +19,7 @@ use storage::store::{ClientWait, StoreError, StoreRequest, StoreResult, StoredSe
 
 use super::Partitions;
 use super::lifecycle::Entry;
-use super::partition::{Partition, Role, no_offset};
+use super::partition::{Partition, Role, list_offsets_error};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
 use crate::messages::log::Level;
@@ -187,7 +187,7 @@ impl Partitions {
             (_, Goal::Fetch(_)) => pending.goal.fail(self.missing(node, pending.key)),
             (_, Goal::Search(_)) => pending.goal.fail(ErrorCode::RequestTimedOut),
         };
-        self.answers.push((pending.requester, response));
+        self.responses.push((pending.requester, response));
     }
 
     fn start_remote(
@@ -213,7 +213,7 @@ impl Partitions {
     ) {
         let requester = pending.requester;
         if let Some(response) = self.step_remote(now, node, token, pending, result, effects) {
-            self.answers.push((requester, response));
+            self.responses.push((requester, response));
         }
     }
 
@@ -258,7 +258,9 @@ impl Partitions {
             }
             Step::Respond(response) => Some(response),
             Step::ContinueLocally => match pending.goal {
-                Goal::Fetch(fetch) => self.ask(now, node, requester, key, fetch.local_request(), effects),
+                Goal::Fetch(fetch) => {
+                    self.handle_request(now, node, requester, key, fetch.local_request(), effects)
+                }
                 Goal::Search(search) => self.list_local_offset(node, requester, key, &search.query, effects),
             },
         };
@@ -309,7 +311,7 @@ impl Goal {
     fn fail(&self, error: ErrorCode) -> ShardResponse {
         match self {
             Self::Fetch(_) => ShardResponse::Fetch(FetchResult::error(error)),
-            Self::Search(_) => no_offset(error),
+            Self::Search(_) => list_offsets_error(error),
         }
     }
 }

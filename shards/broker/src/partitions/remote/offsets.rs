@@ -11,7 +11,7 @@ use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::{OffsetQuery, ShardResponse};
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::partition::{Partition, no_offset};
+use crate::partitions::partition::{Partition, list_offsets_error};
 use crate::partitions::search::{self, Search, special};
 
 pub(super) const THROTTLE_BACKOFF_MS: i64 = 100;
@@ -43,13 +43,13 @@ impl Partitions {
         let deleted = self.remote_logs.get(&key).and_then(RemoteLog::highest_deleted);
         let partition = self.get(key)?;
         if let Err(error) = partition.check_lister(&query) {
-            return Some(no_offset(error));
+            return Some(list_offsets_error(error));
         }
         let (log, is_tiered) = (&partition.log, partition.log.config().tiering.is_some());
         let (start, has_remote) = (log.log_start(), log.log_start() < log.local_start());
         let offset = match query.timestamp.0 {
             special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD if has_remote && !is_loaded => {
-                return Some(no_offset(NOT_LOADED));
+                return Some(list_offsets_error(NOT_LOADED));
             }
             // As in Kafka, it stays when retention has deleted the last remote segment.
             special::LATEST_TIERED if is_tiered => copied.or(deleted.filter(|last| *last < start)),
@@ -69,7 +69,7 @@ impl Partitions {
             }
             _ => return self.list_local_offset(node, requester, key, &query, effects),
         };
-        Some(offset.map_or(no_offset(ErrorCode::None), |offset| {
+        Some(offset.map_or(list_offsets_error(ErrorCode::None), |offset| {
             search::if_visible(partition, query.end, offset, Timestamp::NONE)
         }))
     }
@@ -96,7 +96,7 @@ impl RemoteSearch {
         response: Option<StoreResponse>,
     ) -> Step {
         if let Err(error) = partition.check_lister(&self.query) {
-            return Step::Respond(no_offset(error));
+            return Step::Respond(list_offsets_error(error));
         }
         let (log, timestamp) = (&partition.log, self.query.timestamp);
         match response {

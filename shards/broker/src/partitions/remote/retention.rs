@@ -43,7 +43,10 @@ impl Partitions {
         }
         let mut entries = CheckpointEntries::of(dir);
         entries.open(partition);
-        entries.tell_noted(self.core, self.begin(node, key, Operation::CheckpointStart(start)));
+        entries.notify_partition_when_durable(
+            self.core,
+            self.begin(node, key, Operation::CheckpointStart(start)),
+        );
         node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
         true
     }

@@ -27,7 +27,7 @@ use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::lifecycle::{Entry, Life, Stage};
+use crate::partitions::lifecycle::{Entry, ReplicaState, Stage};
 use crate::partitions::partition::{Partition, Role};
 
 /// No log reaches it. A fetch from here acknowledges nothing, and is told where the epoch ends that it names.
@@ -90,18 +90,20 @@ pub enum Readiness {
 
 /// Why a response has brought a follower no further.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Setback {
+pub enum ReplicationFailure {
     /// It is to be asked for again in a while.
     Retry,
     /// Likewise, and a human should know: the leader has sent what cannot be appended.
-    Unsound,
+    Corrupt,
 }
 
 impl Partitions {
     /// Whom a partition is fetched from.
     #[must_use]
     pub fn leader_of(&self, key: PartitionKey) -> Option<BrokerId> {
-        let (Life::Open(partition) | Life::Truncating(partition)) = &self.entries.get(&key)?.life else {
+        let (ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) =
+            &self.entries.get(&key)?.state
+        else {
             return None;
         };
         partition.followed().map(|(leader, _)| leader)
@@ -154,11 +156,11 @@ impl Partitions {
         row: &PartitionData<'_>,
         body: &Bytes,
         effects: &mut Effects,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplicationFailure> {
         let partition = self.still_at(node, key, asked)?;
         if partition.is_unwritable {
             self.follow_log_start(node, key, Offset(row.log_start_offset), effects);
-            return Err(Setback::Retry);
+            return Err(ReplicationFailure::Retry);
         }
         if asked.offset == BEYOND {
             partition.following.epoch_start = Some(Offset(row.diverging_epoch.end_offset));
@@ -170,7 +172,7 @@ impl Partitions {
             let own = partition.log.end_offset_for_epoch(LeaderEpoch(row.diverging_epoch.epoch));
             let to = own.map_or(theirs, |(_, own)| own.min(theirs));
             if !(Offset::ZERO..asked.offset).contains(&to) {
-                return Err(Setback::Unsound);
+                return Err(ReplicationFailure::Corrupt);
             }
             let to = if bugs::is_back("KIP-101") { to.min(partition.hw()) } else { to };
             if bugs::is_back("KAFKA-14704") {
@@ -191,7 +193,7 @@ impl Partitions {
             && partition.log.log_start() == asked.offset
         {
             // The leader's log starts within a batch, which cannot be asked for by its first offset.
-            self.cut(node, key, Cut::anew_at(first.base, records.to_vec()), effects);
+            self.cut(node, key, Cut::restart_at(first.base, records.to_vec()), effects);
             return Ok(());
         }
         if let Some(first) =
@@ -217,7 +219,7 @@ impl Partitions {
     fn follow_log_start(&mut self, node: &mut Node, key: PartitionKey, start: Offset, effects: &mut Effects) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         if start > partition.log.planned_end() {
-            self.cut(node, key, Cut::anew_at(start, Vec::new()), effects);
+            self.cut(node, key, Cut::restart_at(start, Vec::new()), effects);
         } else if start > partition.log.log_start() {
             partition.following.leader_start = start;
             partition.following.leader_hw = partition.following.leader_hw.max(start);
@@ -236,10 +238,10 @@ impl Partitions {
         asked: &Position,
         start: Offset,
         effects: &mut Effects,
-    ) -> Result<bool, Setback> {
+    ) -> Result<bool, ReplicationFailure> {
         let partition = self.still_at(node, key, asked)?;
         if start > partition.log.end() {
-            self.cut(node, key, Cut::anew_at(start, Vec::new()), effects);
+            self.cut(node, key, Cut::restart_at(start, Vec::new()), effects);
         } else {
             partition.following.holes_from = start.max(partition.following.holes_from);
         }
@@ -254,17 +256,17 @@ impl Partitions {
         asked: &Position,
         end: Offset,
         effects: &mut Effects,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplicationFailure> {
         let partition = self.still_at(node, key, asked)?;
         if asked.offset == BEYOND {
             if !partition.is_unwritable {
                 // The leader knows no epochs.
                 partition.following.epoch_start = Some(Offset::NONE);
             }
-            return Err(Setback::Retry);
+            return Err(ReplicationFailure::Retry);
         }
         if end >= asked.offset {
-            return Err(Setback::Retry);
+            return Err(ReplicationFailure::Retry);
         }
         self.cut(node, key, Cut::back_to(end), effects);
         Ok(())
@@ -275,12 +277,12 @@ impl Partitions {
         node: &Node,
         key: PartitionKey,
         asked: &Position,
-    ) -> Result<&mut Partition, Setback> {
+    ) -> Result<&mut Partition, ReplicationFailure> {
         let place = |at: &Position| {
             (at.leader_epoch, at.offset, at.offset == BEYOND && at.last_epoch == at.leader_epoch)
         };
         let is_there = |it: &&mut Partition| matches!(it.readiness(node), Readiness::Ready(at) if place(&at) == place(asked));
-        self.get(key).filter(is_there).ok_or(Setback::Retry)
+        self.get(key).filter(is_there).ok_or(ReplicationFailure::Retry)
     }
 
     /// Appends the leader's batches, and follows its high watermark and log start.
@@ -291,8 +293,8 @@ impl Partitions {
         key: PartitionKey,
         records: Bytes,
         effects: &mut Effects,
-    ) -> Result<(), Setback> {
-        let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(Setback::Retry)?;
+    ) -> Result<(), ReplicationFailure> {
+        let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(ReplicationFailure::Retry)?;
         let size = records.len() as u64;
         partition.log.enter_age(self.page_cache.age());
         self.page_cache.pass(size);
@@ -312,7 +314,7 @@ impl Partitions {
         if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
             self.dirty.push(key);
         }
-        if partition.log.owes_work() {
+        if partition.log.has_pending_work() {
             self.work(node, key, effects);
         }
         self.note_changed(key);
@@ -387,7 +389,7 @@ impl Partition {
         now: Now,
         mut records: Bytes,
         spare: &mut Vec<Vec<Bytes>>,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplicationFailure> {
         let (mut run, mut size): (Option<Placement>, usize) = (None, 0);
         loop {
             let next = self.plan_batch(now, &records[size..]);
@@ -403,19 +405,23 @@ impl Partition {
     }
 
     /// Gives the batch at the front of `bytes` its place, and says its size. None where it is cut short, as the last of a response may be.
-    fn plan_batch(&mut self, now: Now, bytes: &[u8]) -> Result<Option<(Placement, usize)>, Setback> {
+    fn plan_batch(
+        &mut self,
+        now: Now,
+        bytes: &[u8],
+    ) -> Result<Option<(Placement, usize)>, ReplicationFailure> {
         let mut header = match Header::parse(bytes) {
             Ok(header) => header,
             Err(Broken::Short(_)) => return Ok(None),
-            Err(Broken::Invalid) => return Err(Setback::Unsound),
+            Err(Broken::Invalid) => return Err(ReplicationFailure::Corrupt),
         };
         let Some(batch) = bytes.get(..header.size as usize) else { return Ok(None) };
-        if !header.crc_fits(batch) {
-            return Err(Setback::Unsound);
+        if !header.crc_matches(batch) {
+            return Err(ReplicationFailure::Corrupt);
         }
         // The leader's log was cut and written anew while the response was on its way (KAFKA-18723).
         if self.followed().is_none_or(|(_, epoch)| header.epoch > epoch) {
-            return Err(Setback::Retry);
+            return Err(ReplicationFailure::Retry);
         }
         if header.magic < 2 {
             // It names its last offset alone.
@@ -430,6 +436,6 @@ impl Partition {
             batch.len(),
             &header.info(batch),
         );
-        placed.map(|placement| Some((placement, batch.len()))).map_err(|_| Setback::Unsound)
+        placed.map(|placement| Some((placement, batch.len()))).map_err(|_| ReplicationFailure::Corrupt)
     }
 }

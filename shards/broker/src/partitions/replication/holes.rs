@@ -18,7 +18,7 @@ use storage::batch::{BatchInfo, Broken, Header};
 use storage::log::Hole;
 use storage::producers::Origin;
 
-use super::following::Setback;
+use super::following::ReplicationFailure;
 use super::throttle::Side;
 use super::truncation::Cut;
 use crate::messages::effect::Effects;
@@ -49,8 +49,8 @@ impl Partitions {
         hole: Hole,
         row: &PartitionData<'_>,
         effects: &mut Effects,
-    ) -> Result<(), Setback> {
-        let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(Setback::Retry)?;
+    ) -> Result<(), ReplicationFailure> {
+        let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(ReplicationFailure::Retry)?;
         let records = row.records.as_deref().unwrap_or_default();
         if partition.is_throttled {
             self.replication.throttles.record(now.mono, Side::Follower, records.len() as u64);
@@ -79,7 +79,7 @@ impl Partitions {
             }
             Shown::Upto(_) | Shown::All => self.cut(node, key, Cut::back_to(hole.from), effects),
         }
-        Err(Setback::Retry)
+        Err(ReplicationFailure::Retry)
     }
 
     /// A follower asks for `offset`. It gets past a hole only by a batch behind it, and below `min.insync.replicas` no producer
@@ -134,7 +134,7 @@ impl Partition {
             let is_told = header.magic == 2;
             let fills_nothing = next == hole.from && header.base >= hole.end;
             let has_gap = fills_nothing || header.base > self.behind_holes(next);
-            if !header.crc_fits(batch) || (is_told && has_gap && !self.log.config().has_gaps) {
+            if !header.crc_matches(batch) || (is_told && has_gap && !self.log.config().has_gaps) {
                 return Shown::Lacks(next);
             }
             if is_told

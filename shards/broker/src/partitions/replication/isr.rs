@@ -89,7 +89,7 @@ pub struct Proposal {
 }
 
 /// What followers are measured against.
-pub struct Measure<'a> {
+pub struct IsrContext<'a> {
     /// The time.
     pub now: Mono,
     /// `replica.lag.time.max.ms`
@@ -159,7 +159,7 @@ impl Isr {
     }
 
     /// The controller has refused what was proposed, and has changed nothing.
-    pub fn take_back(&mut self, now: Mono) {
+    pub fn roll_back(&mut self, now: Mono) {
         (self.pending, self.quiet_until) = (None, now.after_ms(REFUSED_MS));
         self.set_drain(None);
     }
@@ -239,7 +239,7 @@ impl Isr {
     }
 
     /// A follower whose log agrees with the leader's has everything before `offset`. Whether a change is proposed for that.
-    pub fn on_fetch(&mut self, replica: &FetchingReplica, offset: Offset, measure: &Measure<'_>) -> bool {
+    pub fn on_fetch(&mut self, replica: &FetchingReplica, offset: Offset, measure: &IsrContext<'_>) -> bool {
         let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) else { return false };
         let fetch = (measure.now, measure.end);
         let reached =
@@ -309,7 +309,7 @@ impl Isr {
     }
 
     /// Proposes the ISR that a drain has waited for, once any of its followers could lead without a loss.
-    fn maybe_end_drain(&mut self, measure: &Measure<'_>) -> bool {
+    fn maybe_end_drain(&mut self, measure: &IsrContext<'_>) -> bool {
         let Some(drain) = self.drain.filter(|drain| measure.now < drain.until) else { return false };
         let members = [&self.members[..], &[drain.joiner]].concat();
         // A write that failed has lowered the planned end.
@@ -345,14 +345,14 @@ impl Isr {
     }
 
     /// Proposes an ISR without the followers that lack records before `end`. Returns whether it did.
-    pub fn maybe_shrink_to(&mut self, end: Offset, measure: &Measure<'_>) -> bool {
+    pub fn maybe_shrink_to(&mut self, end: Offset, measure: &IsrContext<'_>) -> bool {
         let members =
             Vec::from_iter(self.members.iter().copied().filter(|id| self.has_reached(*id, end, measure.hw)));
         members.len() < self.members.len() && self.maybe_propose(members, measure)
     }
 
     /// Stops waiting for followers that do not keep up. Whether a change is proposed for that.
-    pub fn maybe_shrink(&mut self, measure: &Measure<'_>) -> bool {
+    pub fn maybe_shrink(&mut self, measure: &IsrContext<'_>) -> bool {
         for follower in self.followers.iter_mut().filter(|follower| follower.is_joining) {
             follower.is_joining = follower.is_eligible(measure.image) && follower.keeps_up(measure);
         }
@@ -364,7 +364,7 @@ impl Isr {
         self.maybe_propose(members, measure)
     }
 
-    fn maybe_propose(&mut self, members: Vec<BrokerId>, measure: &Measure<'_>) -> bool {
+    fn maybe_propose(&mut self, members: Vec<BrokerId>, measure: &IsrContext<'_>) -> bool {
         if self.pending.is_some() || measure.now < self.quiet_until {
             return false;
         }
@@ -384,7 +384,7 @@ impl Isr {
 }
 
 impl Follower {
-    fn keeps_up(&self, measure: &Measure<'_>) -> bool {
+    fn keeps_up(&self, measure: &IsrContext<'_>) -> bool {
         self.end == measure.end
             || self.caught_up_at.is_some_and(|at| measure.now <= at.after_ms(measure.lag_ms_max))
     }

@@ -9,7 +9,7 @@ use raft::bugs;
 use storage::names::DirName;
 
 use super::following::BEYOND;
-use super::isr::{Follower, Measure, Proposal};
+use super::isr::{Follower, IsrContext, Proposal};
 use super::throttle::Side;
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
@@ -22,7 +22,7 @@ use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::events::broker_list;
 use crate::partitions::lifecycle::Entry;
-use crate::partitions::partition::{Partition, Role, not_deleted};
+use crate::partitions::partition::{Partition, Role, delete_records_error};
 
 /// A DeleteRecords that waits until the logs of all live replicas begin at `before`.
 pub(in crate::partitions) struct Deletion {
@@ -33,9 +33,9 @@ pub(in crate::partitions) struct Deletion {
 
 impl Partition {
     /// `None` where it does not lead.
-    pub(super) fn measure<'a>(&self, now: Now, node: &'a Node) -> Option<Measure<'a>> {
+    pub(super) fn measure<'a>(&self, now: Now, node: &'a Node) -> Option<IsrContext<'a>> {
         let Role::Leader(leader_epoch) = self.role else { return None };
-        Some(Measure {
+        Some(IsrContext {
             now: now.mono,
             lag_ms_max: node.identity.config.fixed.replica_lag_time_max_ms,
             image: &node.image,
@@ -119,7 +119,7 @@ impl Partitions {
             if partition.isr.on_fetch(replica, ask.offset, &measure) {
                 self.replication.proposed.push(key);
             }
-            partition.advance(&mut self.answers);
+            partition.advance(&mut self.responses);
         }
         let is_withheld = partition.is_throttled
             && ask.offset < partition.log.end()
@@ -176,7 +176,7 @@ impl Partitions {
     }
 
     /// The controller has answered a proposal: with the ISR and its partition epoch, or why not. Whether it is to be asked again.
-    pub fn altered(
+    pub fn on_alter_partition_response(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -199,10 +199,10 @@ impl Partitions {
                 }
             }
             Err(ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted) => {
-                partition.isr.take_back(now.mono)
+                partition.isr.roll_back(now.mono)
             }
             Err(ErrorCode::InvalidUpdateVersion) if bugs::is_back("KAFKA-14154") => {
-                partition.isr.take_back(now.mono)
+                partition.isr.roll_back(now.mono)
             }
             // The controller is ahead, perhaps by an earlier try of this very change. The metadata will say.
             Ok(_)
@@ -233,7 +233,7 @@ impl Partitions {
         let partition = self.get(key)?;
         let before = match partition.delete_records(before) {
             Ok(before) => before,
-            Err(error) => return Some(not_deleted(error)),
+            Err(error) => return Some(delete_records_error(error)),
         };
         partition.deletions.push(Deletion { requester, before, deadline });
         node.timers.insert(deadline, Timer::DeleteRecordsTimeout(key));
@@ -244,7 +244,7 @@ impl Partitions {
     /// Followers have come further, or others are waited for: whoever has waited for that goes on.
     pub(in crate::partitions) fn settle_leader(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        partition.advance(&mut self.answers);
+        partition.advance(&mut self.responses);
         partition.fire(&mut self.fired);
         if !partition.deletions.is_empty() {
             let low = partition.low_watermark(&node.image);
@@ -254,7 +254,10 @@ impl Partitions {
                 let error = if deletion.before <= low { ErrorCode::None } else { ErrorCode::RequestTimedOut };
                 let mut entries = CheckpointEntries::of(partition.dir);
                 entries.open(partition);
-                entries.owe(deletion.requester, ShardResponse::DeleteRecords { error, log_start: low });
+                entries.respond_when_durable(
+                    deletion.requester,
+                    ShardResponse::DeleteRecords { error, log_start: low },
+                );
                 node.send(self.identity.dir_owner(partition.dir), Mesh::CheckpointRequest(Box::new(entries)));
             }
         }

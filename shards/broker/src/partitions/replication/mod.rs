@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use protocol::Map;
 
-use super::serial_jobs::InTurn;
+use super::serial_jobs::SerialJobs;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::job::JobQueue;
 use crate::node::Identity;
@@ -28,7 +28,7 @@ pub struct Replication {
     /// Partitions whose truncation may begin at the end of the pass.
     pub(super) cuts: Vec<PartitionKey>,
     /// The jobs that truncate logs by reading their files.
-    truncations: InTurn,
+    truncations: SerialJobs,
     restores: Map<Token, restore::Restore>,
     pub(super) unwritable: unwritable::Unwritable,
 }
@@ -40,7 +40,7 @@ impl Replication {
             proposed: Vec::new(),
             throttles: throttle::Throttles::new(Arc::clone(identity)),
             cuts: Vec::new(),
-            truncations: InTurn::of(JobQueue::Failover),
+            truncations: SerialJobs::of(JobQueue::Failover),
             restores: Map::default(),
             unwritable: unwritable::Unwritable::default(),
         }

@@ -10,7 +10,7 @@ use storage::jobs::truncate::RemoteStart;
 use storage::snapshot;
 use storage::store::{IndexKind, StoreRequest, StoreResponse, StoreResult, StoredSegment};
 
-use super::following::{Position, Setback};
+use super::following::{Position, ReplicationFailure};
 use super::truncation::Cut;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
@@ -55,7 +55,7 @@ impl Partitions {
         asked: &Position,
         boundary: TierBoundary,
         effects: &mut Effects,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplicationFailure> {
         let partition = self.still_at(node, key, asked)?;
         if boundary.offset <= partition.log.end() {
             // The fetch was for a hole, which local retention will delete.
@@ -63,9 +63,9 @@ impl Partitions {
             return Ok(());
         }
         // The topic's config, or the segment's metadata, may not have arrived yet.
-        let (partition, remote) = self.tiered(node, key, effects).map_err(|_| Setback::Retry)?;
+        let (partition, remote) = self.tiered(node, key, effects).map_err(|_| ReplicationFailure::Retry)?;
         let segment = remote.segment_at(boundary.previous_epoch, boundary.offset.plus(-1));
-        let segment = partition.stored(segment.ok_or(Setback::Retry)?);
+        let segment = partition.stored(segment.ok_or(ReplicationFailure::Retry)?);
         let token = node.token(Issuer::Partition);
         partition.following.restore = Some(token);
         node.metrics.topics.of(partition.place).remote_rebuilds += 1;

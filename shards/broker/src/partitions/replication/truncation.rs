@@ -30,8 +30,8 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::node::Node;
-use crate::partitions::lifecycle::{Entry, Life, is_wanted};
-use crate::partitions::{Again, Operation, Partitions, log_config};
+use crate::partitions::lifecycle::{Entry, ReplicaState, is_wanted};
+use crate::partitions::{Operation, Partitions, Retry, log_config};
 
 /// What is to become of a log.
 pub(in crate::partitions) struct Cut {
@@ -48,7 +48,7 @@ impl Cut {
         Self { to, anew: None, remote: None }
     }
 
-    pub fn anew_at(to: Offset, records: Vec<u8>) -> Self {
+    pub fn restart_at(to: Offset, records: Vec<u8>) -> Self {
         Self { to, anew: Some(records), remote: None }
     }
 
@@ -87,7 +87,7 @@ impl Partitions {
     }
 
     /// Begins the cuts of logs on which no operation is in flight.
-    pub fn begin_cuts(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+    pub fn begin_truncations(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         while let Some(key) = self.replication.cuts.pop() {
             let open = self.entries.get_mut(&key).and_then(Entry::open);
             // An unwritable follower fetches without waiting for its writes. The end of the last one leads here again.
@@ -97,12 +97,12 @@ impl Partitions {
             // On a full disk, work on files that are about to be removed would block what frees the space.
             let is_emptied =
                 open.is_some_and(|it| it.following.cut.as_ref().is_some_and(|cut| cut.anew.is_some()));
-            let blocks = |what: &Again| {
-                !is_emptied || !matches!(what, Again::Work(work) if !matches!(**work, Work::Delete(_)))
+            let blocks = |what: &Retry| {
+                !is_emptied || !matches!(what, Retry::Work(work) if !matches!(**work, Work::Delete(_)))
             };
             let is_busy = self.cleaner.is_cleaning(key)
                 || self.again.iter().any(|(other, what)| *other == key && blocks(what));
-            let Some(entry) = self.entries.get_mut(&key).filter(|it| it.under_way == 0 && !is_busy) else {
+            let Some(entry) = self.entries.get_mut(&key).filter(|it| it.in_flight == 0 && !is_busy) else {
                 continue;
             };
             if let Some(partition) = entry.open()
@@ -114,11 +114,14 @@ impl Partitions {
                 partition.mending = true;
                 // Produces wait for it, so it stands behind the syncs of other logs only if it is one itself.
                 let lane = if back.must_sync { JobQueue::File } else { JobQueue::Compute };
-                self.mend(node, key, Box::new(back), lane, effects);
+                self.roll_back(node, key, Box::new(back), lane, effects);
                 self.after_write(now, node, key, effects);
                 continue;
             }
-            let (Life::Open(partition) | Life::Truncating(partition)) = &mut entry.life else { continue };
+            let (ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) = &mut entry.state
+            else {
+                continue;
+            };
             let log = &partition.log;
             let Some(cut) = partition.following.cut.as_ref().filter(|_| !log.is_held()) else { continue };
             let (to, is_anew, dir) =
@@ -136,8 +139,8 @@ impl Partitions {
             log.give_up();
             self.again.retain(|(other, _)| *other != key);
             partition.fire_all(&mut self.fired);
-            entry.life = match std::mem::replace(&mut entry.life, Life::Offline) {
-                Life::Open(partition) => Life::Truncating(partition),
+            entry.state = match std::mem::replace(&mut entry.state, ReplicaState::Offline) {
+                ReplicaState::Open(partition) => ReplicaState::Truncating(partition),
                 again => again,
             };
             let token = self.begin(node, key, Operation::Truncate);
@@ -153,14 +156,14 @@ impl Partitions {
         }
     }
 
-    /// Whether [`Self::begin_cuts`] has something to look at.
+    /// Whether [`Self::begin_truncations`] has something to look at.
     #[must_use]
-    pub fn has_cuts(&self) -> bool {
+    pub fn has_truncations(&self) -> bool {
         !self.replication.cuts.is_empty()
     }
 
     /// The files of a log are cut, or cannot be.
-    pub fn truncated(
+    pub fn on_truncated(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -172,15 +175,17 @@ impl Partitions {
         let Some((key, _)) = self.end(token) else { return };
         let is_closing = self.are_closing();
         let Some(entry) = self.entries.get_mut(&key) else { return };
-        let Life::Truncating(partition) = &mut entry.life else { return };
+        let ReplicaState::Truncating(partition) = &mut entry.state else { return };
         let (dir, mut entries) = (partition.dir, CheckpointEntries::of(partition.dir));
         match result {
             Ok(loaded) => {
                 partition.log.reload(*loaded, now);
                 entries.open(partition);
-                entries.tell_noted(self.core, self.begin(node, key, Operation::Truncate));
+                entries.notify_partition_when_durable(self.core, self.begin(node, key, Operation::Truncate));
             }
-            Err(_) if !is_wanted(node, key) => entry.life = Life::Leaving(partition.log.dir().to_owned()),
+            Err(_) if !is_wanted(node, key) => {
+                entry.state = ReplicaState::Leaving(partition.log.dir().to_owned())
+            }
             Err(failure @ IoFailure::Full(_)) if !is_closing => {
                 self.on_unwritable(now, node, key, 0, failure, effects);
                 return self.try_later(
@@ -200,7 +205,7 @@ impl Partitions {
                     "failed to truncate log; its log dir is offline until restart",
                     fields,
                 );
-                entry.life = Life::Offline;
+                entry.state = ReplicaState::Offline;
                 self.forget_move(node, key, effects);
                 self.fail_dir(node, dir);
             }
@@ -212,8 +217,8 @@ impl Partitions {
 
     /// Whether a log that was cut may still be appended to one day.
     pub(in crate::partitions) fn may_truncate_again(&self, node: &Node, key: PartitionKey) -> bool {
-        let life = self.entries.get(&key).map(|entry| &entry.life);
-        matches!(life, Some(Life::Truncating(it)) if !node.dirs.is_failed(it.dir))
+        let state = self.entries.get(&key).map(|entry| &entry.state);
+        matches!(state, Some(ReplicaState::Truncating(it)) if !node.dirs.is_failed(it.dir))
             && is_wanted(node, key)
             && !self.are_closing()
     }
@@ -227,7 +232,9 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let Some(entry) = self.entries.get_mut(&key) else { return };
-        let Life::Truncating(mut partition) = std::mem::replace(&mut entry.life, Life::Offline) else {
+        let ReplicaState::Truncating(mut partition) =
+            std::mem::replace(&mut entry.state, ReplicaState::Offline)
+        else {
             unreachable!("a partition stays as it is while it is truncated");
         };
         entry.tries_count = 0;
@@ -239,15 +246,15 @@ impl Partitions {
             partition.config = Arc::clone(&topic.config);
             partition.log.set_config(log_config(topic, node));
         }
-        partition.feed = self.feeds.get(&key).cloned().unwrap_or_default();
+        partition.subscribers = self.feeds.get(&key).cloned().unwrap_or_default();
         (partition.is_changed, partition.is_unsynced, partition.is_ahead) = (false, false, false);
         partition.log.roll(now);
         let role = partition.role;
-        entry.life = Life::Open(partition);
+        entry.state = ReplicaState::Open(partition);
         if !is_wanted(node, key) {
             return self.leave(node, key, effects);
         }
-        self.lead(now, node, key, effects);
+        self.apply_role(now, node, key, effects);
         if !self.are_closing() && self.get(key).is_some_and(|partition| partition.role == role) {
             // What is wrong with them shows again with the next fetch.
             let _ = self.append_replicated(now, node, key, records.into(), effects);

@@ -332,7 +332,7 @@ impl Partitions {
     ) {
         node.timers.insert(now.mono.after_ms(PROBE_INTERVAL_MS), Timer::Probe(dir));
         match result {
-            Ok(()) => self.note_room(node, dir, effects),
+            Ok(()) => self.record_space(node, dir, effects),
             Err(IoFailure::Full(_)) => return,
             Err(failure) => return self.failed(node, dir, failure, effects),
         }

@@ -1,6 +1,6 @@
 //! Corrupt batches: delivered from another copy, or skipped if there is none.
 
-use broker::report::{Question, Report};
+use broker::report::{Report, ReportRequest};
 use protocol::ApiKey;
 use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
 use protocol::client::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
@@ -54,7 +54,7 @@ fn corrupt_batches_of_the_only_replica_are_skipped_logged_and_counted() {
     assert_eq!([(); 3].map(|()| member.fetch(&mut rig)), ["0-9", "!56", "30-39"]);
     assert_eq!(stored(&mut rig), "0 10-29:4x0");
     assert_eq!(rig.lines("skipping corrupt records that have no intact copy group=g partition=t-0"), 1);
-    let skipped = |core| match rig.running().look(core, &Question::Core) {
+    let skipped = |core| match rig.running().look(core, &ReportRequest::Core) {
         Some(Report::Core(report)) => report.shard.unwrap().share.corrupt_skipped,
         _ => panic!("no report"),
     };

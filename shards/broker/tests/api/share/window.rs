@@ -1,6 +1,6 @@
 //! The state machine of a share-partition by itself: scripts, and random histories against a model with one state per offset.
 
-use broker::messages::share::{AcknowledgeType, Acknowledgement, BatchPlace, Demand, Holder};
+use broker::messages::share::{AcknowledgeType, Acknowledgement, BatchPosition, Demand, Holder};
 use broker::share::window::{Limits, Window};
 use protocol::{Mono, Offset, Rng};
 
@@ -23,7 +23,7 @@ fn acquire(
     let (holder, bytes_max) = (Holder(holder), u32::MAX);
     let demand =
         Demand { holder, records_max, is_exact, batch_size: 500, bytes_min: 0, bytes_max, is_first: true };
-    let batches = log.iter().zip(0..).map(|(&(first, end), position)| BatchPlace {
+    let batches = log.iter().zip(0..).map(|(&(first, end), position)| BatchPosition {
         first: Offset(first),
         end: Offset(end),
         position,

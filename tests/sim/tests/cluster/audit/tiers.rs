@@ -46,7 +46,7 @@ impl Audit {
                 && (segment.last.0 >= from && segment.base.0 < end && object.indexes.is_some())
         });
         let batches =
-            objects.flat_map(|object| object.batches()).filter(|(header, batch)| header.crc_fits(batch));
+            objects.flat_map(|object| object.batches()).filter(|(header, batch)| header.crc_matches(batch));
         let stored: BTreeSet<_> = batches.map(|(header, _)| (header.base.0, header.epoch.0)).collect();
         for entry in self.entries_from(key, from).take_while(|entry| entry.base < end) {
             assert!(
