@@ -111,7 +111,7 @@ const BROKER_DEPENDENTS: &[&str] = &["shards", "sim", "benches"];
 /// Folders that decide and do nothing else. `storage/src/jobs` does file work behind a trait and is let off below.
 const PURE: &[&str] = &[
     "protocol/src",
-    "protocol/security/src",
+    "protocol/security/sasl/src",
     "storage/src",
     "raft/src",
     "raft/metadata/src",
@@ -127,8 +127,8 @@ const EDGE: &[&str] = &[
     "src",
     "tools",
     "protocol/client",
-    "protocol/tls",
-    "protocol/mechanisms",
+    "protocol/security/tls",
+    "protocol/security/mechanisms",
     "tests",
     "perf",
     "deploy",

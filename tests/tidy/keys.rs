@@ -9,9 +9,9 @@ use metadata::config::keys;
 
 /// These look keys up under a prefix or through a constant, so a key that is named there is read.
 const READERS: [&str; 6] = [
-    "protocol/security/src/sasl/classes.rs",
-    "protocol/security/src/sasl/settings.rs",
-    "protocol/tls/src/settings.rs",
+    "protocol/security/sasl/src/sasl/classes.rs",
+    "protocol/security/sasl/src/sasl/settings.rs",
+    "protocol/security/tls/src/settings.rs",
     "raft/metadata/src/config/remote_log.rs",
     "raft/metadata/src/config/sasl.rs",
     "storage/objects/src/config.rs",

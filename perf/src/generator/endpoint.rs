@@ -128,7 +128,7 @@ mod tests {
     use crate::sys::{Epoll, Ready};
 
     fn props(key: &str, file: &str) -> Props {
-        let path = repository().join("protocol/tls/tests/data").join(file).display().to_string();
+        let path = repository().join("protocol/security/tls/tests/data").join(file).display().to_string();
         Props::from([("security.protocol".to_owned(), "SSL".to_owned()), (key.to_owned(), path)])
     }
 

@@ -3,13 +3,13 @@
 #![no_main]
 #![allow(dead_code)]
 
-#[path = "../../mechanisms/src/oauth/jwks.rs"]
+#[path = "../../security/mechanisms/src/oauth/jwks.rs"]
 mod jwks;
-#[path = "../../mechanisms/src/oauth/jwt.rs"]
+#[path = "../../security/mechanisms/src/oauth/jwt.rs"]
 mod jwt;
-#[path = "../../mechanisms/src/oauth/message.rs"]
+#[path = "../../security/mechanisms/src/oauth/message.rs"]
 mod message;
-#[path = "../../mechanisms/src/kerberos/rules.rs"]
+#[path = "../../security/mechanisms/src/kerberos/rules.rs"]
 mod rules;
 
 /// Every signature is wrong.

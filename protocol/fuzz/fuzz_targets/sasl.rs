@@ -2,7 +2,7 @@
 #![no_main]
 
 #[allow(dead_code, reason = "each target uses one check")]
-#[path = "../../security/tests/properties/checks.rs"]
+#[path = "../../security/sasl/tests/properties/checks.rs"]
 mod checks;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| checks::sasl(bytes));

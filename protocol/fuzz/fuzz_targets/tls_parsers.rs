@@ -2,13 +2,13 @@
 //! check of these targets.
 #![allow(dead_code, reason = "each target uses one check")]
 
-#[path = "../../tls/src/properties/checks.rs"]
+#[path = "../../security/tls/src/properties/checks.rs"]
 pub mod checks;
-#[path = "../../tls/src/stores/jks.rs"]
+#[path = "../../security/tls/src/stores/jks.rs"]
 mod jks;
-#[path = "../../tls/src/path/mod.rs"]
+#[path = "../../security/tls/src/path/mod.rs"]
 mod path;
-#[path = "../../tls/src/principal.rs"]
+#[path = "../../security/tls/src/principal.rs"]
 mod principal;
 
 type Certificate = rustls::pki_types::CertificateDer<'static>;

@@ -53,7 +53,7 @@ pub fn run() -> u32 {
 }
 
 fn url(name: &str) -> String {
-    format!("file:{}", here().join("../../protocol/mechanisms/tests/data").join(name).display())
+    format!("file:{}", here().join("../../protocol/security/mechanisms/tests/data").join(name).display())
 }
 
 /// The system properties of every node and client.

@@ -33,7 +33,7 @@ pub fn run() -> u32 {
 
 /// A certificate or store of the TLS tests.
 pub fn data(name: &str) -> String {
-    here().join("../../protocol/tls/tests/data").join(name).display().to_string()
+    here().join("../../protocol/security/tls/tests/data").join(name).display().to_string()
 }
 
 /// Adds lines to a node's properties. Of two equal keys in a file the later counts.

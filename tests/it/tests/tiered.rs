@@ -101,7 +101,7 @@ fn brokers_share_compressed_and_encrypted_segments_on_s3_in_aivens_layout() {
 fn metadata_crosses_brokers_on_a_secured_listener_with_its_own_client_settings() {
     const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
     const CLIENT: &str = "rlmm.config.remote.log.metadata.common.client";
-    let data = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/tls/tests/data");
+    let data = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/security/tls/tests/data");
     let mut tiered = Tiered::format("tiered-secured", &[BOTH, BROKER], &[]);
     for id in tiered.cluster.ids() {
         let node = &tiered.cluster[id];

@@ -1,4 +1,4 @@
-//! TLS and SASL on the built binary. The certificates are those of `protocol/tls/tests/data`.
+//! TLS and SASL on the built binary. The certificates are those of `protocol/security/tls/tests/data`.
 
 mod admin;
 mod cluster;
@@ -40,7 +40,7 @@ fn a_secured_listener_that_cannot_work_stops_the_start_before_anything_is_opened
 }
 
 fn data(name: &str) -> String {
-    format!("{}/../../protocol/tls/tests/data/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!("{}/../../protocol/security/tls/tests/data/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
 /// A formatted node whose listener EXTERNAL has this protocol. Its other listeners are PLAINTEXT.

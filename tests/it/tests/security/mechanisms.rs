@@ -23,7 +23,7 @@ const MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLo
 const VALIDATOR: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
 const LOGIN: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler";
 const JAAS: &str = "listener.name.external.oauthbearer.sasl.jaas.config";
-const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/mechanisms/tests/data");
+const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/security/mechanisms/tests/data");
 
 fn oauth_node(options: &str, more: &[(&str, &str)]) -> Node {
     let entry = format!("{MODULE} {options};");
