@@ -5,7 +5,7 @@
 //! Exit code: 0 where a node would start and every key is known, 1 where it would not start, 2 where a key is not known.
 
 use crate::settings::{self, Settings};
-use crate::{config_warnings, console};
+use crate::{config_warnings, output};
 use metadata::config::keys;
 use std::fmt::Write as _;
 
@@ -37,9 +37,9 @@ const GONE: [&str; 20] = [
 pub fn run(file: &str, overrides: &[(String, String)]) -> u8 {
     let (report, code) = match settings::load(file, overrides) {
         Ok(settings) => report(&settings, overrides),
-        Err(why) => (format!("A node would not start:\n  {}\n", console::visible(&why)), 1),
+        Err(why) => (format!("A node would not start:\n  {}\n", output::visible(&why)), 1),
     };
-    console::answer(&report, code)
+    output::print(&report, code)
 }
 
 fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
@@ -60,7 +60,7 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
             let origin = if key.starts_with("-D") { "environment:" } else { "--override" };
             let place = line.map_or(origin.to_owned(), |line| format!("line {line}:"));
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
-            let _ = writeln!(report, "  {place} {}{remark}", console::visible(&key));
+            let _ = writeln!(report, "  {place} {}{remark}", output::visible(&key));
         }
     };
     let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
@@ -75,7 +75,7 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
     let count = settings.entries.len();
     let insecure = settings.secured().err();
     if let Some(cause) = &insecure {
-        let _ = writeln!(report, "Security:\n  {}", console::visible(cause));
+        let _ = writeln!(report, "Security:\n  {}", output::visible(cause));
     }
     let (verdict, code) =
         match (notices.refused.is_empty() && insecure.is_none(), settings.unknown_keys().next()) {

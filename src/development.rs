@@ -8,7 +8,7 @@ use crate::cli::{FormatArgs, InitialVoters};
 use crate::format::Plan;
 use crate::meta_properties::{FILE, MetaProperties};
 use crate::settings::{self, Settings};
-use crate::{bootstrap, console};
+use crate::{bootstrap, output};
 use metadata::config::Props;
 use protocol::Uuid;
 use std::path::Path;
@@ -27,7 +27,7 @@ const PRESETS: [(&str, &str); 13] = [
     ("share.coordinator.state.topic.replication.factor", "1"),
     ("share.coordinator.state.topic.min.isr", "1"),
     ("group.initial.rebalance.delay.ms", "0"),
-    (::console::config::CHANGES, "true"),
+    (console::config::CHANGES, "true"),
 ];
 
 /// Added if this key names a folder, so that one setting turns tiered storage on.
@@ -162,7 +162,7 @@ pub fn welcome(
     };
     // What listens on every address is to be tried at one that can be connected to.
     let near = addresses(false, "127.0.0.1").into_iter().next().unwrap_or_default();
-    let corelog = console::program();
+    let corelog = output::program();
     let web = console_url().map(|url| format!("console      {url}\n  ")).unwrap_or_default();
     Some(format!(
         "\nCorelog {} is ready, as Apache Kafka {}.\n\n  \

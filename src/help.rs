@@ -293,7 +293,7 @@ pub fn unknown_command(word: &str) -> String {
     let bare = word.trim_start_matches("kafka-").trim_end_matches(".sh");
     let hint = match names.iter().find(|name| name.split_once(' ').is_some_and(|(_, last)| last == bare)) {
         _ if word.ends_with(".properties") => {
-            format!(". Did you mean 'start {}'?", crate::console::shell_word(word))
+            format!(". Did you mean 'start {}'?", crate::output::shell_word(word))
         }
         Some(name) => format!(". Did you mean '{name}'?"),
         None => suggestion(bare, names),

@@ -3,7 +3,7 @@
 //!
 //! Invariant: a file that is no link is never taken away.
 
-use crate::{cli, console};
+use crate::{cli, output};
 use std::fmt::Write as _;
 use std::io::ErrorKind;
 use std::os::unix::fs::symlink;
@@ -14,16 +14,16 @@ pub fn run(dir: &str) -> u8 {
     let target = match std::env::current_exe() {
         Ok(target) => target,
         Err(e) => {
-            console::complain(&format!("corelog: this executable is not found: {e}"));
+            output::print_error(&format!("corelog: this executable is not found: {e}"));
             return 1;
         }
     };
     if let Err(e) = std::fs::create_dir_all(dir) {
-        console::complain(&format!("corelog: {dir}: {e}"));
+        output::print_error(&format!("corelog: {dir}: {e}"));
         return 1;
     }
     let (made, code) = make_all(&target, Path::new(dir));
-    console::answer(&made, code)
+    output::print(&made, code)
 }
 
 /// Returns the links that were made, one per line, and the exit code.
@@ -38,7 +38,7 @@ fn make_all(target: &Path, dir: &Path) -> (String, u8) {
                 let is_file = e.kind() == ErrorKind::AlreadyExists;
                 let hint =
                     if is_file { "; only links are replaced, so choose another directory" } else { "" };
-                console::complain(&format!("corelog: {}: {e}{hint}", link.display()));
+                output::print_error(&format!("corelog: {}: {e}{hint}", link.display()));
                 code = 1;
             }
         }

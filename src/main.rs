@@ -15,7 +15,7 @@ mod cluster;
 mod commit;
 mod config_check;
 mod config_warnings;
-mod console;
+mod output;
 mod container;
 mod development;
 mod doctor;
@@ -53,16 +53,16 @@ fn main() -> ExitCode {
     let command = match cli::parse(&name, args) {
         Ok(command) => command,
         Err(refused) => {
-            console::complain(&refused);
+            output::print_error(&refused);
             return ExitCode::from(1);
         }
     };
     let code = match command {
-        Command::Help(text) => console::answer(&text, 0),
+        Command::Help(text) => output::print(&text, 0),
         Command::Version => {
             let (own, kafka) = (env!("CARGO_PKG_VERSION"), settings::KAFKA_VERSION);
             let commit = env!("CORELOG_COMMIT");
-            console::answer(&format!("corelog {own} (Apache Kafka {kafka}) commit {commit}\n"), 0)
+            output::print(&format!("corelog {own} (Apache Kafka {kafka}) commit {commit}\n"), 0)
         }
         Command::Develop(options) => start(development::prepare(&options.overrides), &options),
         Command::Start { file, options } => start(settings::load(&file, &options.overrides), &options),
@@ -97,7 +97,7 @@ fn start(settings: Result<settings::Settings, String>, options: &cli::StartOptio
     os::return_large_memory();
     signal::block();
     if let Err(why) = log::init(options.log_level, options.log_format) {
-        console::complain(&why);
+        output::print_error(&why);
         return 1;
     }
     if options.is_daemon {
@@ -105,7 +105,7 @@ fn start(settings: Result<settings::Settings, String>, options: &cli::StartOptio
         return match settings.and_then(|settings| settings.check_supported().map(drop)) {
             Ok(()) => start_script::detach(options.is_script),
             Err(why) => {
-                console::complain(&format!("corelog: {}", console::visible(&why)));
+                output::print_error(&format!("corelog: {}", output::visible(&why)));
                 1
             }
         };

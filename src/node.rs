@@ -6,7 +6,7 @@
 use crate::admin::{self, Life};
 use crate::log_dirs::LogDirs;
 use crate::settings::{self, Settings};
-use crate::{config_warnings, console, development, environment, log, os, signal, start_script, systemd};
+use crate::{config_warnings, output, development, environment, log, os, signal, start_script, systemd};
 use shards::assemble::{self, Parts};
 use shards::{Notice, Running};
 use std::sync::Arc;
@@ -129,7 +129,7 @@ fn greet(settings: &Settings, running: &Running, console_url: &Receiver<String>)
     // The admin listener opens on its own thread, and its port may be taken.
     let console_url = || console_url.recv_timeout(Duration::from_secs(2)).ok();
     if let Some(text) = development::welcome(settings, &uses, console_url) {
-        console::print_in_background(text + "\n");
+        output::print_in_background(text + "\n");
     }
 }
 

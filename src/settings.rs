@@ -5,8 +5,8 @@
 //! for the keys that Kafka does not know, `corelog.*`.
 
 use crate::admin::listener::{ADMIN, Listener, METRICS};
-use crate::{config_check, console};
-use ::console::config as web;
+use crate::{config_check, output};
+use console::config as web;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
 use metadata::config::keys;
@@ -206,7 +206,7 @@ impl Settings {
     /// How the directories of these settings are formatted, for people who have not done so.
     pub fn how_to_format(&self) -> String {
         let Some(file) = &self.file else { return String::new() };
-        let file = console::shell_word(file);
+        let file = output::shell_word(file);
         let is_set = |key: &str| self.config.originals().contains_key(key);
         let default = if is_set("log.dirs") || is_set("log.dir") {
             String::new()

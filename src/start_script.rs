@@ -2,7 +2,7 @@
 //! scripts and test containers wait for.
 
 use crate::settings::Settings;
-use crate::{console, log, os};
+use crate::{output, log, os};
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
@@ -22,7 +22,7 @@ pub fn detach(is_script: bool) -> u8 {
         Ok(()) => 0,
         Err(error) => {
             let out = out.display();
-            console::complain(&format!(
+            output::print_error(&format!(
                 "corelog: cannot start in the background with output in {out}: {error}. LOG_DIR selects another directory"
             ));
             1
@@ -96,7 +96,7 @@ pub fn announce(settings: &Settings) {
         log::info(message, &[]);
     }
     if file_id(io::stdout()) != file_id(io::stderr()) {
-        console::print_in_background(messages.join("\n") + "\n");
+        output::print_in_background(messages.join("\n") + "\n");
     }
 }
 

@@ -8,7 +8,7 @@
 //! other users. A node in a container is never stopped from outside, though its user id and path may be those of the host.
 
 use crate::cli::{self, Command, Wanted};
-use crate::{console, container, development, os, settings};
+use crate::{output, container, development, os, settings};
 use metadata::config::relations::NodeConfig;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 /// Sends SIGTERM to what is wanted, and names each process; exit code 1 when there is nothing.
 pub fn run(wanted: &Wanted) -> u8 {
     let Some((own, _)) = look_at("self") else {
-        console::complain("corelog: cannot tell which executable this is");
+        output::print_error("corelog: cannot tell which executable this is");
         return 1;
     };
     let mut count = 0;
@@ -24,11 +24,11 @@ pub fn run(wanted: &Wanted) -> u8 {
     for process in running(&own).into_iter().filter(|process| process.is_wanted(wanted)) {
         count += 1;
         if let Err(e) = os::terminate(process.pid) {
-            console::complain(&format!("corelog: process {}: {e}", process.pid));
+            output::print_error(&format!("corelog: process {}: {e}", process.pid));
             code = 1;
         } else {
             // Standard output stays empty, as that of Kafka's script does.
-            console::complain(&console::visible(&format!(
+            output::print_error(&output::visible(&format!(
                 "Stopping process {} ({})",
                 process.pid,
                 process.origin()
@@ -41,7 +41,7 @@ pub fn run(wanted: &Wanted) -> u8 {
             (None, Some(role)) => format!("No kafka server found with 'process.roles' that matches {role}\n"),
             (None, None) => "No kafka server to stop\n".to_string(),
         };
-        return console::answer(&none, 1);
+        return output::print(&none, 1);
     }
     code
 }

@@ -7,7 +7,7 @@ use crate::cli::Storage;
 use crate::format::Plan;
 use crate::meta_properties::MetaProperties;
 use crate::settings::{self, Settings};
-use crate::{config_warnings, console};
+use crate::{config_warnings, output};
 use protocol::Uuid;
 use std::fmt::Write as _;
 use tools::commands::features;
@@ -25,7 +25,7 @@ pub fn run(command: &Storage) -> u8 {
             for warning in
                 config_warnings::find(&settings).iter().filter(|one| config_warnings::is_path(&one.key))
             {
-                console::complain(&format!("Warning: {}: {}", warning.key, warning.reason));
+                output::print_error(&format!("Warning: {}: {}", warning.key, warning.reason));
             }
             let mut rng = settings::rng();
             let plan = Plan::new(args, &settings, &mut rng)?;
@@ -33,9 +33,9 @@ pub fn run(command: &Storage) -> u8 {
         }),
     };
     match done {
-        Ok((text, code)) => console::answer(&text, code),
+        Ok((text, code)) => output::print(&text, code),
         Err(why) => {
-            console::complain(&why);
+            output::print_error(&why);
             1
         }
     }

@@ -7,7 +7,7 @@
 use super::secure::{self, CLIENT_FILE, Secrets};
 use crate::cli::FormatArgs;
 use crate::format::Plan;
-use crate::{admin, console, os, settings, signal};
+use crate::{admin, output, os, settings, signal};
 use client::{Connection, Security};
 use protocol::Uuid;
 use std::fmt::Write as _;
@@ -59,7 +59,7 @@ pub fn run(shape: &Shape) -> Result<u8, String> {
         is_well = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
         if !is_ready && is_well && nodes.iter().all(|node| node.brokers_count(&security) == Some(count)) {
             is_ready = true;
-            let _ = console::answer(&welcome(&nodes, client_file.as_deref()), 0);
+            let _ = output::print(&welcome(&nodes, client_file.as_deref()), 0);
         }
     }
     // Brokers first, while there is a controller to let them go.
@@ -91,7 +91,7 @@ fn prepare(shape: &Shape) -> Result<Vec<PathBuf>, String> {
         let has =
             |port: u16| first.config.node.listeners.iter().any(|at| i32::from(at.port) == i32::from(port));
         if let Some(port) = shape.port.filter(|port| !has(*port)) {
-            console::complain(&format!(
+            output::print_error(&format!(
                 "corelog: --port {port} has no effect: the cluster in {} keeps its ports. Remove it, or pass another --dir",
                 shape.dir
             ));
@@ -205,9 +205,9 @@ impl Node {
         };
         let process = spawn().map_err(|error| format!("{}: {error}", folder.display()))?;
         let mut command =
-            format!("corelog start {}", console::shell_word(&folder.join(FILE).to_string_lossy()));
+            format!("corelog start {}", output::shell_word(&folder.join(FILE).to_string_lossy()));
         for (key, value) in &shape.overrides {
-            let _ = write!(command, " --override {}", console::shell_word(&format!("{key}={value}")));
+            let _ = write!(command, " --override {}", output::shell_word(&format!("{key}={value}")));
         }
         Ok(Self { folder, address, console_url, command, process })
     }
@@ -217,10 +217,10 @@ impl Node {
         let Ok(Some(status)) = self.process.try_wait() else { return true };
         let log = std::fs::read_to_string(self.folder.join(LOG)).unwrap_or_default();
         if let Some(line) = log.lines().next_back().filter(|_| status.code().is_some_and(|code| code != 0)) {
-            console::complain(line);
+            output::print_error(line);
         }
         let folder = self.folder.display();
-        console::complain(&format!(
+        output::print_error(&format!(
             "The node at {} has exited ({status}); see {folder}/{LOG}. To restart it: {}",
             self.address, self.command
         ));
@@ -243,8 +243,8 @@ fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {
     if let Some(url) = &nodes[0].console_url {
         let _ = writeln!(text, "\nThe web console is at {url}");
     }
-    let (corelog, mut near) = (console::program(), nodes[0].address.clone());
-    if let Some(file) = client_file.map(|file| console::shell_word(&file.to_string_lossy()).to_string()) {
+    let (corelog, mut near) = (output::program(), nodes[0].address.clone());
+    if let Some(file) = client_file.map(|file| output::shell_word(&file.to_string_lossy()).to_string()) {
         let _ = writeln!(
             text,
             "\nIt uses TLS, SCRAM and ACLs. The super user admin and its password are in {file}."

@@ -7,7 +7,7 @@ mod recover;
 mod secure;
 
 use crate::cli::{self, Args, StartOptions, start_option};
-use crate::{console, help};
+use crate::{output, help};
 
 /// What was asked for.
 #[derive(Debug, PartialEq)]
@@ -60,11 +60,11 @@ pub fn run(command: &Command) -> u8 {
     let done = match command {
         Command::Start(shape) => local::run(shape),
         Command::Recover { file, is_forced } => {
-            recover::run(file, *is_forced).map(|text| console::answer(&text, 0))
+            recover::run(file, *is_forced).map(|text| output::print(&text, 0))
         }
     };
     done.unwrap_or_else(|why| {
-        console::complain(&format!("corelog: {why}"));
+        output::print_error(&format!("corelog: {why}"));
         1
     })
 }

@@ -19,7 +19,7 @@ mod zookeeper;
 use crate::cli::{self, Command, StartOptions};
 use crate::log::{self, Level};
 use crate::settings::{self, Settings};
-use crate::{console, help};
+use crate::{output, help};
 use metadata::config::{Props, properties};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -98,7 +98,7 @@ pub fn run(mut args: Args, start: fn(Result<Settings, String>, &StartOptions) ->
     if let Some(path) = &args.save {
         let saved = save(Draft::of_process(), &args, path);
         return saved
-            .map_err(|why| console::complain(&format!("corelog: {}", console::visible(&why))))
+            .map_err(|why| output::print_error(&format!("corelog: {}", output::visible(&why))))
             .map_or(1, |()| 0);
     }
     if args.uses_own_file() {

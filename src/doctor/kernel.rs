@@ -3,7 +3,7 @@
 use super::host::Host;
 use super::table::{self, Setting};
 use super::{Finding, Node};
-use crate::console;
+use crate::output;
 use shards::cpus::{self, Layout, Usable};
 
 const CPUS: &str = "/sys/devices/system/cpu";
@@ -172,7 +172,7 @@ fn sysctl(host: &Host, setting: &Setting) -> Finding {
         return Finding::skipped(setting.name, "not in this kernel or namespace");
     };
     let value = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let change = format!("sysctl -w {}", console::shell_word(&format!("{}={}", setting.name, setting.value)));
+    let change = format!("sysctl -w {}", output::shell_word(&format!("{}={}", setting.name, setting.value)));
     let number = |name: &str| host.read(&format!("/proc/sys/vm/{name}"))?.parse::<u64>().ok();
     let memory_kib =
         host.field("/proc/meminfo", "MemTotal:").and_then(|it| it.strip_suffix(" kB")?.parse::<u64>().ok());

@@ -13,7 +13,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use crate::{cli, console, help, os, settings};
+use crate::{cli, output, help, os, settings};
 use host::Host;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -160,10 +160,10 @@ pub fn run(options: &Options) -> u8 {
         Ok(node) => {
             let findings = examine(&host, &node);
             let report = if options.is_json { json(&findings) } else { text(&findings) };
-            console::answer(&report, exit_code(&findings))
+            output::print(&report, exit_code(&findings))
         }
         Err(why) => {
-            console::complain(&format!("corelog doctor: {}", console::visible(&why)));
+            output::print_error(&format!("corelog doctor: {}", output::visible(&why)));
             1
         }
     }
@@ -216,9 +216,9 @@ fn text(findings: &[Finding]) -> String {
     for Finding { check, subject, status, found, advice } in findings {
         let subject = subject.as_ref().map(|subject| format!(" of {subject}")).unwrap_or_default();
         let _ =
-            writeln!(text, "{:8} {}", status.name(), console::visible(&format!("{check}{subject}: {found}")));
+            writeln!(text, "{:8} {}", status.name(), output::visible(&format!("{check}{subject}: {found}")));
         if let Some(Advice { why, change }) = advice {
-            let _ = writeln!(text, "{:8}   Why: {why}\n{:8}   Change: {}", "", "", console::visible(change));
+            let _ = writeln!(text, "{:8}   Why: {why}\n{:8}   Change: {}", "", "", output::visible(change));
         }
     }
     let [problems, warnings, ok, skipped] =

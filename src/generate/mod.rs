@@ -5,7 +5,7 @@
 mod completions;
 mod man;
 
-use crate::{cli, console, help};
+use crate::{cli, output, help};
 use std::path::Path;
 
 pub const HELP: &str = "\
@@ -56,12 +56,12 @@ pub fn run(output: &Output) -> u8 {
             let written =
                 std::fs::create_dir_all(dir).and_then(|()| man::pages().into_iter().try_for_each(write));
             if let Err(error) = &written {
-                console::complain(&format!("corelog: {}: {error}", console::visible(dir)));
+                output::print_error(&format!("corelog: {}: {error}", output::visible(dir)));
             }
             return u8::from(written.is_err());
         }
     };
-    console::answer(&text, 0)
+    output::print(&text, 0)
 }
 
 /// The indented rows of a paragraph of help: each a term and its description, which may continue on deeper lines.

@@ -11,7 +11,7 @@ mod takeover;
 
 use crate::log_dirs::LogDirs;
 use crate::meta_properties::MetaProperties;
-use crate::{console, log, settings};
+use crate::{output, log, settings};
 use metadata::image::Image;
 use metadata::records::ResourceKind;
 use overlay::Overlay;
@@ -36,12 +36,12 @@ pub fn run(dirs: &[String], takes_over: bool) -> u8 {
         false => match report(dirs[0]) {
             Ok(report) => report,
             Err(error) => {
-                console::complain(&format!("corelog: {}: {error}", dirs[0].display()));
+                output::print_error(&format!("corelog: {}: {error}", dirs[0].display()));
                 return 1;
             }
         },
     };
-    console::answer(&text, code)
+    output::print(&text, code)
 }
 
 fn report(dir: &Path) -> io::Result<(String, u8)> {

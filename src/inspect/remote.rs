@@ -17,7 +17,7 @@ use storage::remote::RemoteLog;
 use storage::remote::records::{METADATA_TOPIC, SegmentRecord};
 use storage::store::StoredSegment;
 
-use crate::{console, settings};
+use crate::{output, settings};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RemoteOptions {
@@ -35,9 +35,9 @@ const EMPTY_FETCHES_MAX: u32 = 20;
 
 pub fn run(options: &RemoteOptions) -> u8 {
     match report(options) {
-        Ok((text, code)) => console::answer(&text, code),
+        Ok((text, code)) => output::print(&text, code),
         Err(cause) => {
-            console::complain(&format!("corelog: {}", console::visible(&cause)));
+            output::print_error(&format!("corelog: {}", output::visible(&cause)));
             1
         }
     }
@@ -139,7 +139,7 @@ fn describe(logs: &Logs, topic_ids: &BTreeSet<Uuid>, audit: &Audit) -> (String, 
         let start = shown(log.finished().map(|segment| segment.base).min());
         let end = shown(log.finished().map(|segment| segment.last.plus(1)).max());
         let ((count, bytes), unfinished) = (log.finished_size(), log.unfinished().count());
-        let name = format!("{}-{partition}", console::visible(topic));
+        let name = format!("{}-{partition}", output::visible(topic));
         let _ = writeln!(out, "{name:width$} {start:>12} {end:>12} {count:>8} {bytes:>14} {unfinished:>10}");
         if !topic_ids.contains(id) {
             let _ = writeln!(out, "  topic id {id} is deleted, or this user may not describe it");
@@ -148,13 +148,13 @@ fn describe(logs: &Logs, topic_ids: &BTreeSet<Uuid>, audit: &Audit) -> (String, 
     out.push('\n');
     let Audit { objects_count, bytes, missing, wrong_size, orphaned } = audit;
     for key in missing {
-        let _ = writeln!(out, "missing: {}", console::visible(key));
+        let _ = writeln!(out, "missing: {}", output::visible(key));
     }
     for (key, size, expected) in wrong_size {
-        let _ = writeln!(out, "wrong size: {} ({size} bytes, not {expected})", console::visible(key));
+        let _ = writeln!(out, "wrong size: {} ({size} bytes, not {expected})", output::visible(key));
     }
     for (key, size) in orphaned {
-        let _ = writeln!(out, "orphaned: {} ({size} bytes)", console::visible(key));
+        let _ = writeln!(out, "orphaned: {} ({size} bytes)", output::visible(key));
     }
     let counts = [missing.len(), wrong_size.len(), orphaned.len()];
     let [missing, wrong_size, orphaned] = counts;
