@@ -15,6 +15,7 @@ pub mod header;
 pub mod map;
 pub mod message;
 pub mod otlp;
+pub mod properties;
 pub mod records;
 pub mod rng;
 pub mod types;

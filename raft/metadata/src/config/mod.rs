@@ -23,7 +23,6 @@ pub mod key;
 pub mod keys;
 pub mod listener;
 pub mod policy;
-pub mod properties;
 mod reconfigure;
 pub mod relations;
 pub mod remote_log;

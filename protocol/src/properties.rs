@@ -7,7 +7,7 @@
 //!
 //! Invariants: any input is parsed, or rejected with the error's position. The output of `line` round-trips.
 
-use super::Props;
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// One assignment of a file.
@@ -67,7 +67,7 @@ pub fn parse(text: &[u8]) -> Result<Vec<Entry>, ParseError> {
 }
 
 /// Collects the assignments into a map. If a key is repeated, the last value wins.
-pub fn into_props(entries: Vec<Entry>) -> Props {
+pub fn into_props(entries: Vec<Entry>) -> BTreeMap<String, String> {
     entries.into_iter().map(|entry| (entry.key, entry.value)).collect()
 }
 
@@ -267,7 +267,7 @@ mod tests {
     fn check(text: &str, expected: &[(&str, &str)]) {
         let latin: Vec<u8> = text.chars().map(|c| u8::try_from(u32::from(c)).unwrap()).collect();
         let props = into_props(parse(&latin).unwrap());
-        let expected: Props = expected.iter().map(|(k, v)| ((*k).to_string(), (*v).to_string())).collect();
+        let expected: BTreeMap<String, String> = expected.iter().map(|(k, v)| ((*k).to_string(), (*v).to_string())).collect();
         assert_eq!(props, expected, "{text:?}");
     }
 
@@ -363,7 +363,7 @@ mod tests {
 
     #[test]
     fn random_properties_do_not_panic() {
-        let mut rng = protocol::Rng::new(3);
+        let mut rng = crate::Rng::new(3);
         let alphabet = b"\\\\\\u0a=: \t\n\r#!x\xff\x00";
         for _ in 0..20_000 {
             let length = rng.below(40);
