@@ -6,7 +6,7 @@
 
 use crate::cli::{FormatArgs, InitialVoters};
 use crate::format::Plan;
-use crate::meta_properties::{FILE, MetaProperties};
+use storage::meta_properties::{FILE, MetaProperties};
 use crate::settings::{self, Settings};
 use crate::{bootstrap, output};
 use metadata::config::Props;

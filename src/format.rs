@@ -6,7 +6,7 @@
 
 use crate::bootstrap::{Checkpoint, FILE, FOLDER, Voter};
 use crate::cli::{FormatArgs, InitialVoters};
-use crate::meta_properties::MetaProperties;
+use storage::meta_properties::MetaProperties;
 use crate::settings::Settings;
 use metadata::features::{FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
 use protocol::{Rng, Timestamp, Uuid};

@@ -6,7 +6,7 @@
 //!
 //! Invariants: nothing in a directory is believed before its lock is held. From then on no second descriptor of `.lock` is opened.
 
-use crate::meta_properties::MetaProperties;
+use storage::meta_properties::MetaProperties;
 use crate::{log, os};
 use metadata::config::relations::NodeConfig;
 use metadata::topics::directory::LOST;

@@ -27,7 +27,6 @@ mod inspect;
 mod link_tools;
 mod log;
 mod log_dirs;
-mod meta_properties;
 mod node;
 mod os;
 #[cfg(test)]

@@ -5,7 +5,7 @@
 
 use crate::cli::Storage;
 use crate::format::Plan;
-use crate::meta_properties::MetaProperties;
+use storage::meta_properties::MetaProperties;
 use crate::settings::{self, Settings};
 use crate::{config_warnings, output};
 use protocol::Uuid;

@@ -4,7 +4,7 @@
 
 use super::Draft;
 use crate::log::Level;
-use crate::meta_properties;
+use storage::meta_properties;
 use std::path::Path;
 
 pub const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";

@@ -7,7 +7,7 @@ use super::{Draft, files};
 use crate::cli::{FormatArgs, InitialVoters};
 use crate::format::Plan;
 use crate::log::Level;
-use crate::meta_properties::{FILE, MetaProperties};
+use storage::meta_properties::{FILE, MetaProperties};
 use crate::settings::{self, Settings};
 use crate::{add_scram, bootstrap, development, os};
 use metadata::config::relations::NodeConfig;

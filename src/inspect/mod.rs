@@ -10,7 +10,7 @@ pub mod remote;
 mod takeover;
 
 use crate::log_dirs::LogDirs;
-use crate::meta_properties::MetaProperties;
+use storage::meta_properties::MetaProperties;
 use crate::{output, log, settings};
 use metadata::image::Image;
 use metadata::records::ResourceKind;

@@ -6,7 +6,7 @@
 use super::overlay::{Change, Overlay};
 use super::{may_have_gaps, of, quorum_faults};
 use crate::log_dirs::LogDirs;
-use crate::meta_properties::MetaProperties;
+use storage::meta_properties::MetaProperties;
 use crate::settings;
 use metadata::config::Props;
 use metadata::config::static_config::StaticConfig;

@@ -1,157 +1,136 @@
-//! `meta.properties`: whose log dir this is, in Java's properties text as Kafka writes it.
+//! `meta.properties`: the cluster id, node id and directory id of a log directory.
 //!
-//! Knows no rule about which ids fit together; the caller compares them.
+//! Version 1 is written, as by Kafka 4.4. Version 0 (`broker.id`) is also read. Directories of Kafka 3.6 and
+//! older have no `directory.id`, and get one at the first start.
 
-use protocol::{Timestamp, Uuid};
+use chrono::{DateTime, Datelike, Timelike};
+use protocol::{Timestamp, Uuid, properties};
+use std::path::Path;
 
-use crate::checkpoint::Malformed;
+pub const FILE: &str = "meta.properties";
 
-/// Identity of a log dir. Version 0 files have a `broker.id` and may lack the rest.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MetaProperties {
-    /// 0 or 1.
-    pub version: i32,
-    /// The cluster it belongs to.
-    pub cluster_id: Option<String>,
-    /// The node it belongs to, a plain number here: the log knows no node.
-    pub node_id: Option<i32>,
-    /// Its own id (KIP-858).
+    pub cluster_id: String,
+    pub node_id: i32,
     pub directory_id: Option<Uuid>,
 }
 
 impl MetaProperties {
-    /// Reads the file.
-    pub fn decode(text: &[u8]) -> Result<Self, Malformed> {
-        let mut found = Self { version: 0, cluster_id: None, node_id: None, directory_id: None };
-        let mut broker_id = None;
-        for line in text.split(|&b| b == b'\n' || b == b'\r') {
-            let line = line.trim_ascii_start();
-            if line.is_empty() || line[0] == b'#' || line[0] == b'!' {
-                continue;
-            }
-            let (key, value) = key_and_value(line);
-            let number = || value.parse::<i32>().map_err(|_| Malformed);
-            match key.as_str() {
-                "version" => found.version = number()?,
-                "cluster.id" => found.cluster_id = Some(value),
-                "node.id" => found.node_id = Some(number()?),
-                "broker.id" => broker_id = Some(number()?),
-                "directory.id" => found.directory_id = Some(Uuid::parse(&value).ok_or(Malformed)?),
-                _ => {}
-            }
-        }
-        match found.version {
-            0 => found.node_id = broker_id,
-            1 if found.node_id.is_some() && found.cluster_id.is_some() => {}
-            _ => return Err(Malformed),
-        }
-        Ok(found)
-    }
-
-    /// The file's text, with `now` in its comment.
-    #[must_use]
-    pub fn encode(&self, now: Timestamp) -> Vec<u8> {
-        let mut text = format!("#\n#{}\n", java_date(now));
-        let mut line = |key: &str, value: String| {
-            text.push_str(key);
-            text.push('=');
-            for (index, c) in value.chars().enumerate() {
-                if matches!(c, '=' | ':' | '#' | '!' | '\\') || (c == ' ' && index == 0) {
-                    text.push('\\');
-                }
-                text.push(c);
-            }
-            text.push('\n');
+    /// Reads the text of a file; the error is a reason without the file's name.
+    pub fn decode(text: &[u8]) -> Result<MetaProperties, String> {
+        let props = properties::into_props(properties::parse(text).map_err(|e| e.to_string())?);
+        let get = |key: &str| props.get(key).map(|v| v.trim().to_string());
+        let id_key = match get("version").as_deref() {
+            Some("0") | None => "broker.id",
+            Some("1") => "node.id",
+            Some(other) => return Err(format!("Unknown meta.properties version number {other}")),
         };
-        if let Some(id) = self.node_id {
-            line(if self.version == 0 { "broker.id" } else { "node.id" }, id.to_string());
+        let node_id = get(id_key).ok_or_else(|| format!("Failed to find {id_key}"))?;
+        let node_id = node_id.parse().map_err(|_| format!("Unable to read {id_key} as a base-10 number."))?;
+        let directory_id = match get("directory.id") {
+            None => None,
+            Some(text) => {
+                Some(Uuid::parse(&text).ok_or_else(|| format!("Unable to read directory.id {text}"))?)
+            }
+        };
+        let cluster_id = get("cluster.id").ok_or("Failed to find cluster.id")?;
+        Ok(MetaProperties { cluster_id, node_id, directory_id })
+    }
+
+    /// Checks that the directory belongs to this cluster and node. The errors are Kafka's.
+    pub fn verify(&self, dir: &Path, cluster_id: &str, node_id: i32) -> Result<(), String> {
+        if self.cluster_id != cluster_id {
+            return Err(format!(
+                "Invalid cluster.id in: {}. Expected {cluster_id}, but read {}",
+                dir.join(FILE).display(),
+                self.cluster_id
+            ));
         }
-        if let Some(id) = self.directory_id {
-            line("directory.id", id.to_string());
+        if self.node_id != node_id {
+            return Err(format!(
+                "Stored node id {} doesn't match previous node id {node_id} in {}. If you moved your data, make sure your \
+                 configured node id matches. If you intend to create a new node, you should remove all data in your data \
+                 directories.",
+                self.node_id,
+                dir.join(FILE).display()
+            ));
         }
-        line("version", self.version.to_string());
-        if let Some(id) = &self.cluster_id {
-            line("cluster.id", id.clone());
-        }
-        text.into_bytes()
+        Ok(())
+    }
+
+    /// The file's text as Kafka writes it, in the order of Java's hash table.
+    pub fn encode(&self, now: Timestamp) -> Vec<u8> {
+        let directory = self.directory_id.map(|id| format!("directory.id={id}\n")).unwrap_or_default();
+        format!(
+            "#\n#{}\nnode.id={}\n{directory}version=1\n{}",
+            java_date(now),
+            self.node_id,
+            properties::line("cluster.id", &self.cluster_id)
+        ).into_bytes()
+    }
+
+    /// The text that `kafka-storage.sh info` prints.
+    pub fn summary(&self) -> String {
+        let directory = self.directory_id.map(|id| format!("directory.id={id}, ")).unwrap_or_default();
+        format!("{{cluster.id={}, {directory}node.id={}, version=1}}", self.cluster_id, self.node_id)
     }
 }
 
-/// Java's separator rules for a line without continuation: `=`, `:` or white space, with backslash escapes.
-fn key_and_value(line: &[u8]) -> (String, String) {
-    let mut end = 0;
-    while end < line.len() && !matches!(line[end], b'=' | b':' | b' ' | b'\t' | 0x0c) {
-        end += if line[end] == b'\\' { 2 } else { 1 };
-    }
-    let end = end.min(line.len());
-    let mut rest = line[end..].trim_ascii_start();
-    if let [b'=' | b':', after @ ..] = rest {
-        rest = after.trim_ascii_start();
-    }
-    (unescape(&line[..end]), unescape(rest))
-}
-
-fn unescape(bytes: &[u8]) -> String {
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut escaped = false;
-    for &byte in bytes {
-        if byte == b'\\' && !escaped {
-            escaped = true;
-        } else {
-            out.push(byte);
-            escaped = false;
-        }
-    }
-    String::from_utf8_lossy(&out).into_owned()
-}
-
-/// `Sun Nov 29 15:59:33 UTC 2026`, as Java prints a date.
+/// `Sun Nov 29 18:23:54 UTC 2026`.
 fn java_date(now: Timestamp) -> String {
-    const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     const MONTHS: [&str; 12] =
         ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let seconds = now.0.div_euclid(1000);
-    let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-    // Days since 1970 to a date of the proleptic Gregorian calendar, counted in eras of 400 years from March.
-    let z = days + 719_468;
-    let era = z.div_euclid(146_097);
-    let day_of_era = z.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = (month_from_march + 2) % 12;
-    let year = year_of_era + era * 400 + i64::from(month < 2);
-    let weekday = DAYS[days.rem_euclid(7) as usize];
-    let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
-    format!("{weekday} {} {day:02} {hour:02}:{minute:02}:{second:02} UTC {year}", MONTHS[month as usize])
+    let time = DateTime::from_timestamp_millis(now.0).unwrap_or_default();
+    let (weekday, month, day) = (time.weekday(), MONTHS[time.month0() as usize], time.day());
+    let (hour, minute, second) = (time.hour(), time.minute(), time.second());
+    format!("{weekday} {month} {day:02} {hour:02}:{minute:02}:{second:02} UTC {}", time.year())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const KAFKA: &str = "#\n#Sun Nov 29 15:59:33 UTC 2026\nnode.id=1\ndirectory.id=EwR_MYDdhyUhKDGo0LDIng\nversion=1\n\
-                         cluster.id=Y29yZWxvZy1nb2xkZW4tMQ\n";
+    /// Written by Kafka 4.4.0.
+    const KAFKAS: &str = "#\n#Sun Nov 29 18:23:54 UTC 2026\nnode.id=1\ndirectory.id=xCdxgSl_TaCROhMIr92rxA\nversion=1\n\
+                          cluster.id=MkU3OEVBNTcwNTJENDM2Qk\n";
 
     #[test]
-    fn the_text_is_kafkas() {
-        let read = MetaProperties::decode(KAFKA.as_bytes()).unwrap();
-        assert_eq!(read.node_id, Some(1));
-        assert_eq!(read.cluster_id.as_deref(), Some("Y29yZWxvZy1nb2xkZW4tMQ"));
-        assert_eq!(String::from_utf8(read.encode(Timestamp(1_795_967_973_683))).unwrap(), KAFKA);
+    fn kafkas_file_is_read_and_written_back_the_same() {
+        let meta = MetaProperties::decode(KAFKAS.as_bytes()).expect("good");
+        assert_eq!((meta.node_id, meta.cluster_id.as_str()), (1, "MkU3OEVBNTcwNTJENDM2Qk"));
+        assert_eq!(meta.encode(Timestamp(1_795_976_634_815)), KAFKAS.as_bytes());
+        assert_eq!(
+            meta.summary(),
+            "{cluster.id=MkU3OEVBNTcwNTJENDM2Qk, directory.id=xCdxgSl_TaCROhMIr92rxA, node.id=1, version=1}"
+        );
     }
 
     #[test]
-    fn escapes_and_other_separators_are_javas() {
-        let text = b"! note\n version : 1\nnode.id 7\ncluster.id=a\\=b\\:c\nother=x\n";
-        let read = MetaProperties::decode(text).unwrap();
-        assert_eq!(read.cluster_id.as_deref(), Some("a=b:c"));
-        assert_eq!(MetaProperties::decode(&read.encode(Timestamp(0))).unwrap(), read);
-        assert!(MetaProperties::decode(b"version=1\nnode.id=x\ncluster.id=a").is_err());
-        assert!(MetaProperties::decode(b"version=1\ncluster.id=a").is_err());
-        assert!(MetaProperties::decode(b"version=2\nnode.id=1\ncluster.id=a").is_err());
-        assert_eq!(MetaProperties::decode(b"broker.id=3\n").unwrap().node_id, Some(3));
+    fn an_older_file_has_no_directory_id() {
+        let meta = MetaProperties::decode(b"version=1\nnode.id=7\ncluster.id=x\n").expect("good");
+        assert_eq!(meta.directory_id, None);
+        assert_eq!(MetaProperties::decode(b"broker.id=3\ncluster.id=x\nversion=0").expect("good").node_id, 3);
+    }
+
+    #[test]
+    fn missing_ids_and_unknown_versions_are_rejected() {
+        for text in [
+            "",
+            "version=1\ncluster.id=x",
+            "version=2\nnode.id=1\ncluster.id=x",
+            "version=1\nnode.id=1",
+            "version=1\nnode.id=x\ncluster.id=y",
+        ] {
+            MetaProperties::decode(text.as_bytes()).expect_err(text);
+        }
+    }
+
+    #[test]
+    fn java_escapes_and_separators_round_trip() {
+        let meta = MetaProperties::decode(b"! note\n version : 1\nnode.id 7 \ncluster.id=a\\=b\\n\\u00e9\n").unwrap();
+        assert_eq!((meta.node_id, meta.cluster_id.as_str()), (7, "a=b\n\u{e9}"));
+        assert_eq!(MetaProperties::decode(&meta.encode(Timestamp(0))), Ok(meta));
     }
 
     #[test]

@@ -45,7 +45,7 @@ pub struct PartitionDir {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct LogDir {
     /// `meta.properties`: `None` if missing, `Err` if unreadable. Both refuse the start.
-    pub meta: Option<Result<MetaProperties, checkpoint::Malformed>>,
+    pub meta: Option<Result<MetaProperties, String>>,
     /// Partition directories in the order of their names, the metadata partition included.
     pub partitions: Vec<PartitionDir>,
     /// Directories whose names are none of Kafka's: left alone, with a warning.

@@ -9,6 +9,7 @@ pub mod clean;
 pub mod copy;
 pub mod create;
 pub mod dir;
+mod meta_file;
 pub mod disk;
 pub mod future;
 pub mod hole_marks;

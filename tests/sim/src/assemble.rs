@@ -179,9 +179,7 @@ impl Shape {
                 disk.write_atomic(&folder.join(name), &self.bootstrap(id, now))?;
             }
             let meta = MetaProperties {
-                version: 1,
-                cluster_id: Some(CLUSTER.to_owned()),
-                node_id: Some(node.id),
+                cluster_id: CLUSTER.to_owned(), node_id: node.id,
                 directory_id: Some(id),
             };
             dir::write_meta_properties(disk, &path, &meta, now.wall)?;
@@ -224,7 +222,7 @@ impl Shape {
         for path in self.all_dirs() {
             let unreadable = |error| LogDirError::Unreadable(path.clone(), error);
             let found = dir::open_log_dir(disk, &path).map_err(unreadable)?;
-            let meta = found.meta.and_then(Result::ok).filter(|meta| meta.node_id == Some(config.node.id));
+            let meta = found.meta.and_then(Result::ok).filter(|meta| meta.node_id == config.node.id);
             let ids = meta.and_then(|meta| Some((meta.directory_id?, meta.cluster_id?)));
             let Some((id, of)) = ids else {
                 // The binary says what is wrong with it.
