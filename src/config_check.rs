@@ -70,7 +70,7 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         settings.unknown_keys().map(|it| (it.key, it.printable, it.hint)).collect(),
     );
     section("Warnings", warnings.iter().map(|one| row(&one.key, Some(&one.reason))).collect());
-    section("Not implemented (ignored)", notices.unbuilt.iter().map(|key| row(key, None)).collect());
+    section("ACLs are not enforced because authorizer.class.name is unset (ignored)", notices.without_authorizer.iter().map(|key| row(key, None)).collect());
     section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| row(key, None)).collect());
     let count = settings.entries.len();
     let insecure = settings.secured().err();
@@ -188,7 +188,7 @@ Unknown keys (ignored):
   line 13: clear\\u{1b}[2J
 Warnings:
   line 14: broker.rack (the quotes are part of the value; remove them)
-Not implemented (ignored):
+ACLs are not enforced because authorizer.class.name is unset (ignored):
   line 15: super.users
 No effect in Corelog (ignored):
   line 6: num.io.threads

@@ -55,7 +55,7 @@ pub fn settings(overrides: &[(String, String)], folder: &Path) -> Result<Setting
         let mut settings = settings::from_props(props, overrides, None)
             .map_err(|e| settings::located("development mode", &[], &[], overrides, &e))?;
         // Nobody wonders about a setting that is not his own.
-        settings.notices.unbuilt.retain(|key| overrides.iter().any(|(own, _)| own == key));
+        settings.notices.without_authorizer.retain(|key| overrides.iter().any(|(own, _)| own == key));
         Ok(settings)
     };
     let settings: Settings = check(props.clone())?;

@@ -170,9 +170,9 @@ fn report_ineffective(settings: &Settings) {
         let keys = settings.notices.tuning.join(",");
         log::info("settings have no effect in Corelog", &[("keys", &keys)]);
     }
-    if !settings.notices.unbuilt.is_empty() {
-        let keys = settings.notices.unbuilt.join(",");
-        log::warn("settings have no effect: their feature is not implemented", &[("keys", &keys)]);
+    if !settings.notices.without_authorizer.is_empty() {
+        let keys = settings.notices.without_authorizer.join(",");
+        log::warn("settings have no effect: ACLs are not enforced because authorizer.class.name is unset", &[("keys", &keys)]);
     }
     environment::report(settings);
 }

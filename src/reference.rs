@@ -90,7 +90,6 @@ fn treatment(key: &Key) -> String {
     match key.class {
         Class::Honoured => "Honoured".to_owned(),
         Class::Tuning => "No effect".to_owned(),
-        Class::Unbuilt => "Not implemented".to_owned(),
         Class::Refused { unless, why } => {
             let accepted = unless.iter().filter(|value| !value.is_empty());
             let accepted: String = accepted.map(|value| format!(" and `{value}`")).collect();

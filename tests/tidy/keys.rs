@@ -171,7 +171,6 @@ fn keys_are_declared_honoured_if_and_only_if_something_reads_them() {
     };
     let is_true = [
         (Class::Honoured, false, "declared honoured in `metadata::config::keys`, and nothing reads them"),
-        (Class::Unbuilt, true, "declared unbuilt in `metadata::config::keys`, and something reads them"),
         (
             Class::Tuning,
             true,

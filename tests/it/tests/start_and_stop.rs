@@ -214,7 +214,7 @@ fn what_is_set_without_effect_is_named_at_the_start() {
     let log = node.log();
     for said in [
         "msg=\"settings have no effect in Corelog\" keys=num.io.threads,remote.log.storage.manager.class.path,sasl.kerberos.kinit.cmd",
-        "msg=\"settings have no effect: their feature is not implemented\" keys=super.users",
+        "msg=\"settings have no effect: ACLs are not enforced because authorizer.class.name is unset\" keys=super.users",
         "msg=\"unknown setting\" key=my.key",
     ] {
         assert!(log.contains(said), "{said}: {log}");

@@ -114,9 +114,6 @@ pub enum Class {
     Honoured,
     /// Tunes something that has no counterpart here. Validated, described, alterable; no effect.
     Tuning,
-    /// The key's feature is not implemented. The key is validated, described, alterable, and logged at
-    /// startup if set. No code reads it until the feature exists and the key becomes `Honoured`.
-    Unbuilt,
     /// A value other than the default, or than one of `unless`, is rejected, because ignoring it would change
     /// data, durability, security or a response.
     Refused { unless: &'static [&'static str], why: &'static str },
@@ -207,11 +204,6 @@ impl Key {
 
     pub const fn tuning(mut self) -> Key {
         self.class = Class::Tuning;
-        self
-    }
-
-    pub const fn unbuilt(mut self) -> Key {
-        self.class = Class::Unbuilt;
         self
     }
 

@@ -56,8 +56,8 @@ pub struct Notices {
     pub unknown: Vec<String>,
     /// Keys set to something other than the default that have no effect here.
     pub tuning: Vec<String>,
-    /// Keys of unimplemented features that are set to a non-default value.
-    pub unbuilt: Vec<String>,
+    /// Authorizer keys that are set while `authorizer.class.name` is not.
+    pub without_authorizer: Vec<String>,
     /// Keys with a value that cannot be accepted.
     pub refused: Vec<Refused>,
 }
@@ -141,7 +141,7 @@ fn notices(originals: &Props, settings: &Settings) -> Notices {
             } else if static_quotas::is_idle(name) {
                 notices.tuning.push(name.clone());
             } else if keys::AUTHORIZER.contains(&name.as_str()) && !has_authorizer {
-                notices.unbuilt.push(name.clone());
+                notices.without_authorizer.push(name.clone());
             }
             continue;
         };
@@ -154,12 +154,11 @@ fn notices(originals: &Props, settings: &Settings) -> Notices {
         let is_preset = matches!(key.preset, Preset::Text(preset) if preset == text);
         match key.class {
             Class::Tuning if !is_preset => notices.tuning.push(name.clone()),
-            Class::Unbuilt if !is_preset => notices.unbuilt.push(name.clone()),
             Class::Refused { .. } => {
                 let refused = keys::refusal(key, &text).map(|why| Refused { key: name.clone(), why });
                 notices.refused.extend(refused);
             }
-            Class::Honoured | Class::Tuning | Class::Unbuilt => {}
+            Class::Honoured | Class::Tuning => {}
         }
     }
     let class: String = settings.read("remote.log.metadata.manager.class.name");
