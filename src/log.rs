@@ -8,6 +8,7 @@
 
 mod writer;
 
+use kafka_client::calendar::{self, Parts};
 use crate::os;
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fmt::{Display, Write as _};
@@ -286,27 +287,8 @@ fn push_printable(out: &mut String, c: char) {
 
 /// Milliseconds since 1970 as `2026-01-31T23:59:59.123Z`.
 pub fn utc(ms: i64) -> String {
-    let (day, second) = (ms.div_euclid(86_400_000), ms.div_euclid(1000).rem_euclid(86_400));
-    let (year, month, date) = civil(day);
-    let (hour, minute) = (second / 3600, second / 60 % 60);
-    format!(
-        "{year:04}-{month:02}-{date:02}T{hour:02}:{minute:02}:{:02}.{:03}Z",
-        second % 60,
-        ms.rem_euclid(1000)
-    )
-}
-
-/// Year, month and day of the month of a day counted from 1970-01-01.
-pub fn civil(day: i64) -> (i64, i64, i64) {
-    // Days since 0000-03-01 in eras of 400 years: leap days come last in such a year.
-    let shifted = day + 719_468;
-    let era = shifted.div_euclid(146_097);
-    let of_era = shifted.rem_euclid(146_097);
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let march_based = (5 * of_year + 2) / 153;
-    let month = if march_based < 10 { march_based + 3 } else { march_based - 9 };
-    (era * 400 + year_of_era + i64::from(month <= 2), month, of_year - (153 * march_based + 2) / 5 + 1)
+    let Parts { year, month, day, hour, minute, second, millisecond, .. } = calendar::parts(ms);
+    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millisecond:03}Z")
 }
 
 #[cfg(test)]
@@ -314,12 +296,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn days_become_dates() {
-        for (day, date) in
-            [(0, (1970, 1, 1)), (11_016, (2000, 2, 29)), (20_786, (2026, 11, 29)), (-1, (1969, 12, 31))]
-        {
-            assert_eq!(civil(day), date);
-        }
+    fn timestamps_are_formatted_as_utc() {
+        assert_eq!(utc(-1), "1969-12-31T23:59:59.999Z");
+        assert_eq!(utc(951_782_400_000), "2000-02-29T00:00:00.000Z");
         assert_eq!(utc(1_795_976_634_243), "2026-11-29T18:23:54.243Z");
     }
 

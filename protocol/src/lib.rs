@@ -4,7 +4,6 @@
 //! length read off the wire.
 
 pub mod api;
-mod base64;
 pub mod compress;
 pub mod crc;
 pub mod enums;
@@ -25,7 +24,6 @@ pub mod wire;
 pub mod writers;
 
 pub use api::ApiKey;
-pub use base64::base64;
 pub use errors::ErrorCode;
 pub use generated::{client, group, metadata, raft, share, storage, streams, transaction};
 pub use map::{Map, Set};

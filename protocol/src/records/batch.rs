@@ -156,12 +156,6 @@ impl<'a> BatchView<'a> {
         Offset(self.i64_at(0))
     }
 
-    /// The length field: total length less 12.
-    #[must_use]
-    pub fn batch_length(&self) -> i32 {
-        self.i32_at(LENGTH_AT)
-    }
-
     /// The partition leader epoch, which the CRC does not cover.
     #[must_use]
     pub fn leader_epoch(&self) -> LeaderEpoch {

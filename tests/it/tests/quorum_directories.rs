@@ -6,6 +6,8 @@
 use client::{Connection, FetchOptions, FetchedRecord};
 use it::archive::{data, unpacked};
 use it::node::Node;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use protocol::records::{BatchBuilder, Batches};
 use protocol::wire::Reader;
 use protocol::{Map, Offset, Timestamp, Uuid};
@@ -48,7 +50,7 @@ fn shown(bytes: Option<&[u8]>) -> String {
     match bytes {
         None => "-".to_owned(),
         Some(bytes) if bytes.len() > 48 => format!("long:{}", bytes.len()),
-        Some(bytes) => format!("={}", protocol::base64(bytes)),
+        Some(bytes) => format!("={}", STANDARD.encode(bytes)),
     }
 }
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use client::FetchedRecord;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use protocol::client::consumer_group_describe::ConsumerGroupDescribeRequest;
 use protocol::client::consumer_protocol_assignment::ConsumerProtocolAssignment;
 use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
@@ -294,7 +296,7 @@ fn shown(bytes: Option<&[u8]>) -> String {
     match bytes {
         None => "-".to_owned(),
         Some(bytes) if bytes.len() > 48 => format!("long:{}", bytes.len()),
-        Some(bytes) => format!("={}", protocol::base64(bytes)),
+        Some(bytes) => format!("={}", STANDARD.encode(bytes)),
     }
 }
 

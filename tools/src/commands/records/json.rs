@@ -6,7 +6,9 @@
 //! Invariant: the text is bounded by `TEXT_SIZE_MAX`, whatever lengths the input claims.
 
 use crate::cli::numbers::double;
-use protocol::{DecodeError, Reader, Uuid, base64};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use protocol::{DecodeError, Reader, Uuid};
 use protocol_codegen::schema::{Field, Message, Struct, Type};
 
 /// The longest text that one message becomes. A record at a broker's default limit stays far below it.
@@ -112,7 +114,7 @@ impl Walk<'_> {
             out += &match inner {
                 Type::Primitive(name) => primitive(name, r)?,
                 Type::String => quoted(&r.string(self.flexible)?),
-                Type::Bytes => quoted(&base64(r.slice(self.flexible)?)),
+                Type::Bytes => quoted(&STANDARD.encode(r.slice(self.flexible)?)),
                 Type::Struct(name) => self.named(name, r)?,
                 Type::Array(_) => unreachable!("the notation has no arrays of arrays"),
             };
@@ -148,7 +150,7 @@ impl Walk<'_> {
             let version = reader.i16().ok()?;
             body(table, version, &mut reader, &[]).ok()
         });
-        shown.unwrap_or_else(|| quoted(&base64(bytes)))
+        shown.unwrap_or_else(|| quoted(&STANDARD.encode(bytes)))
     }
 }
 

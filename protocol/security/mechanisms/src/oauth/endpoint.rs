@@ -168,12 +168,7 @@ pub fn basic(user: &str, password: &str) -> String {
 
 /// As in `application/x-www-form-urlencoded`.
 pub fn escape(text: &str) -> String {
-    let escape = |byte: u8| match byte {
-        b' ' => "+".to_owned(),
-        _ if byte.is_ascii_alphanumeric() || b"-._*".contains(&byte) => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(escape).collect()
+    form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
 /// RFC 6749's error code. The rest of the response may repeat a secret.
