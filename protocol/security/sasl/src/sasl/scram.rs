@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256, Sha512};
 
 use crate::secret::Secret;
@@ -55,8 +55,8 @@ impl Hash {
 
     #[must_use]
     pub fn hmac(self, key: &Secret, text: &[u8]) -> Secret {
-        fn sign<M: Mac + hmac::digest::KeyInit>(key: &[u8], text: &[u8]) -> Vec<u8> {
-            let mac = <M as Mac>::new_from_slice(key).expect("HMAC takes a key of any length");
+        fn sign<M: Mac + KeyInit>(key: &[u8], text: &[u8]) -> Vec<u8> {
+            let mac = M::new_from_slice(key).expect("HMAC takes a key of any length");
             mac.chain_update(text).finalize().into_bytes().to_vec()
         }
         Secret::new(match self {
