@@ -3,6 +3,8 @@
 //! Knows nothing of sockets, files or brokers. Decoding borrows from the frame; nothing is allocated by a
 //! length read off the wire.
 
+#![forbid(unsafe_code)]
+
 pub mod api;
 pub mod compress;
 pub mod crc;

@@ -3,6 +3,8 @@
 //! Kafka's on-disk layout exactly (`FORMAT.md`). Everything but `jobs` is pure: no clock, no I/O, no randomness but the
 //! generator it is given. `jobs` works over the small file trait in [`file`]. Knows no request, group or broker id.
 
+#![forbid(unsafe_code)]
+
 pub mod batch;
 pub mod checker;
 pub mod checkpoint;

@@ -4,6 +4,8 @@
 //! Pure: no clock, no I/O, no randomness but the generator each machine is given. Whoever runs a core owns its
 //! [`Machine`], hands it events and performs its effects (see [`turn`]).
 
+#![forbid(unsafe_code)]
+
 pub mod api;
 pub mod broker_lifecycle;
 pub mod connections;

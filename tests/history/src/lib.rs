@@ -9,6 +9,8 @@
 //! - a write that was never answered may be there or not, and so may a transaction whose commit was not;
 //! - a consumer in a group goes back after a rebalance: only readers that choose their partitions themselves belong here.
 
+#![forbid(unsafe_code)]
+
 mod check;
 pub mod share;
 #[cfg(test)]

@@ -6,6 +6,8 @@
 //! - no input can make it panic;
 //! - no error text and no `Debug` output contains a password or a key.
 
+#![forbid(unsafe_code)]
+
 pub mod jaas;
 pub mod pattern;
 pub mod sasl;
