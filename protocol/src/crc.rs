@@ -2,14 +2,21 @@
 
 use crc_fast::{CrcAlgorithm, Digest};
 
+/// From this length on, `crc-fast` saves at least 0.02 ns a byte, which is over 3 % of the CPU time of cold
+/// reads. `perf/README.md` has the figures.
+const CRC_FAST_BYTES_MIN: usize = 512;
+
 #[must_use]
 pub fn crc32c(bytes: &[u8]) -> u32 {
-    crc_fast::crc32_iscsi(bytes)
+    if bytes.len() < CRC_FAST_BYTES_MIN { ::crc32c::crc32c(bytes) } else { crc_fast::crc32_iscsi(bytes) }
 }
 
 /// The checksum of `bytes` after bytes whose checksum is `crc`; 0 for none.
 #[must_use]
 pub fn crc32c_append(crc: u32, bytes: &[u8]) -> u32 {
+    if bytes.len() < CRC_FAST_BYTES_MIN {
+        return ::crc32c::crc32c_append(crc, bytes);
+    }
     let mut digest = Digest::new_with_init_state(CrcAlgorithm::Crc32Iscsi, u64::from(!crc));
     digest.update(bytes);
     digest.finalize() as u32
@@ -30,6 +37,7 @@ mod tests {
             let bytes = &bytes[rng.below(64) as usize..][..len];
             let (front, back) = bytes.split_at(rng.below(len as u64 + 1) as usize);
             let expected = ::crc32c::crc32c(bytes);
+            assert_eq!(crc_fast::crc32_iscsi(bytes), expected, "{len} bytes");
             assert_eq!([crc32c(bytes), crc32c_append(crc32c(front), back)], [expected; 2], "{len} bytes");
         }
     }
