@@ -11,6 +11,8 @@
 //!   resolved from them.
 //! - `describe`, `alter`: DescribeConfigs entries and AlterConfigs validation.
 
+pub use protocol::properties;
+
 pub mod alter;
 pub mod broker_config;
 pub mod client_metrics;
