@@ -504,7 +504,7 @@ fn a_log_dir_shows_its_identity_partitions_and_checkpoints() {
     let disk = archive.disk("t.tx-0");
     let found = storage::jobs::dir::open_log_dir(&disk, Path::new("/data")).unwrap();
     let meta = found.meta.unwrap().unwrap();
-    assert_eq!((meta.version, meta.node_id), (1, Some(1)));
+    assert_eq!(meta.node_id, 1);
     assert_eq!(found.clean_shutdown, Some(637));
     assert_eq!(found.partitions.len(), 1);
     assert_eq!(found.partitions[0].topic_id.unwrap().to_string(), "20UgDPnRQnG8vAZ9rw42ow");

@@ -223,7 +223,7 @@ impl Shape {
             let unreadable = |error| LogDirError::Unreadable(path.clone(), error);
             let found = dir::open_log_dir(disk, &path).map_err(unreadable)?;
             let meta = found.meta.and_then(Result::ok).filter(|meta| meta.node_id == config.node.id);
-            let ids = meta.and_then(|meta| Some((meta.directory_id?, meta.cluster_id?)));
+            let ids = meta.and_then(|meta| Some((meta.directory_id?, meta.cluster_id)));
             let Some((id, of)) = ids else {
                 // The binary says what is wrong with it.
                 let error = io::Error::new(io::ErrorKind::InvalidData, "meta.properties is not this node's");
