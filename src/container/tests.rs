@@ -1,7 +1,7 @@
 //! Variables and mounted files to settings and formatted directories. `tests/container` runs the image itself.
 
 use super::*;
-use storage::meta_properties::MetaProperties;
+use ::storage::meta_properties::MetaProperties;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// An empty root file system.
