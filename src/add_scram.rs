@@ -1,5 +1,6 @@
-//! The values of `storage format --add-scram`: `SCRAM-SHA-256=[name=alice,password=secret]`, optionally with `salt` and
-//! `iterations`, or with `saltedpassword` and `salt` in place of the password. Binary values are base64, and any value may be quoted.
+//! The values of `storage format --add-scram`: `SCRAM-SHA-256=[name=alice,password=secret]`, optionally with
+//! `salt` and `iterations`, or with `saltedpassword` and `salt` in place of the password. Binary values are
+//! base64, and any value may be quoted.
 //!
 //! Invariant: no error quotes a value.
 

@@ -1,8 +1,10 @@
-//! The bootstrap checkpoint: the snapshot at offset 0 that a formatted directory begins its metadata log with.
+//! The bootstrap checkpoint: the snapshot at offset 0 that a formatted directory begins its metadata log
+//! with.
 //!
-//! Byte for byte what Kafka 4.4's `format` writes, timestamps aside: a control batch with the snapshot's header, then
-//! `kraft.version` and the voters where the quorum is dynamic; a batch with one feature level record per feature and one
-//! record per SCRAM credential; a control batch with the footer. It decides nothing: levels and voters are given.
+//! Byte for byte what Kafka 4.4's `format` writes, timestamps aside: a control batch with the snapshot's
+//! header, then `kraft.version` and the voters where the quorum is dynamic; a batch with one feature level
+//! record per feature and one record per SCRAM credential; a control batch with the footer. It decides
+//! nothing: levels and voters are given.
 
 use protocol::client::k_raft_version_record::KRaftVersionRecord;
 use protocol::client::snapshot_footer_record::SnapshotFooterRecord;
@@ -13,7 +15,7 @@ use protocol::metadata::user_scram_credential_record::UserScramCredentialRecord;
 use protocol::records::{BatchBuilder, ControlType};
 use protocol::{EncodeError, LeaderEpoch, Offset, Timestamp, Uuid};
 
-/// Its name inside the folder of the metadata log.
+/// The file name in the metadata log's folder.
 pub const FILE: &str = "00000000000000000000-0000000000.checkpoint";
 /// The folder of the metadata log inside the metadata log directory.
 pub const FOLDER: &str = "__cluster_metadata-0";
@@ -27,14 +29,14 @@ pub struct Voter {
     pub port: u16,
 }
 
-/// What the checkpoint holds.
 #[derive(Debug)]
 pub struct Checkpoint<'a> {
-    /// Features at a level above 0 in the order they are written, `metadata.version` first, `kraft.version` not among them.
+    /// Features at a level above 0 in the order they are written, `metadata.version` first, `kraft.version`
+    /// not among them.
     pub levels: &'a [(String, i16)],
     pub users: &'a [crate::add_scram::User],
     pub kraft_version: i16,
-    /// Of a dynamic quorum whose voters are known.
+    /// The initial voters of a dynamic quorum, if known.
     pub voters: &'a [Voter],
     /// The listener that the voters' addresses belong to.
     pub listener: &'a str,
@@ -144,7 +146,7 @@ mod tests {
         checkpoint.encode().expect("small")
     }
 
-    /// Times and checksums set to zero: what is left must not differ.
+    /// Zeroes timestamps and checksums, so that files can be compared.
     fn timeless(mut bytes: Vec<u8>) -> Vec<u8> {
         let mut at = 0;
         while at + 61 <= bytes.len() {

@@ -1,6 +1,8 @@
-//! The build script of the root crate: passes the commit to the compiler as `CORELOG_COMMIT`, for `corelog --version`.
+//! The build script of the root crate: passes the commit to the compiler as `CORELOG_COMMIT`, for `corelog
+//! --version`.
 //!
-//! Invariant: it runs again only when the commit may have changed. Uncommitted changes are therefore not reported.
+//! Invariant: it runs again only when the commit may have changed. Uncommitted changes are therefore not
+//! reported.
 
 mod commit;
 

@@ -6,7 +6,6 @@ use crate::inspect::remote::RemoteOptions;
 use crate::log::{Format, Level};
 use crate::{cluster, help};
 
-/// What was asked for.
 #[derive(Debug, PartialEq)]
 pub enum Command {
     /// Print this text.
@@ -20,12 +19,12 @@ pub enum Command {
     },
     /// `start --from-env`.
     StartFromEnv(crate::container::Args),
-    /// Say what a settings file says, and start nothing.
+    /// Validate a config file without starting a node.
     CheckConfig {
         file: String,
         overrides: Vec<(String, String)>,
     },
-    /// Say what lies in log dirs or in a partition's directory, and whether a node may start there.
+    /// Describe log dirs or a partition directory, and check whether a node can start on them.
     Inspect {
         dirs: Vec<String>,
         takes_over: bool,
@@ -55,13 +54,13 @@ pub struct StartOptions {
     pub overrides: Vec<(String, String)>,
     pub log_level: Option<Level>,
     pub log_format: Option<Format>,
-    /// Go on in the background.
+    /// Run in the background.
     pub is_daemon: bool,
     /// Started as `kafka-server-start.sh`.
     pub is_script: bool,
 }
 
-/// Which of the running nodes to stop; all of them when nothing is said.
+/// Selects the nodes to stop; all of them by default.
 #[derive(Debug, Default, PartialEq)]
 pub struct Wanted {
     pub node_id: Option<String>,
@@ -101,7 +100,7 @@ pub enum InitialVoters {
     Given(String),
 }
 
-/// Kafka's words.
+/// The text is Kafka's.
 const SCRIPT_START_USAGE: &str =
     "USAGE: kafka-server-start.sh [-daemon] server.properties [--override property=value]*";
 
@@ -121,7 +120,8 @@ usage: kafka-storage format [-h] --config CONFIG --cluster-id CLUSTER_ID
                      --initial-controllers INITIAL_CONTROLLERS]
 ";
 
-/// The options of the storage tool: the commands that have each, its long and short name, and whether it takes a value.
+/// The options of the storage tool: the commands that have each, its long and short name, and whether it
+/// takes a value.
 const STORAGE_OPTIONS: [(&[&str], &str, char, bool); 9] = [
     (&["info", "format"], "--config", 'c', true),
     (&["format"], "--cluster-id", 't', true),
@@ -134,7 +134,7 @@ const STORAGE_OPTIONS: [(&[&str], &str, char, bool); 9] = [
     (&["format"], "--initial-controllers", 'I', true),
 ];
 
-/// The names of Kafka's scripts that are answered to, beside those of tools.
+/// The Kafka scripts that this binary replaces, besides the tools.
 pub const SCRIPTS: [&str; 3] = ["kafka-server-start.sh", "kafka-server-stop.sh", "kafka-storage.sh"];
 
 /// Reads the command line. `name` is how the program was called, path and all.
@@ -226,7 +226,7 @@ fn help_of(words: &[String]) -> Result<String, String> {
 
 pub type Args = std::vec::IntoIter<String>;
 
-/// One option of a start, with its value; false when it is none.
+/// Parses one start option with its value. Returns false if `arg` is not one.
 pub fn start_option(arg: &str, args: &mut Args, options: &mut StartOptions) -> Result<bool, String> {
     let (option, attached) = match arg.split_once('=') {
         Some((option, value)) if option.starts_with("--") => (option, Some(value.to_string())),
@@ -441,8 +441,8 @@ fn storage(mut args: Args) -> Result<Command, String> {
     }))
 }
 
-/// Reads options as Kafka's parser does, into their short names and values. A long name may be abbreviated, short flags may be
-/// joined, and a value may be attached, with or without `=`.
+/// Reads options as Kafka's parser does, into their short names and values. A long name may be abbreviated,
+/// short flags may be joined, and a value may be attached, with or without `=`.
 fn storage_options(command: &str, mut args: Args) -> Result<Vec<(char, String)>, String> {
     let known = || STORAGE_OPTIONS.iter().filter(|(commands, ..)| commands.contains(&command));
     let mut options = Vec::new();

@@ -1,8 +1,10 @@
-//! `corelog config check FILE`: what a node would do with a config file, without starting one or reading a log directory.
+//! `corelog config check FILE`: what a node would do with a config file, without starting one or reading a
+//! log directory.
 //!
-//! Lists, each with its line, the keys that are rejected, unknown, probably mistaken, not implemented or without effect.
+//! Lists, each with its line, the keys that are rejected, unknown, probably mistaken or without effect.
 //!
-//! Exit code: 0 where a node would start and every key is known, 1 where it would not start, 2 where a key is not known.
+//! Exit code: 0 where a node would start and every key is known, 1 where it would not start, 2 where a key is
+//! not known.
 
 use crate::settings::{self, Settings};
 use crate::{config_warnings, output};
@@ -92,7 +94,7 @@ fn row<'a>(key: &'a str, remark: Option<&str>) -> (&'a str, String, Option<Strin
     (key, key.to_owned(), remark.map(str::to_owned))
 }
 
-/// What may have been meant by an unknown key.
+/// Suggests a correction for an unknown key.
 pub fn hint(key: &str) -> Option<String> {
     if key.starts_with("\u{ef}\u{bb}\u{bf}") || key.starts_with('\u{feff}') {
         return Some("starts with a byte order mark; were two files concatenated?".to_owned());
@@ -114,7 +116,7 @@ pub fn hint(key: &str) -> Option<String> {
     (edits <= edits_max).then(|| format!("did you mean {nearest}?"))
 }
 
-/// How many letters are to be put in, left out, changed or swapped with the next one to make one word of the other.
+/// The edit distance: insertions, deletions, substitutions and adjacent transpositions.
 fn distance(one: &str, other: &str) -> usize {
     let (one, other) = (one.as_bytes(), other.as_bytes());
     let mut before: Vec<usize> = Vec::new();

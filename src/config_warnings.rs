@@ -1,9 +1,10 @@
-//! Likely mistakes in a configuration that Kafka would accept without a word: quotes, a trailing comment, a key set twice.
+//! Likely mistakes in a configuration that Kafka would accept without a word: quotes, a trailing comment, a
+//! key set twice.
 //!
 //! A node logs them at startup, and `corelog config check` lists them.
 //!
-//! Invariants: a warning never changes how a value is read, because Kafka must find the same directories and listeners. No
-//! warning quotes a value, which may be a secret.
+//! Invariants: a warning never changes how a value is read, because Kafka must find the same directories and
+//! listeners. No warning quotes a value, which may be a secret.
 
 use crate::admin::listener::METRICS;
 use crate::settings::{OWN_KEYS, Settings};

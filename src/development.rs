@@ -1,6 +1,7 @@
-//! Development mode: what a node is started with when nothing is said, and the words it greets with.
+//! Development mode: the settings and the welcome message of a node without a config file.
 //!
-//! On loopback only, data in `./data`, formatted by itself. A folder that holds anything else is never touched.
+//! The node listens on loopback only, and formats `./data` itself. A folder with other contents is never
+//! touched.
 //!
 //! Invariant: a directory is formatted only when it is missing or empty.
 
@@ -13,7 +14,7 @@ use metadata::config::Props;
 use protocol::Uuid;
 use std::path::Path;
 
-/// What is set; everything else is Kafka's default.
+/// All other keys have Kafka's defaults.
 const PRESETS: [(&str, &str); 13] = [
     ("process.roles", "broker,controller"),
     ("node.id", "1"),
@@ -43,7 +44,7 @@ const TIERED_PRESETS: [(&str, &str); 8] = [
     ("rlmm.config.remote.log.metadata.topic.min.isr", "1"),
 ];
 
-/// What people may do where a directory cannot be had.
+/// The hint for a data directory that cannot be used.
 const ELSEWHERE: &str = "Start in another folder, or name another place: corelog --override log.dirs=PATH";
 
 /// Settings of development mode in a folder, which is not touched.
@@ -54,7 +55,7 @@ pub fn settings(overrides: &[(String, String)], folder: &Path) -> Result<Setting
     let check = |props: Props| {
         let mut settings = settings::from_props(props, overrides, None)
             .map_err(|e| settings::located("development mode", &[], &[], overrides, &e))?;
-        // Nobody wonders about a setting that is not his own.
+        // Only keys that the user has set cause a warning.
         settings.notices.without_authorizer.retain(|key| overrides.iter().any(|(own, _)| own == key));
         Ok(settings)
     };
@@ -66,7 +67,7 @@ pub fn settings(overrides: &[(String, String)], folder: &Path) -> Result<Setting
     });
     let metas = metas.collect::<Result<Vec<_>, _>>()?;
     match metas.into_iter().flatten().last() {
-        // A directory of an earlier node keeps its node's number.
+        // An existing directory keeps its node id.
         Some(meta) if !overrides.iter().any(|(k, _)| k == "node.id") => {
             props.insert("node.id".to_string(), meta.node_id.to_string());
             check(props)
@@ -75,7 +76,7 @@ pub fn settings(overrides: &[(String, String)], folder: &Path) -> Result<Setting
     }
 }
 
-/// Settings of development mode here, the directory formatted where it was not.
+/// Returns the settings for the working directory, and formats the log dir if needed.
 pub fn prepare(overrides: &[(String, String)]) -> Result<Settings, String> {
     let settings = settings(overrides, Path::new(""))?;
     let dirs = settings.all_dirs();
@@ -108,7 +109,7 @@ pub fn prepare(overrides: &[(String, String)]) -> Result<Settings, String> {
     Ok(settings)
 }
 
-/// Whether a directory may be formatted: not there, or empty but for what a start cut short may have left.
+/// Whether a directory may be formatted: it is missing, empty, or has only an interrupted format's files.
 fn is_free(dir: &Path) -> Result<bool, String> {
     let entries = match std::fs::read_dir(dir) {
         Ok(entries) => entries,
@@ -119,7 +120,7 @@ fn is_free(dir: &Path) -> Result<bool, String> {
         let entry = entry.map_err(|e| format!("{}: {e}", dir.display()))?;
         let name = entry.file_name();
         let is_own_remnant = match name.to_str() {
-            // An empty file system has the last of them.
+            // An empty file system has `lost+found`.
             Some(".lock" | "meta.properties.tmp" | "lost+found") => true,
             Some(bootstrap::FOLDER) => holds_only_bootstrap(&entry.path()),
             _ => false,
@@ -139,9 +140,9 @@ pub fn holds_only_bootstrap(folder: &Path) -> bool {
     })
 }
 
-/// What a ready node of development mode says: where it listens, what it uses, what to try; nothing of other nodes.
+/// The welcome message with listeners, resources and commands to try; `None` outside development mode.
 ///
-/// `uses` is what the edge found out about the machine: shards, backend, cores.
+/// `uses` describes the shards, the runtime and the CPUs.
 pub fn welcome(
     settings: &Settings,
     uses: &str,
@@ -160,7 +161,7 @@ pub fn welcome(
         })
         .collect::<Vec<_>>()
     };
-    // What listens on every address is to be tried at one that can be connected to.
+    // Clients cannot connect to a wildcard address, so the examples use loopback.
     let near = addresses(false, "127.0.0.1").into_iter().next().unwrap_or_default();
     let corelog = output::program();
     let web = console_url().map(|url| format!("console      {url}\n  ")).unwrap_or_default();

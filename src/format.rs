@@ -1,6 +1,6 @@
-//! Formatting: from what the command line and the file say to directories on disk, as Kafka 4.4's storage tool does it.
+//! Formats log directories as Kafka 4.4's storage tool does.
 //!
-//! `Plan::new` decides and touches nothing; `run` writes. The words of refusal are Kafka's, because scripts look at them.
+//! `Plan::new` only validates; `run` writes. The error messages are Kafka's, because scripts match them.
 //!
 //! Invariant: a directory counts as formatted when its `meta.properties` is there; that file is written last.
 
@@ -16,7 +16,7 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// What is to be written where.
+/// A validated format command.
 #[derive(Debug)]
 pub struct Plan {
     cluster_id: String,
@@ -97,7 +97,7 @@ impl Plan {
         Plan { users, ..self }
     }
 
-    /// Writes, and says what it does on `out`.
+    /// Formats the directories, and prints progress to `out`.
     pub fn run(&self, rng: &mut Rng, now: Timestamp, out: &mut dyn Write) -> Result<(), String> {
         let (mut formatted, mut empty) = (Vec::new(), Vec::new());
         for dir in &self.dirs {
@@ -167,7 +167,7 @@ impl Plan {
             let folder = dir.join(FOLDER);
             fs::create_dir_all(&folder)?;
             let temporary = folder.join(format!("{FILE}.part"));
-            // What an earlier attempt left behind is read-only and would refuse to be opened.
+            // An earlier attempt may have left a read-only file, which could not be opened for writing.
             let _ = fs::remove_file(&temporary);
             let mut file =
                 fs::OpenOptions::new().write(true).create_new(true).mode(0o400).open(&temporary)?;
@@ -233,7 +233,6 @@ fn parse_levels(features: &[String]) -> Result<BTreeMap<String, i16>, String> {
     Ok(levels)
 }
 
-/// The row of a feature's table.
 pub fn feature(name: &str) -> Option<&'static Feature> {
     FEATURES.iter().find(|f| f.name == name)
 }

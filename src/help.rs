@@ -1,6 +1,8 @@
-//! The help of the binary and of the commands that are not among Kafka's tools. The tools' help is in `tools::help`.
+//! The help of the binary and of the commands that are not among Kafka's tools. The tools' help is in
+//! `tools::help`.
 //!
-//! `docs/reference/cli.md` is generated from these texts. The first line of each is its summary in the overview.
+//! `docs/reference/cli.md` is generated from these texts. The first line of each is its summary in the
+//! overview.
 
 use std::fmt::Write as _;
 

@@ -1,7 +1,7 @@
-//! Links with the names of Kafka's scripts, so that what calls those finds this binary. Each script gets two: Apache's name, and
+//! Creates links to this binary under the names of Kafka's scripts. Each script gets two: Apache's name, and
 //! the one without `.sh` that Confluent's packages use.
 //!
-//! Invariant: a file that is no link is never taken away.
+//! Invariant: only symbolic links are replaced.
 
 use crate::{cli, output};
 use std::fmt::Write as _;

@@ -1,10 +1,10 @@
 //! The log: one line per event, a message and fields, to standard error.
 //!
-//! For people on a terminal, otherwise logfmt or JSON. The level and the format come from flags or from `CORELOG_LOG` and
-//! `CORELOG_LOG_FORMAT`. It does not know what is logged: an error is logged once, where it is handled.
+//! The format is human-readable on a terminal, otherwise logfmt or JSON. The level and the format come from
+//! flags or from `CORELOG_LOG` and `CORELOG_LOG_FORMAT`. An error is logged once, where it is handled.
 //!
-//! Invariants: lines of several threads never mix; nobody waits for whoever reads them (`writer`), but for a moment at the
-//! very end.
+//! Invariants: messages of several threads never interleave. A slow reader blocks no caller (`writer`),
+//! except briefly at exit.
 
 mod writer;
 
@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use writer::Writer;
 
-/// How much it matters. ERROR means a human must look.
+/// ERROR means that an operator must act.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     Error,
@@ -28,7 +28,7 @@ pub enum Level {
 }
 
 impl Level {
-    /// What `parse` knows, for people.
+    /// The valid values, for error messages.
     pub const CHOICES: &str = "error, warn, info, debug";
 
     pub fn parse(text: &str) -> Option<Level> {
@@ -60,18 +60,17 @@ impl Level {
     }
 }
 
-/// How a line looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     Human,
     Logfmt,
     Json,
-    /// As Kafka's own configuration has it, for those who read its logs: `[%d] %p %m (%c)`.
+    /// The layout of Kafka's log4j config: `[%d] %p %m (%c)`.
     Kafka,
 }
 
 impl Format {
-    /// What `parse` knows, for people.
+    /// The valid values, for error messages.
     pub const CHOICES: &str = "human, logfmt, json, kafka";
 
     pub fn parse(text: &str) -> Option<Format> {
@@ -97,14 +96,14 @@ struct Log {
 static LOG: OnceLock<Log> = OnceLock::new();
 /// A second destination, always in Kafka's layout.
 static COPY: OnceLock<Writer> = OnceLock::new();
-/// How loud lines may be beyond the level of the start, as a number of [`Level`].
+/// The [`Level`] set at run time. It applies if it is more verbose than the startup level.
 static RAISED: AtomicU8 = AtomicU8::new(0);
 
 /// How long the end of the process waits for a reader of the log.
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
-/// Decides level and format: flags, then environment, then what standard error is; and starts the thread that writes. The
-/// first call counts. The error is what to tell of a variable with a value that is none.
+/// Starts the writer thread. Level and format come from flags, then the environment, then whether standard
+/// error is a terminal. Only the first call has an effect. Fails if a variable is invalid.
 pub fn init(level: Option<Level>, format: Option<Format>) -> Result<(), String> {
     let env_level = of_env("CORELOG_LOG", Level::parse, Level::CHOICES)?;
     let env_format = of_env("CORELOG_LOG_FORMAT", Format::parse, Format::CHOICES)?;
@@ -140,12 +139,12 @@ pub fn copy_to(file: impl std::io::Write + Send + 'static) -> std::io::Result<()
     Ok(())
 }
 
-/// How many lines nobody has read in time.
+/// Log messages dropped because the queue was full.
 pub fn dropped_count() -> u64 {
     LOG.get().map_or(0, |log| log.writer.dropped_count())
 }
 
-/// Gives what was said a moment to be read. Called before the process ends.
+/// Waits briefly for queued messages to be written. Called before the process exits.
 pub fn flush() {
     for writer in LOG.get().map(|log| &log.writer).into_iter().chain(COPY.get()) {
         writer.flush(LAST_WORDS);
@@ -174,12 +173,12 @@ pub fn debug(message: &str, fields: &[Field]) {
     write(Level::Debug, message, fields);
 }
 
-/// Lets lines up to this level through, and those that the level of the start lets through.
+/// Sets the log level. It never becomes less verbose than the level given at startup.
 pub fn raise(level: shards::Level) {
     RAISED.store(Level::of(level) as u8, Ordering::Relaxed);
 }
 
-/// A line that a core of the node has made.
+/// Logs a message from an event loop.
 pub fn from_core(line: &shards::LogLine) {
     let level = Level::of(line.level);
     let fields: Vec<Field<'_>> =
@@ -232,7 +231,7 @@ fn line(format: Format, ms: i64, level: Level, message: &str, fields: &[Field]) 
             out.push('}');
         }
         Format::Kafka => {
-            // Java's clock of a log is that of the machine's place.
+            // log4j uses the local time zone.
             let time = utc(ms + 1000 * os::seconds_east(ms.div_euclid(1000)));
             let (date, clock) = (&time[..10], time[11..23].replace('.', ","));
             let _ = write!(out, "[{date} {clock}] {} {}", level.name(), one_line(message));
@@ -246,7 +245,7 @@ fn line(format: Format, ms: i64, level: Level, message: &str, fields: &[Field]) 
     out
 }
 
-/// As it is when it is one plain word, otherwise as JSON would quote it.
+/// Quotes the text as a JSON string, unless it is one plain word.
 fn quoted(text: &str) -> String {
     let is_plain =
         !text.is_empty() && text.chars().all(|c| c.is_ascii_graphic() && c != '"' && c != '=' && c != '\\');

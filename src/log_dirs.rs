@@ -1,10 +1,11 @@
 //! The log directories of a node that starts: locked first, then identified.
 //!
-//! The lock is Kafka's: `.lock` in each directory, taken by fcntl, on one descriptor that stays open to the end. A JVM and
-//! this program therefore keep each other out. What lies in a directory beyond `meta.properties` is for others to read.
-//! `.lock` also says in which run of the operating system the metadata log was last whole (`storage::jobs::boot`).
+//! The lock is Kafka's: an fcntl lock on `.lock` in each directory, held until exit, so Kafka and Corelog
+//! exclude each other. Of the other files, only `meta.properties` is read here. `.lock` also records the boot
+//! id under which the metadata log was last complete (`storage::jobs::boot`).
 //!
-//! Invariants: nothing in a directory is believed before its lock is held. From then on no second descriptor of `.lock` is opened.
+//! Invariants: a directory's contents are trusted only under its lock. From then on no second descriptor of
+//! `.lock` is opened.
 
 use storage::meta_properties::MetaProperties;
 use crate::{log, os};
@@ -18,18 +19,18 @@ use storage::jobs::dir::{self, LockedDir};
 use storage::jobs::disk::{self, StdDisk};
 use storage::{FileHandle, FileRef, OpenMode, names};
 
-/// All of them, and the cluster they belong to.
+/// The locked directories and their cluster id.
 #[derive(Debug)]
 pub struct LogDirs {
     pub cluster_id: String,
     pub dirs: Vec<LockedDir>,
-    /// `.lock` of each, and what it says once the dir is whole. Closing one gives the lock up.
+    /// Each directory's `.lock`, with the text to record after recovery. Closing the file releases the lock.
     pub locks: Vec<BootNote>,
 }
 
 impl LogDirs {
-    /// Locks and identifies every directory, or says why the node must not start. A directory without an id, as 3.6 and
-    /// before left them, is given one here. `how_to_format` goes to whoever has not done it.
+    /// Locks and verifies every directory. A directory without an id, from Kafka 3.6 or older, gets one here.
+    /// `how_to_format` is added to the error for an unformatted directory.
     pub fn open(
         paths: &[PathBuf],
         node: &NodeConfig,
@@ -112,16 +113,15 @@ impl LogDirs {
         Ok(LogDirs { cluster_id, dirs, locks: notes })
     }
 
-    /// Whether a broker of either kind runs on a directory. Takes no lock.
+    /// Whether Kafka or Corelog runs on a directory. Takes no lock.
     pub fn is_in_use(dir: &Path) -> bool {
         let lock = std::fs::File::open(dir.join(names::LOCK));
         lock.and_then(|file| os::is_locked(&file)).unwrap_or(false)
     }
 
-    /// Gives the locks up and takes the files away, as a clean stop of Kafka does. Without this call, as after a crash,
-    /// the file stays and the lock goes with the process. It stays too where something is to be recovered at the next start,
-    /// which has to know in which run of the system that was written. A dir of the metadata log alone bears no mark of a clean
-    /// stop; `log_dirs` are the others.
+    /// Releases the locks and deletes their files, as Kafka's clean shutdown does. A file stays after a
+    /// crash, and if the next start has to recover, which needs its boot id. Only `log_dirs` get a clean
+    /// shutdown marker; a dedicated metadata dir does not.
     pub fn release(self, log_dirs: &[String]) {
         for note in &self.locks {
             let dir = note.dir();
@@ -131,14 +131,14 @@ impl LogDirs {
                 note.is_pending(&StdDisk).is_ok_and(|is_pending| !is_pending)
             };
             if is_whole {
-                // Removed while still held, so that nobody can have taken the file that goes away.
+                // The file is deleted under the lock, so no other process can be holding it.
                 let _ = std::fs::remove_file(dir.join(names::LOCK));
             }
         }
     }
 }
 
-/// What a directory without `meta.properties` is, for people.
+/// Describes a directory without `meta.properties`, for the error message.
 fn unformatted(path: &Path) -> String {
     let holds_files = |entries: std::fs::ReadDir| entries.flatten().any(|e| e.file_name() != ".lock");
     let state = match std::fs::read_dir(path).map(holds_files) {
@@ -149,7 +149,7 @@ fn unformatted(path: &Path) -> String {
     format!("{} {state}", path.display())
 }
 
-/// Whether the disk answers. Before any lock is taken, since to close `.lock` gives it up.
+/// Checks that the disk works. Call it before locking, since closing `.lock` releases the lock.
 fn probe(dir: &Path) -> io::Result<()> {
     disk::open(&dir.join(names::LOCK), OpenMode::Create)?;
     std::fs::read(dir.join(names::META_PROPERTIES)).map(drop)

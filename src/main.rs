@@ -1,9 +1,9 @@
-//! The `corelog` binary: what was asked for, the right call, an exit code.
+//! The `corelog` binary: parses the command line and dispatches the command.
 //!
-//! Called through a link named like one of Kafka's scripts, it behaves as that script. Signals are blocked before any
-//! thread exists, so that every thread inherits the mask and only the signal thread sees them.
+//! Called through a link named like one of Kafka's scripts, it behaves as that script. Signals are blocked
+//! before any thread exists, so that every thread inherits the mask and only the signal thread sees them.
 
-// They panic where the output cannot be written; `console` does not.
+// The print macros panic on a write error; `output` does not.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod add_scram;
@@ -100,7 +100,8 @@ fn start(settings: Result<settings::Settings, String>, options: &cli::StartOptio
         return 1;
     }
     if options.is_daemon {
-        // The caller is gone by the time the background process reads its settings, so they are checked here too.
+        // The caller is gone by the time the background process reads its settings, so they are checked here
+        // too.
         return match settings.and_then(|settings| settings.check_supported().map(drop)) {
             Ok(()) => start_script::detach(options.is_script),
             Err(why) => {

@@ -1,7 +1,7 @@
-//! A node from start to stop: directories, shards, the wait for a signal, and back in reverse.
+//! A node's lifecycle: locks the directories, starts the shards, waits for a signal, and shuts down.
 //!
-//! Invariants: directories are locked before anything in them is read, and given up after everything that writes to them
-//! has ended. The exit code is 0 only after a controlled shutdown.
+//! Invariants: directories are locked before they are read, and released after all writers have stopped. The
+//! exit code is 0 only after a controlled shutdown.
 
 use crate::admin::{self, Life};
 use crate::log_dirs::LogDirs;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
-/// Runs a node until it is asked to stop; the exit code.
+/// Runs a node until shutdown, and returns the exit code.
 pub fn run_node(settings: Settings, is_script: bool) -> u8 {
     match run(&settings, is_script) {
         Ok(()) => 0,
@@ -42,7 +42,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         &[("cluster", &dirs.cluster_id), ("node", &node.id), ("dirs", &dirs.dirs.len())],
     );
     crate::remote_metadata::check_cluster(&config, &dirs.cluster_id)?;
-    // A start waits for a name server only if the answer is advertised.
+    // Startup waits for DNS only if the host name is advertised.
     let mut advertised = node.advertised_broker.iter().chain(&node.advertised_controller);
     let needs_host_name = advertised.any(|listener| listener.host.is_none());
     let parts = Parts {
@@ -75,7 +75,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
     result
 }
 
-/// What the wait is ended by.
+/// An event that wakes the main thread.
 enum Seen {
     Ready,
     Signal,
@@ -137,9 +137,9 @@ fn on_notice(events: &Sender<Seen>, core: u16, notice: Notice) {
     match notice {
         Notice::Log(line) => log::from_core(&line),
         Notice::LogLevel(level) => log::raise(level),
-        // Nobody listens any more when the node is already ending.
+        // The receiver is gone if the node is already shutting down.
         Notice::Ready => drop(events.send(Seen::Ready)),
-        // The acceptor has heard of it.
+        // The acceptor has already been notified.
         Notice::Configured(_) => {}
         Notice::Fatal(why) => drop(events.send(Seen::Fatal(why))),
         Notice::Stopped => log::debug("a core has stopped", &[("core", &core)]),

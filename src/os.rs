@@ -1,5 +1,5 @@
-//! The few calls of the operating system that the standard library has no safe name for: record locks, signal masks,
-//! sending a signal, host names, settings of the allocator. Everything unsafe of this crate is here.
+//! The few calls of the operating system that the standard library has no safe name for: record locks, signal
+//! masks, sending a signal, host names, settings of the allocator. Everything unsafe of this crate is here.
 //!
 //! Invariant: every function is safe to call from any thread, with any argument.
 
@@ -10,14 +10,14 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 
-/// Has large pieces of memory go back to the system as soon as they are free. By itself the allocator keeps up to 32 MiB of
-/// such for each thread, once one of that size was freed.
+/// Makes the allocator return large freed blocks to the system at once. By default it keeps up to 32 MiB per
+/// thread, once a block of that size was freed.
 pub fn return_large_memory() {
     #[cfg(target_env = "gnu")]
     {
         /// Free bytes at an arena's end that are kept; the crate has no name for it.
         const M_TRIM_THRESHOLD: libc::c_int = -1;
-        // SAFETY: the calls take two integers each, and refuse what they do not know.
+        // SAFETY: the calls take two integers each, and reject unknown parameters.
         unsafe {
             libc::mallopt(libc::M_MMAP_THRESHOLD, 1 << 20);
             libc::mallopt(M_TRIM_THRESHOLD, 1 << 20);
@@ -27,8 +27,8 @@ pub fn return_large_memory() {
 
 /// Takes a write lock on the whole file by fcntl, as a JVM does; false when another process has it.
 ///
-/// The lock belongs to this process and this file: closing *any* descriptor of the file gives it up, so the file must not
-/// be opened a second time while the lock is wanted.
+/// The lock belongs to this process and this file: closing *any* descriptor of the file gives it up, so the
+/// file must not be opened a second time while the lock is wanted.
 pub fn try_lock(file: &File) -> io::Result<bool> {
     // SAFETY: `flock` is a plain C struct for which all zeros are valid.
     let mut lock: libc::flock = unsafe { std::mem::zeroed() };
@@ -44,7 +44,8 @@ pub fn try_lock(file: &File) -> io::Result<bool> {
     }
 }
 
-/// Whether another process holds the lock that [`try_lock`] takes. Takes nothing, and needs a file that is open for reading.
+/// Whether another process holds the lock that [`try_lock`] takes. Takes nothing, and needs a file that is
+/// open for reading.
 pub fn is_locked(file: &File) -> io::Result<bool> {
     // SAFETY: `flock` is a plain C struct for which all zeros are valid.
     let mut lock: libc::flock = unsafe { std::mem::zeroed() };
@@ -57,8 +58,8 @@ pub fn is_locked(file: &File) -> io::Result<bool> {
     Err(io::Error::last_os_error())
 }
 
-/// Blocks the signals that ask for an end, in this thread and those it starts from now on. A hangup that the caller
-/// had ignored (`nohup`) stays ignored.
+/// Blocks the termination signals in this thread and in threads that it starts later. An ignored SIGHUP
+/// (`nohup`) stays ignored.
 pub fn block_end_signals() {
     let set = end_signals();
     // SAFETY: `set` is initialised and outlives the call; the old mask is not asked for.
@@ -70,14 +71,14 @@ pub fn wait_for_end_signal() -> i32 {
     let set = end_signals();
     let mut signal = 0;
     loop {
-        // SAFETY: `set` is initialised and `signal` is a valid place for the answer.
+        // SAFETY: `set` is initialised and `signal` is valid for writes.
         if unsafe { libc::sigwait(&raw const set, &raw mut signal) } == 0 {
             return signal;
         }
     }
 }
 
-/// Has the process that this starts get SIGTERM when the calling thread ends, however it does.
+/// Makes the child receive SIGTERM when the calling thread exits for any reason.
 pub fn end_with_parent(command: &mut std::process::Command) {
     use std::os::unix::process::CommandExt;
     // SAFETY: between fork and exec there is one system call, which involves no memory.
@@ -89,7 +90,7 @@ pub fn end_with_parent(command: &mut std::process::Command) {
     }
 }
 
-/// Makes the process that this starts ignore SIGHUP, as `nohup` does.
+/// Makes the child ignore SIGHUP, as `nohup` does.
 pub fn ignore_hangup(command: &mut std::process::Command) {
     use std::os::unix::process::CommandExt;
     // SAFETY: between fork and exec there is one system call, which involves no memory.
@@ -102,8 +103,8 @@ pub fn ignore_hangup(command: &mut std::process::Command) {
 }
 
 fn end_signals() -> libc::sigset_t {
-    // SAFETY: zeroed sets are what sigemptyset expects to initialise; the calls get valid signal numbers; the old
-    // action is read into a struct for which all zeros are valid.
+    // SAFETY: zeroed sets are what sigemptyset expects to initialise; the calls get valid signal numbers; the
+    // old action is read into a struct for which all zeros are valid.
     unsafe {
         let mut set: libc::sigset_t = std::mem::zeroed();
         libc::sigemptyset(&raw mut set);
@@ -118,15 +119,15 @@ fn end_signals() -> libc::sigset_t {
     }
 }
 
-/// Asks a process to end.
+/// Sends SIGTERM.
 pub fn terminate(pid: i32) -> io::Result<()> {
     // SAFETY: no memory is involved.
     if unsafe { libc::kill(pid, libc::SIGTERM) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
-/// How many seconds the clocks of this machine's place were ahead of UTC then.
+/// The local time zone's UTC offset at that time.
 pub fn seconds_east(second: i64) -> i64 {
-    // SAFETY: all zeros are valid for `tm`; both places outlive the call, which writes nothing else.
+    // SAFETY: all zeros are valid for `tm`; both pointers outlive the call, which writes nothing else.
     unsafe {
         let mut local: libc::tm = std::mem::zeroed();
         #[cfg_attr(target_env = "musl", allow(deprecated, reason = "it changes only on 32-bit targets"))]
@@ -149,7 +150,7 @@ pub fn is_clock_synchronised() -> Option<bool> {
     (state >= 0).then_some(state != libc::TIME_ERROR)
 }
 
-/// Names this run of the operating system; empty where it has no name.
+/// The kernel's boot id; empty if unavailable.
 pub fn boot_id() -> String {
     let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     id.trim().to_owned()
@@ -161,7 +162,8 @@ pub fn user_id() -> u32 {
     unsafe { libc::geteuid() }
 }
 
-/// The canonical name of this machine, which is advertised for a listener without a host. May wait for a name server.
+/// The canonical name of this machine, which is advertised for a listener without a host. May wait for a name
+/// server.
 pub fn host_name() -> String {
     let resolve = |name: &str| {
         let found = (name, 0).to_socket_addrs();
@@ -170,8 +172,9 @@ pub fn host_name() -> String {
     canonical_name(short_host_name(), resolve, reverse_lookup)
 }
 
-/// Follows Java's `getCanonicalHostName`: the name of the host's first address, if that name resolves back to the address, or
-/// else the address itself. A host name without an address, with which Kafka fails to start, is kept.
+/// Follows Java's `getCanonicalHostName`: the name of the host's first address, if that name resolves back to
+/// the address, or else the address itself. A host name without an address, with which Kafka fails to start,
+/// is kept.
 fn canonical_name(
     name: String,
     resolve: impl Fn(&str) -> Vec<IpAddr>,
@@ -184,7 +187,7 @@ fn canonical_name(
 fn reverse_lookup(address: IpAddr) -> Option<String> {
     fn look_up<T>(address: &T) -> Option<String> {
         let mut name = [0u8; 1025];
-        // SAFETY: both the address and the buffer are as long as is said, and no service is asked for.
+        // SAFETY: the lengths are those of the address and the buffer, and no service name is requested.
         let failed = unsafe {
             libc::getnameinfo(
                 std::ptr::from_ref(address).cast(),
@@ -219,7 +222,7 @@ fn reverse_lookup(address: IpAddr) -> Option<String> {
 /// The name that `hostname` prints.
 pub fn short_host_name() -> String {
     let mut name = [0u8; 256];
-    // SAFETY: the buffer is as long as is said, and the call writes nothing beyond.
+    // SAFETY: the length is that of the buffer, and the call writes nothing beyond it.
     let said = unsafe { libc::gethostname(name.as_mut_ptr().cast(), name.len()) };
     let len = name.iter().position(|byte| *byte == 0).unwrap_or(name.len());
     match std::str::from_utf8(&name[..len]) {
@@ -228,10 +231,10 @@ pub fn short_host_name() -> String {
     }
 }
 
-/// Processor time that this process has had, threads that have ended included.
+/// The CPU time of this process, exited threads included.
 pub fn processor_time() -> Duration {
     let mut used = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the call writes to the place that it is given, which lives as long as the call.
+    // SAFETY: the call writes only to `used`, which outlives it.
     let failed = unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &raw mut used) };
     if failed == 0 { Duration::new(used.tv_sec as u64, used.tv_nsec as u32) } else { Duration::ZERO }
 }

@@ -1,17 +1,17 @@
-//! What a command says to whoever called it, on standard output and standard error.
+//! Writes a command's output to standard output and standard error.
 //!
-//! Invariant: an output that cannot be written never ends the process by a panic. What was asked for and could not be said is
-//! an error, so that a script does not go on with half an answer.
+//! Invariant: a write error never panics. It fails the command, so that a script does not continue with
+//! partial output.
 
 use std::io::{ErrorKind, Write};
 
-/// Writes what was asked for to standard output. The exit code: `code`, or 1 when it cannot be written.
+/// Writes to standard output. Returns the exit code: `code`, or 1 after a write error.
 #[must_use]
 pub fn print(text: &str, code: u8) -> u8 {
     let mut out = std::io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Ok(()) => code,
-        // As under `| head`: the reader has what it wanted.
+        // The reader has closed the pipe, as `| head` does.
         Err(e) if e.kind() == ErrorKind::BrokenPipe => 1,
         Err(e) => {
             print_error(&format!("corelog: standard output: {e}"));
@@ -20,12 +20,13 @@ pub fn print(text: &str, code: u8) -> u8 {
     }
 }
 
-/// Writes a line to standard error, as far as that is possible.
+/// Writes a line to standard error, and ignores write errors.
 pub fn print_error(text: &str) {
     let _ = std::io::stderr().write_all(format!("{text}\n").as_bytes());
 }
 
-/// Writes to standard output on a thread of its own, so that a reader that does not read cannot block the caller.
+/// Writes to standard output on a thread of its own, so that a reader that does not read cannot block the
+/// caller.
 pub fn print_in_background(text: String) {
     let print = move || drop(std::io::stdout().write_all(text.as_bytes()));
     let _ = std::thread::Builder::new().name("greeting".into()).spawn(print);
@@ -43,7 +44,8 @@ pub fn program() -> String {
     shell_word(&std::env::args_os().next().unwrap_or_else(|| "corelog".into()).to_string_lossy())
 }
 
-/// Escapes control and invisible characters, so that a user's text cannot act on the terminal or hide a mistake.
+/// Escapes control and invisible characters, so that a user's text cannot act on the terminal or hide a
+/// mistake.
 pub fn visible(text: &str) -> String {
     let escape =
         |c: char| if matches!(c, '"' | '\'' | '\\') { c.to_string() } else { c.escape_debug().to_string() };

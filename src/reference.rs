@@ -1,4 +1,5 @@
-//! Generates `config.md`, `cli.md` and `limits.md` in `docs/reference`, and fails when a page differs from the code.
+//! Generates `config.md`, `cli.md` and `limits.md` in `docs/reference`, and fails when a page differs from
+//! the code.
 //!
 //! With `UPDATE_EXPECT=1` the tests rewrite the pages.
 

@@ -1,8 +1,9 @@
 //! Prevents the start of a broker whose remote log metadata is in another cluster.
 //!
-//! Kafka keeps `__remote_log_metadata` wherever the `bootstrap.servers` of its metadata manager lead, and Corelog always in its own
-//! cluster. Most such settings name this cluster, by an address that the file alone cannot tell from another cluster's. A broker that
-//! missed the difference would find no remote segments, and raise the log start offsets past them.
+//! Kafka keeps `__remote_log_metadata` wherever the `bootstrap.servers` of its metadata manager lead, and
+//! Corelog always in its own cluster. Most such settings name this cluster, by an address that the file alone
+//! cannot tell from another cluster's. A broker that missed the difference would find no remote segments, and
+//! raise the log start offsets past them.
 
 use std::path::Path;
 use std::sync::mpsc::channel;

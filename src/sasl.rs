@@ -1,4 +1,5 @@
-//! Checks and starts a node's OAUTHBEARER and GSSAPI, so that a keytab or a JWKS that cannot be used stops the start.
+//! Checks and starts a node's OAUTHBEARER and GSSAPI, so that a keytab or a JWKS that cannot be used stops
+//! the start.
 
 use std::sync::Arc;
 

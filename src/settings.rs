@@ -1,8 +1,7 @@
-//! Settings of a node: the file, the overrides of the command line, and what is made of both; and the two things only the
-//! edge can give, the clock and a seed.
+//! Loads a node's settings from its file and overrides. Also provides the wall clock and a random seed.
 //!
-//! Errors name the file, line and column where the fault stands. What a key means is decided in `metadata::config`; but
-//! for the keys that Kafka does not know, `corelog.*`.
+//! Errors name the file, line and column. `metadata::config` interprets Kafka's keys, and this module the
+//! `corelog.*` keys.
 
 use crate::admin::listener::{ADMIN, Listener, METRICS};
 use crate::{config_check, output};
@@ -19,7 +18,7 @@ use std::io::Read;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// The release whose broker this stands in for.
+/// The Kafka release that Corelog is compatible with.
 pub const KAFKA_VERSION: &str = "4.4.0";
 
 /// Everything a node is started with.
@@ -27,7 +26,7 @@ pub const KAFKA_VERSION: &str = "4.4.0";
 pub struct Settings {
     pub config: StaticConfig,
     pub notices: Notices,
-    /// `corelog.runtime`: the backend that it has to be.
+    /// `corelog.runtime`; `None` selects the backend automatically.
     pub runtime: Option<Runtime>,
     /// `corelog.shards`.
     pub shards: Option<u16>,
@@ -35,17 +34,17 @@ pub struct Settings {
     pub cpus: Option<Vec<usize>>,
     /// `corelog.admin.*`; `None` if that listener is off.
     pub admin: Option<Listener>,
-    /// The same for `corelog.metrics.*`.
+    /// `corelog.metrics.*`; `None` if that listener is off.
     pub metrics: Option<Listener>,
     /// `corelog.metrics.lag.series.max`.
     pub lag_series_max: usize,
     /// `corelog.console.*`; `None` if the web console is off, or the admin listener is.
     pub console: Option<web::Config>,
-    /// Where they come from; `None` in development mode.
+    /// The config file; `None` in development mode.
     pub file: Option<String>,
     /// The file's assignments, before overrides and providers.
     pub entries: Vec<Entry>,
-    /// With `--from-env`: what there is to report about the variables and the format.
+    /// With `--from-env`: messages to log about the variables and the format.
     pub container_notes: Option<Vec<crate::container::Note>>,
     /// Values that hold a `${...}` reference, before it was resolved.
     references: Vec<String>,
@@ -56,16 +55,15 @@ const SHARDS: &str = "corelog.shards";
 const CPUS: &str = "corelog.cpus";
 const LAG_SERIES: &str = "corelog.metrics.lag.series.max";
 const LAG_SERIES_DEFAULT: usize = 2000;
-/// Read where the node is made.
+/// This key and the next are only validated here.
 const TELEMETRY: &str = "corelog.client.telemetry";
-/// Read where it is used.
 const PRODUCERS: &str = "corelog.producers.max";
 
 pub struct UnknownKey<'a> {
     /// As written. It may be part of a secret, so only `printable` is shown.
     pub key: &'a str,
     pub printable: String,
-    /// What may have been meant.
+    /// A suggested correction.
     pub hint: Option<String>,
 }
 
@@ -186,7 +184,8 @@ impl Settings {
         })
     }
 
-    /// An unknown key as it may be printed. A secret that is wrapped without `\` goes on as keys of its own, which stay hidden.
+    /// An unknown key as it may be printed. A secret that is wrapped without `\` goes on as keys of its own,
+    /// which stay hidden.
     fn printable_key(&self, key: &str) -> String {
         let is_secret = |entry: &Entry| {
             let is_password = keys::broker_key(&entry.key).is_some_and(|known| known.is_secret());
@@ -203,7 +202,7 @@ impl Settings {
         }
     }
 
-    /// How the directories of these settings are formatted, for people who have not done so.
+    /// Instructions for formatting this node's directories.
     pub fn how_to_format(&self) -> String {
         let Some(file) = &self.file else { return String::new() };
         let file = output::shell_word(file);
@@ -250,7 +249,8 @@ impl Settings {
         }
     }
 
-    /// The config with its JAAS file, once its SASL settings, TLS stores and remote store have proved usable. Formatting needs none.
+    /// The config with its JAAS file, once its SASL settings, TLS stores and remote store have proved usable.
+    /// Formatting needs none.
     pub fn secured(&self) -> Result<StaticConfig, String> {
         let mut config = self.config.clone();
         // As in Java, the file must be readable only if a listener has no JAAS entry of its own.
@@ -281,7 +281,7 @@ impl Settings {
     }
 }
 
-/// Reads a file and puts the overrides over it.
+/// Reads a config file and applies the overrides.
 pub fn load(file: &str, overrides: &[(String, String)]) -> Result<Settings, String> {
     let text = std::fs::read(file).map_err(|e| format!("{file}: {e}"))?;
     parse(file, &text, overrides)
@@ -294,7 +294,7 @@ fn parse(file: &str, text: &[u8], overrides: &[(String, String)]) -> Result<Sett
     Ok(Settings { entries, ..settings })
 }
 
-/// Checks assignments.
+/// Validates the properties.
 pub fn from_props(
     mut props: Props,
     overrides: &[(String, String)],
@@ -340,7 +340,7 @@ pub fn from_props(
     })
 }
 
-/// A key of our own, which Kafka does not know and therefore lets stand in a file of its own.
+/// Parses a `corelog.*` key. Kafka ignores these, so both can use the same file.
 pub fn own<T>(
     props: &Props,
     key: &str,
@@ -351,7 +351,7 @@ pub fn own<T>(
     read(text).map(Some).ok_or_else(|| ConfigError::invalid_value(key, text, reason))
 }
 
-/// The refusal with the places of the assignments it speaks of, as far as it speaks of some.
+/// Formats a config error with the locations of the keys that it names.
 pub fn located(
     file: &str,
     text: &[u8],
@@ -376,7 +376,7 @@ pub fn located(
             places.push(place);
         }
     }
-    // An override that the message does not name may still be what the rest does not fit to.
+    // An override may cause the conflict even if the message does not name it.
     let is_of_one_value = error.message.contains(" for configuration ") && !places.is_empty();
     let is_of_an_override = places.iter().any(|place| place.starts_with("--override "));
     let mut place = if places.is_empty() { file.to_string() } else { places.join("; ") };
@@ -387,8 +387,8 @@ pub fn located(
     format!("{place}: {error}")
 }
 
-/// The keys that a message speaks of, each as a word of it. One about a value has this shape, and may quote anything:
-/// `... for configuration KEY: ...`.
+/// The keys that an error message names. A message about a value may quote any text, and has the form `...
+/// for configuration KEY: ...`.
 fn keys_of(message: &str) -> Vec<&str> {
     if let Some((_, rest)) = message.split_once(" for configuration ") {
         return rest.split_once(':').map(|(key, _)| key).into_iter().collect();
@@ -409,7 +409,6 @@ pub fn check_list_item(path: &std::path::Path) -> Result<(), String> {
     Err(format!("{}: log.dirs cannot name a path that {fault}", path.display()))
 }
 
-/// Now, by the wall clock.
 pub fn wall_clock() -> Timestamp {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Timestamp(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
@@ -420,7 +419,7 @@ pub fn rng() -> Rng {
     let mut seed = [0; 8];
     let is_read = std::fs::File::open("/dev/urandom").and_then(|mut f| f.read_exact(&mut seed)).is_ok();
     if !is_read {
-        // Ids must differ between machines and starts; the address of the stack and the clock do where nothing better is.
+        // Ids must differ between machines and starts. The fallback seed uses the clock and a stack address.
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         seed = ((since.as_nanos() as u64) ^ (&raw const seed as u64) ^ u64::from(std::process::id()) << 32)
             .to_le_bytes();

@@ -1,16 +1,16 @@
-//! Signals: the first one asks for a controlled shutdown, another one forces the end.
+//! The first termination signal starts a controlled shutdown, and a second forces an exit.
 //!
-//! What comes together is one wish: `timeout` signals its child and then the group, a terminal that is closed sends a hangup
-//! right behind a Ctrl-C. A signal within a second of the first therefore changes nothing.
+//! Signals within a second of the first are ignored: `timeout` signals its child and then the group, and a
+//! closing terminal sends SIGHUP right after a Ctrl-C.
 //!
-//! One thread waits for them; nothing runs inside a signal handler. `block` must have been called before any other thread
-//! was started.
+//! One thread waits for them; nothing runs inside a signal handler. `block` must have been called before any
+//! other thread was started.
 
 use crate::{log, os};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
-/// Signals this close to the first are taken as one with it.
+/// Signals this soon after the first are duplicates.
 const TOGETHER: Duration = Duration::from_secs(1);
 
 /// Blocks the signals in this thread and all threads started later.
@@ -18,13 +18,14 @@ pub fn block() {
     os::block_end_signals();
 }
 
-/// Starts the thread that waits. The receiver gets the number of the first signal; a later one ends the process.
+/// Starts the thread that waits. The receiver gets the number of the first signal; a later one ends the
+/// process.
 pub fn listen() -> std::io::Result<Receiver<i32>> {
     let (first, asked) = channel();
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         let signal = os::wait_for_end_signal();
         log::info("stopping; another signal after one second forces an exit", &[("signal", &name(signal))]);
-        // Nobody listens when the node is already ending by itself.
+        // The receiver is gone if the node is already shutting down.
         let _ = first.send(signal);
         let since = Instant::now();
         let mut signal = os::wait_for_end_signal();

@@ -1,5 +1,5 @@
-//! What `kafka-server-start.sh` does around the broker: `-daemon`, the files in `LOG_DIR`, and the log messages that start
-//! scripts and test containers wait for.
+//! What `kafka-server-start.sh` does around the broker: `-daemon`, the files in `LOG_DIR`, and the log
+//! messages that start scripts and test containers wait for.
 
 use crate::settings::Settings;
 use crate::{output, log, os};
@@ -37,7 +37,8 @@ fn spawn(dir: &Path, out: &Path, is_script: bool) -> io::Result<()> {
     let mut command = Command::new(std::env::current_exe()?);
     command.arg0(args.next().unwrap_or_default()).args(args.filter(|arg| arg != "-daemon"));
     if is_script {
-        // A script that waits for the start must not find the previous run's message. `server.log` keeps the history.
+        // A script that waits for the start must not find the previous run's message. `server.log` keeps the
+        // history.
         if out.metadata()?.is_file() {
             out.set_len(0)?;
         }
@@ -66,7 +67,8 @@ fn installation(bin: &Path) -> Option<&Path> {
     bin.parent().filter(|home| bin.ends_with("bin") && !is_system(home))
 }
 
-/// Copies the log to `server.log` from now on, if there is a directory for it. The node runs without the file if it must.
+/// Copies the log to `server.log` from now on, if there is a directory for it. The node runs without the file
+/// if it must.
 pub fn open_server_log() {
     let Some(dir) = log_dir(true) else { return };
     let path = dir.join("server.log");
@@ -79,7 +81,8 @@ pub fn open_server_log() {
     }
 }
 
-/// Logs the phrases that scripts wait for. Those that read only standard output, where Kafka logs, find them there too.
+/// Logs the phrases that scripts wait for. Those that read only standard output, where Kafka logs, find them
+/// there too.
 pub fn announce(settings: &Settings) {
     let node = &settings.config.node;
     let broker = format!("[BrokerServer id={}]", node.id);

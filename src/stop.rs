@@ -1,11 +1,12 @@
-//! `kafka-server-stop.sh`: finds the running nodes of this binary and asks them to end.
+//! `kafka-server-stop.sh`: finds the running nodes of this binary and sends them SIGTERM.
 //!
-//! A node is a process of this user that runs this executable, or one that stood in its place when the node was started: an
-//! upgrade replaces the file, moves it away, or leads a link to another. It can be chosen by the node id or by process
-//! roles, as its properties file and its overrides name them; of development mode, as its directory does.
+//! A node is a process of this user that runs this executable, or its predecessor: an upgrade replaces the
+//! file, moves it, or redirects a link. Nodes can be selected by node id or process roles, which come from
+//! their config file and overrides or, in development mode, from their directory.
 //!
-//! Init scripts start a node as a service user and stop it as root. So under the script's name, root also stops the nodes of
-//! other users. A node in a container is never stopped from outside, though its user id and path may be those of the host.
+//! Init scripts start a node as a service user and stop it as root. So under the script's name, root also
+//! stops the nodes of other users. A node in a container is never stopped from outside, though its user id
+//! and path may be those of the host.
 
 use crate::cli::{self, Command, Wanted};
 use crate::{output, container, development, os, settings};
@@ -13,7 +14,7 @@ use metadata::config::relations::NodeConfig;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// Sends SIGTERM to what is wanted, and names each process; exit code 1 when there is nothing.
+/// Sends SIGTERM to the selected nodes and prints each. The exit code is 1 if there is none.
 pub fn run(wanted: &Wanted) -> u8 {
     let Some((own, _)) = look_at("self") else {
         output::print_error("corelog: cannot tell which executable this is");
@@ -48,7 +49,7 @@ pub fn run(wanted: &Wanted) -> u8 {
 
 struct Process {
     pid: i32,
-    /// Where it was started.
+    /// The working directory.
     folder: PathBuf,
     /// One of the commands that start a node.
     command: Command,
@@ -86,7 +87,8 @@ impl Process {
     }
 }
 
-/// Kafka compares the text of `process.roles`. That is found here too, in either order, and so is each single role.
+/// Kafka compares the text of `process.roles`. That is found here too, in either order, and so is each single
+/// role.
 fn has_roles(node: &NodeConfig, roles: &str) -> bool {
     roles.split(',').all(|role| match role.trim() {
         "broker" => node.is_broker,
@@ -101,7 +103,7 @@ fn running(own: &Program) -> Vec<Process> {
     pids.filter(|pid| *pid != std::process::id() as i32).filter_map(|pid| node(pid, own)).collect()
 }
 
-/// The node that this process is, if it is one. A process that ends meanwhile is none.
+/// `None` if the process is not a node, or has exited.
 fn node(pid: i32, own: &Program) -> Option<Process> {
     let (program, words) = look_at(&pid.to_string())?;
     if !own.may_stop(&program) {
@@ -114,7 +116,7 @@ fn node(pid: i32, own: &Program) -> Option<Process> {
         .then_some(Process { pid, folder: program.folder, command })
 }
 
-/// What a process runs, and as whom.
+/// A process's executable and user.
 #[derive(Clone)]
 struct Program {
     user: u32,
@@ -122,7 +124,7 @@ struct Program {
     root: Option<(u64, u64)>,
     /// Whether it was called as `kafka-server-stop`.
     is_stop_script: bool,
-    /// The executable, where it lies now or lay before it was replaced.
+    /// The executable's path, even if the file has been replaced.
     file: PathBuf,
     /// The path it was called by, links in it as they are; `None` where it was found through `PATH`.
     called: Option<PathBuf>,
@@ -133,7 +135,8 @@ struct Program {
 impl Program {
     fn may_stop(&self, node: &Program) -> bool {
         let is_called_alike = match (&self.called, &node.called) {
-            // The start script is beside the stop script, also after an upgrade has redirected a link to their directory.
+            // The start script is beside the stop script, also after an upgrade has redirected a link to
+            // their directory.
             (Some(own), Some(other)) => {
                 let is_start_script = other.with_extension("") == own.with_file_name("kafka-server-start");
                 own == other || (self.is_stop_script && is_start_script)
@@ -164,7 +167,7 @@ fn look_at(name: &str) -> Option<(Program, Vec<String>)> {
     Some((Program { user, root, is_stop_script, file: undeleted(file), called, folder }, words))
 }
 
-/// The path without the word that the kernel puts behind that of a file that is gone.
+/// Strips the suffix that the kernel appends to the path of a deleted file.
 fn undeleted(path: PathBuf) -> PathBuf {
     match path.to_str().and_then(|path| path.strip_suffix(" (deleted)")) {
         Some(path) => path.into(),

@@ -1,7 +1,7 @@
-//! What systemd is told of a node (`Type=notify`): that it is ready, that it stops, and as long as every core turns that it lives
-//! (`WatchdogSec`).
+//! Notifies systemd (`Type=notify`) of readiness and shutdown, and pings its watchdog (`WatchdogSec`) while
+//! all event loops respond.
 //!
-//! Without systemd, which names a socket in the environment, nothing is done.
+//! Does nothing unless `NOTIFY_SOCKET` is set.
 
 use crate::log;
 use shards::Pulse;
@@ -10,7 +10,7 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
-/// The node serves; from here on systemd hears of it as often as it wants to.
+/// Reports readiness and starts the watchdog pings.
 pub fn ready(pulse: Pulse) {
     if !tell("READY=1") {
         return;
@@ -18,7 +18,7 @@ pub fn ready(pulse: Pulse) {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let is_ours = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
     let Some(patience) = number("WATCHDOG_USEC").filter(|usec| is_ours && *usec > 0) else { return };
-    // Two chances in the time after which systemd starts the node anew.
+    // Allows two attempts before systemd restarts the node.
     let interval = Duration::from_micros(patience / 4);
     let watch = move || {
         loop {
@@ -35,12 +35,12 @@ pub fn ready(pulse: Pulse) {
     }
 }
 
-/// The node was asked to stop.
+/// Reports that shutdown has begun.
 pub fn stopping() {
     tell("STOPPING=1");
 }
 
-/// Whether systemd has heard it.
+/// Returns whether the notification was sent.
 fn tell(state: &str) -> bool {
     let Some(name) = std::env::var_os("NOTIFY_SOCKET") else { return false };
     let send = || -> io::Result<()> {

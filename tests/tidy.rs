@@ -1,6 +1,6 @@
-//! Rules of the repository that a machine can check: which crate may depend on which, where the outside world may be
-//! touched, and how a file has to look. It reads manifests and source text; it does not know Rust's grammar, so a rule
-//! is a plain search that is easy to predict.
+//! Rules of the repository that a machine can check: which crate may depend on which, where the outside world
+//! may be touched, and how a file has to look. It reads manifests and source text; it does not know Rust's
+//! grammar, so a rule is a plain search that is easy to predict.
 //!
 //! Invariants:
 //! - every rule reports all its findings at once, each with file and line;
@@ -19,8 +19,8 @@ mod notices;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// For each crate, the crates of this workspace it may use at run time. Tests of a crate may in addition use those of `TESTING`,
-/// and those of `broker` the simulator, which runs scripts for them.
+/// For each crate, the crates of this workspace it may use at run time. Tests of a crate may in addition use
+/// those of `TESTING`, and those of `broker` the simulator, which runs scripts for them.
 const ARROWS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("security", &[]),
@@ -71,11 +71,11 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("appliance", &["protocol", "metadata", "it"]),
 ];
 
-/// What the tests of any crate may use.
+/// Crates that any crate's tests may use.
 const TESTING: &[&str] = &["protocol", "client", "bodies", "protocol-codegen", "history"];
 
-/// For each room of `broker`, the rooms it may name. All may name `messages`, which has a rule of its own; `shard` puts
-/// the rooms together.
+/// For each module of `broker`, the modules that it may import. All may import `messages`, which has a rule
+/// of its own; `shard` connects the modules.
 const ROOMS: &[(&str, &[&str])] = &[
     ("node", &[]),
     ("connections", &["node"]),
@@ -105,10 +105,10 @@ const ROOMS: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Who may depend on `broker`, tests included.
+/// Crates that may depend on `broker`, tests included.
 const BROKER_DEPENDENTS: &[&str] = &["shards", "sim", "benches"];
 
-/// Folders that decide and do nothing else. `storage/src/jobs` does file work behind a trait and is let off below.
+/// Folders without I/O. `storage/src/jobs` does file I/O behind a trait, and is exempt.
 const PURE: &[&str] = &[
     "protocol/src",
     "protocol/security/sasl/src",
@@ -186,7 +186,7 @@ fn under(name: &str, folders: &[&str]) -> bool {
     folders.iter().any(|f| name.strip_prefix(f).is_some_and(|rest| rest.starts_with('/')))
 }
 
-/// Lines of code: comments taken away, and everything from a test module on.
+/// The lines of code before the test module, without comments.
 fn code_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut in_tests = false;
     let mut pending = false;

@@ -1,6 +1,6 @@
 //! Which requests an HTTP listener serves: HTTP Basic authentication, and what needs TLS.
 //!
-//! Each route has an [`Access`]. One that signs its users in itself gets a variant of its own.
+//! Each route has an [`Access`]. A route that authenticates users itself has its own variant.
 //!
 //! Invariant: health probes need neither TLS nor credentials, and tell nothing but the node's state.
 
@@ -35,7 +35,8 @@ impl Access {
         }
     }
 
-    /// `lacks_tls` if the listener has TLS and the connection has not; `authorization` is the request's header.
+    /// `lacks_tls` if the listener has TLS and the connection has not; `authorization` is the request's
+    /// header.
     pub fn check(self, users: &Users, lacks_tls: bool, authorization: Option<&[u8]>) -> Result<(), Denial> {
         match self {
             Self::Probe => Ok(()),
@@ -72,7 +73,8 @@ impl Users {
         self.0.is_empty()
     }
 
-    /// The name of the user that an `Authorization` header authenticates. Takes the same time whichever user matches.
+    /// The name of the user that an `Authorization` header authenticates. Takes the same time whichever user
+    /// matches.
     pub fn find(&self, header: &[u8]) -> Option<String> {
         let (scheme, token) = header.split_at_checked("Basic ".len())?;
         let credentials = Secret::new(STANDARD.decode(token.trim_ascii()).ok()?);

@@ -1,4 +1,5 @@
-//! JMX object names and patterns: `domain:key=value,...`, where a value may be quoted and may contain wildcards.
+//! JMX object names and patterns: `domain:key=value,...`, where a value may be quoted and may contain
+//! wildcards.
 //!
 //! Knows nothing of Jolokia's requests or of what a bean's attributes are.
 
@@ -120,7 +121,8 @@ fn quoted(value: &str) -> Cow<'_, str> {
     (text + "\"").into()
 }
 
-/// A backslash stays, since quoted values are compared with their escapes, and makes the next character literal.
+/// A backslash stays, since quoted values are compared with their escapes, and makes the next character
+/// literal.
 fn globs(text: &str) -> Vec<Glob> {
     let mut is_escaped = false;
     let glob = |byte| {

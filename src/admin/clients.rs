@@ -1,12 +1,12 @@
-//! What clients measure of themselves (KIP-714), for Prometheus: each value with the labels that KIP gives it, which say whose it is.
+//! Exports client telemetry (KIP-714) to Prometheus, with the KIP's labels that identify the client.
 //!
-//! Names are the client's own, spelled as OpenTelemetry's exporter spells them: `org.apache.kafka.producer.connection.count` is
-//! `org_apache_kafka_producer_connection_count`, and what only rises ends in `_total`.
+//! Names follow OpenTelemetry's exporter: `org.apache.kafka.producer.connection.count` becomes
+//! `org_apache_kafka_producer_connection_count`, and counters end in `_total`.
 //!
 //! Invariants, whatever a client sends:
-//! - no value of a client has a name that begins as one of the node's own or of Prometheus's, nor one of a single word;
-//! - no series is there twice, and no label in it;
-//! - they take a bounded part of the text.
+//! - no client metric is a single word, or shares a prefix with the node's or Prometheus's metrics;
+//! - no series or label is duplicated;
+//! - client metrics take a bounded part of the response.
 
 use crate::admin::names;
 use crate::admin::prometheus::{Families, label, line};
@@ -16,26 +16,27 @@ use std::cmp::Reverse;
 use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
 
-/// A client may call itself whatever it likes.
+/// Bounds the label values that a client chooses.
 const TRAIT_SIZE_MAX: usize = 256;
-/// Bytes of text that clients are given. Short names and values would fill many times what they take in memory, as each line says whose it is.
+/// Bounds the text of client metrics. Each line repeats the client's labels, so the text can be many times
+/// larger than the metrics are in memory.
 const TEXT_SIZE_MAX: usize = 16 << 20;
-/// What begins the names of Prometheus's own series, and of the machine's.
+/// The prefixes of Prometheus's own series and of the node exporter's.
 const OTHERS: [&str; 2] = ["scrape", "node"];
 
-/// Adds what these clients have told.
+/// Adds the metrics that these clients have pushed.
 pub fn write(clients: &[ClientReport], families: &mut Families) {
     let own: Vec<String> = TABLE.iter().flat_map(names::of).collect();
     let own: HashSet<&str> = own.iter().map(|name| first_word(name)).chain(OTHERS).collect();
-    // By their hashes, since there may be a hundred thousand.
+    // Series are deduplicated by hash, since there may be a hundred thousand.
     let (hasher, mut seen) = (RandomState::new(), HashSet::new());
     let mut room = TEXT_SIZE_MAX;
-    // The node may not know yet that a client has lost a connection: what it has told last counts.
+    // The node may not have noticed a client's lost connection yet, so the latest push wins.
     let mut clients: Vec<&ClientReport> = clients.iter().collect();
     clients.sort_by_key(|client| Reverse(client.pushed_at));
     for client in clients {
         let mut who = String::new();
-        // Its port would make another series of it whenever it connects.
+        // The source port would create a new series on every reconnect.
         let traits = client.traits.iter().filter(|(name, _)| *name != "client_source_port");
         for (name, value) in traits.filter(|(_, value)| !value.is_empty()) {
             label(&mut who, name, &value[..value.floor_char_boundary(TRAIT_SIZE_MAX)]);
@@ -51,7 +52,7 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
             if row.is_total && !name.ends_with("_total") {
                 name += "_total";
             }
-            // In one order, or the same series might come in two.
+            // Labels are sorted, so that a duplicate series is recognised.
             let mut labels: Vec<(String, &str)> =
                 row.labels().map(|(key, value)| (spelled(key), value)).collect();
             labels.sort_by(|(a, _), (b, _)| a.cmp(b));
@@ -59,7 +60,7 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
             let mut said = who.clone();
             for (key, value) in labels {
                 let is_taken = client.traits.iter().any(|(name, _)| *name == key);
-                // Two underscores begin what Prometheus itself says.
+                // Prometheus reserves labels that start with two underscores.
                 if !is_taken && !key.starts_with("__") {
                     label(&mut said, &key, value);
                 }
@@ -79,7 +80,7 @@ fn first_word(name: &str) -> &str {
     name.split('_').next().unwrap_or_default()
 }
 
-/// Without what may not stand in a name of Prometheus.
+/// Converts a name to a valid Prometheus name.
 fn spelled(name: &str) -> String {
     let name = names::safe_label(name);
     if name.starts_with(|first: char| first.is_ascii_digit()) { format!("_{name}") } else { name }

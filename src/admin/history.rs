@@ -1,9 +1,9 @@
-//! Earlier views of the node, as far as somebody has looked: what counts have risen by since then makes rates, and distributions of late.
+//! Views from earlier scrapes, the baseline for rates and recent quantiles.
 //!
-//! Nothing is looked at for the sake of it, so a node that nobody watches does nothing here. Where there is no earlier view, everything since
-//! the start counts.
+//! Views are taken only on request, so an unmonitored node does no work here. Without an earlier view, the
+//! baseline is the node's start.
 //!
-//! Bounds: a view a minute for a quarter of an hour, without partitions and without what clients have told.
+//! Bounds: one view a minute for 15 minutes, without partitions and client telemetry.
 
 use crate::admin::metric::{Metric, Value};
 use crate::admin::view::View;
@@ -11,7 +11,7 @@ use shards::metrics::Histogram;
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-/// As Kafka's distributions have them: the part, its attribute, and what the exporter calls it.
+/// The quantiles of Kafka's histograms: the fraction, the JMX attribute and the exporter's label.
 pub const QUANTILES: [(f64, &str, &str); 6] = [
     (0.5, "50thPercentile", "0.50"),
     (0.75, "75thPercentile", "0.75"),
@@ -21,19 +21,18 @@ pub const QUANTILES: [(f64, &str, &str); 6] = [
     (0.999, "999thPercentile", "0.999"),
 ];
 
-/// What distributions are of: Kafka's forget what is about so old.
+/// Kafka's histograms forget samples of about this age.
 const SPREAD_WINDOW: Duration = Duration::from_secs(300);
 const SPACING: Duration = Duration::from_secs(60);
 const VIEWS_MAX: usize = 16;
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct History {
-    /// From old to new.
+    /// Oldest first.
     views: VecDeque<View>,
 }
 
-/// The values of a metric as they were at some time, by what stands for the stars in its name.
+/// A metric's earlier values, keyed by label values.
 pub struct Before {
     spreads: HashMap<String, Histogram>,
     counts: HashMap<String, i64>,
@@ -41,7 +40,7 @@ pub struct Before {
 }
 
 impl History {
-    /// Keeps a view that was looked at, if the last one kept is old enough.
+    /// Stores the view if the last stored view is at least `SPACING` older.
     pub fn keep(&mut self, mut view: View) {
         if self.views.back().is_some_and(|last| view.at.duration_since(last.at) < SPACING) {
             return;
@@ -53,18 +52,17 @@ impl History {
         self.views.push_back(view);
     }
 
-    /// The newest view that was at least so old when `view` was taken; if there is none, the oldest.
+    /// The newest view that is at least `age` older than `view`, or else the oldest view.
     pub fn before(&self, view: &View, age: Duration) -> Option<&View> {
         let is_old = |old: &&View| view.at.duration_since(old.at) >= age;
         self.views.iter().rev().find(is_old).or_else(|| self.views.front())
     }
 
-    /// The newest one kept.
     pub fn last(&self) -> Option<&View> {
         self.views.back()
     }
 
-    /// The values of a metric as they were so long before `view`.
+    /// The metric's values `age` before `view`.
     pub fn values_before(&self, metric: &Metric, view: &View, age: Duration) -> Before {
         let old = self.before(view, age);
         let since = old.map_or(view.facts.started, |old| old.at);
@@ -80,27 +78,27 @@ impl History {
         before
     }
 
-    /// The same at the beginning of what distributions are of.
+    /// A histogram's values at the start of the quantile window.
     pub fn window_of(&self, metric: &Metric, view: &View) -> Option<Before> {
         metric.is_spread().then(|| self.values_before(metric, view, SPREAD_WINDOW))
     }
 }
 
 impl Before {
-    /// What has come to a distribution since; everything, where nothing has.
+    /// The samples added since the baseline, or all samples if none was added.
     pub fn new_in(&self, keys: &[&str], now: &Histogram) -> Histogram {
         let new = self.spreads.get(&keys.join("\0")).map(|old| now.since(old));
         new.filter(|new| new.count() > 0).unwrap_or_else(|| now.clone())
     }
 
-    /// By how much a count has risen a second since.
+    /// The counter's increase per second since the baseline.
     pub fn rate(&self, keys: &[&str], count: i64, now: Instant) -> f64 {
         let was = self.counts.get(&keys.join("\0")).copied().unwrap_or(0);
         (count - was).max(0) as f64 / now.duration_since(self.since).as_secs_f64().max(1e-3)
     }
 }
 
-/// How often something that is counted has happened.
+/// The event count of a meter or histogram.
 pub fn count_of(value: Value<'_>) -> i64 {
     match value {
         Value::Int(count) | Value::Scaled(count, _) => count,

@@ -1,10 +1,11 @@
-//! Jolokia's protocol, as far as it reads: `read`, `search`, `list` and `version`, by GET and by POST, alone and many at once.
+//! The read-only part of Jolokia's protocol: `read`, `search`, `list` and `version`, by GET and POST, single
+//! and bulk.
 //!
-//! For those who speak JMX over HTTP (Telegraf, Metricbeat, Zabbix). Names and attributes are those of Kafka's MBeans. The processing
-//! parameters `ignoreErrors`, `canonicalNaming`, `includeRequest` and, for `list`, `maxDepth` are read from the query and from a
-//! request's `config`.
+//! Telegraf, Metricbeat and Zabbix use it. Names and attributes are those of Kafka's MBeans. The processing
+//! parameters `ignoreErrors`, `canonicalNaming`, `includeRequest` and, for `list`, `maxDepth` are read from
+//! the query and from a request's `config`.
 //!
-//! What is wrong with a request stands in its answer; the HTTP status is 200 all the same.
+//! A request's error is reported in the response body, with HTTP status 200.
 
 use crate::admin::bean::{self, KeyOrder, Pattern};
 use crate::admin::history::{Before, History, QUANTILES, count_of};
@@ -15,12 +16,12 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Requests in one body at most.
+/// Bounds a bulk request.
 const REQUESTS_MAX: usize = 1_000;
-/// Bytes in the name of a bean, and attributes that one request names: every series that the node has is compared with them.
+/// A request's bean name and attributes are bounded, because every series is matched against them.
 const BEAN_SIZE_MAX: usize = 1_000;
 const ATTRIBUTES_MAX: usize = 100;
-/// Rates are over minutes: of how many, and the attribute.
+/// Each rate's window in minutes, and its attribute.
 const RATES: [(u64, &str); 3] = [(1, "OneMinuteRate"), (5, "FiveMinuteRate"), (15, "FifteenMinuteRate")];
 
 /// One request with its processing parameters.
@@ -33,7 +34,8 @@ pub struct Call {
 /// Jolokia's processing parameters.
 #[derive(Clone, Copy, PartialEq, Default, Debug)]
 struct Options {
-    /// `ignoreErrors`: a missing attribute among several becomes an error text instead of failing the request.
+    /// `ignoreErrors`: a missing attribute among several becomes an error text instead of failing the
+    /// request.
     ignores_errors: bool,
     /// `canonicalNaming`
     order: KeyOrder,
@@ -43,7 +45,6 @@ struct Options {
     depth_max: usize,
 }
 
-/// What is asked.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Ask {
     Version,
@@ -51,11 +52,11 @@ pub enum Ask {
     List {
         path: Vec<String>,
     },
-    /// Which beans there are.
+    /// Lists the beans that match a pattern.
     Search {
         bean: String,
     },
-    /// What these attributes of beans are, or all; `path` leads into a value that has parts.
+    /// Reads attributes of beans. `path` selects a part of a composite value.
     Read {
         bean: String,
         attributes: Attributes,
@@ -63,7 +64,6 @@ pub enum Ask {
     },
 }
 
-/// Of a bean.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Attributes {
     All,
@@ -71,7 +71,7 @@ pub enum Attributes {
     Some(Vec<String>),
 }
 
-/// Why there is no answer: the status, the class of Java's exception, and the words.
+/// The status, the Java exception class and the message.
 pub type Refusal = (u16, &'static str, String);
 
 /// Parses a GET request: the path after `/jolokia/`, or the query parameter `p` in its place.
@@ -178,7 +178,7 @@ fn parameters(query: &str) -> impl Iterator<Item = (&str, String)> {
 }
 
 impl Ask {
-    /// Refuses what would take long to be compared.
+    /// Rejects a request that would be expensive to match.
     fn bounded(self) -> Result<Ask, Refusal> {
         let (size, count) = match &self {
             Ask::Version => (0, 0),
@@ -195,7 +195,7 @@ impl Ask {
         Ok(self)
     }
 
-    /// What of the node has to be looked at.
+    /// The parts of the view that the request needs.
     pub fn parts(&self) -> Parts {
         let bean = match self {
             Ask::Version => return Parts::default(),
@@ -209,7 +209,7 @@ impl Ask {
 }
 
 impl Call {
-    /// The whole answer.
+    /// Builds the response.
     pub fn answer(&self, view: &View, history: &History) -> Value {
         let find = |pattern: &str| beans(pattern, self.options.order, view, history);
         let result = match &self.ask {
@@ -258,7 +258,6 @@ impl Call {
     }
 }
 
-/// The answer to what cannot be answered.
 pub fn refused(call: Option<&Call>, (status, class, why): &Refusal) -> Value {
     let mut answer = json!({ "status": status, "error_type": class, "error": format!("{class} : {why}") });
     answer["timestamp"] = json!(now());
@@ -268,7 +267,7 @@ pub fn refused(call: Option<&Call>, (status, class, why): &Refusal) -> Value {
     answer
 }
 
-/// How many values there are in one.
+/// Counts the values in a JSON tree.
 pub fn size_of(value: &Value) -> usize {
     match value {
         Value::Object(all) => 1 + all.values().map(size_of).sum::<usize>(),
@@ -474,7 +473,7 @@ fn plain(value: Found<'_>) -> Value {
     }
 }
 
-/// Takes a path apart; `!` makes the next character an ordinary one. Slashes at either end are ignored.
+/// Splits a path; `!` escapes the next character. Slashes at either end are ignored.
 fn split(path: &str) -> Vec<String> {
     let mut parts = vec![String::new()];
     let mut chars = path.trim_start_matches('/').chars();
@@ -580,7 +579,7 @@ mod tests {
         assert_eq!(select(all, &split("*/*/used")), Ok(json!({ "a:name=x,type=T": { "Usage": 5 } })));
     }
 
-    /// Nobody else is answered while the node's series are compared with them.
+    /// Matching blocks all other HTTP requests.
     #[test]
     fn what_would_take_long_to_compare_is_refused() {
         let (long, many) = (format!("*:*{}", ",*".repeat(500)), "a,".repeat(101));

@@ -1,12 +1,13 @@
-//! The admin plane: metrics and health over HTTP, on one ordinary thread that is no core's.
+//! The admin server: metrics and health checks over HTTP, on a thread of its own.
 //!
-//! `GET /metrics` for Prometheus, `/live` and `/ready` for whoever restarts nodes or sends clients to them, and Jolokia's protocol under
-//! `/jolokia/` for those who speak JMX. What it says comes from a [`view::View`] of the node; which metrics there are, and their names,
-//! stands in `table.rs` alone. `console/` serves the web console, on the admin listener only.
+//! It serves `/metrics` for Prometheus, `/live` and `/ready` for orchestrators and load balancers, and
+//! `/jolokia/` for JMX collectors. Values come from a [`view::View`] of the node, and `table.rs` defines all
+//! metrics. `console/` serves the web console, on the admin listener only.
 //!
-//! It asks cores and waits for none: a node serves its clients whether this plane is there or not. A port that is in use is logged.
+//! Shards are queried asynchronously, and serve clients with or without this server. A port that is in use is
+//! logged.
 //!
-//! Bounds: so many connections, one view at a time, bodies of a mebibyte.
+//! Bounds: a fixed number of connections, one view at a time, request bodies of 1 MiB.
 
 mod access;
 mod bean;
@@ -42,7 +43,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
 use view::{Facts, State};
 
-/// Tells the plane how far the node's life is.
+/// Shares the node's lifecycle state with the admin server.
 #[derive(Clone)]
 pub struct Life(Arc<AtomicU8>);
 
@@ -56,7 +57,7 @@ impl Life {
         self.0.store(State::Ready as u8, Ordering::Relaxed);
     }
 
-    /// It has been asked to stop.
+    /// Shutdown has begun.
     pub fn stopping(&self) {
         self.0.store(State::Stopping as u8, Ordering::Relaxed);
     }
@@ -66,7 +67,8 @@ impl Life {
     }
 }
 
-/// Starts the plane, if there is to be one. It ends with the process. The channel gets the console's URL once it is served.
+/// Starts the admin server if a listener is configured. It runs until the process exits. The channel gets the
+/// console's URL once it is served.
 pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, Receiver<String>) {
     let (life, (url_sender, console_url)) = (Life::starting(), channel());
     // The metrics listener binds first, so that the console is never served on its address.
@@ -105,7 +107,8 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, R
             match open(config) {
                 Ok(endpoint) => endpoints.push(endpoint),
                 Err(error) => {
-                    // Several nodes of one host compete for the default port, which is no fault of their configs.
+                    // Several nodes of one host compete for the default port, which is no fault of their
+                    // configs.
                     let log =
                         if is_admin_configured || *config.keys != ADMIN { log::error } else { log::warn };
                     let lost = if listeners.len() == 1 { "/metrics, /live and /ready" } else { "it" };
@@ -135,7 +138,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, R
 }
 
 fn listen(config: &Listener) -> std::io::Result<TcpListener> {
-    // A name may have addresses of both kinds; where one is taken, the other would be a surprise.
+    // A name may resolve to IPv4 and IPv6. If the first address is in use, binding the other would hide that.
     let first =
         config.address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or(ErrorKind::NotFound)?;
     let listener = TcpListener::from(shards::listen(first, BACKLOG, None)?);

@@ -1,11 +1,12 @@
-//! How a bean is spelled for Prometheus: as the JMX exporter spells it with the rules that Strimzi ships, which most dashboards are made for.
+//! Derives Prometheus names from beans, as the JMX exporter does with Strimzi's rules, which most dashboards
+//! expect.
 //!
-//! They begin from the exporter's own example for Kafka and differ from that in percentages; those have both names here. Of coordinators'
-//! beans only the example knows any.
+//! Those rules differ from the exporter's example for Kafka in percentages, which get both names here. Only
+//! the example covers the coordinators' beans.
 
 use crate::admin::metric::{Kind, Metric, parts_of};
 
-/// The names of a metric, without what a distribution adds to them.
+/// A metric's names, without the suffixes of a summary.
 pub fn of(metric: &Metric) -> Vec<String> {
     if !metric.names.is_empty() {
         return metric.names.iter().map(|name| (*name).to_owned()).collect();
@@ -31,7 +32,7 @@ pub fn of(metric: &Metric) -> Vec<String> {
     }
 }
 
-/// The names of the labels that stand for a bean's stars.
+/// The label names for a bean's wildcards.
 pub fn labels(metric: &Metric) -> Vec<String> {
     let (_, keys) = parts_of(metric.bean);
     keys.filter(|(_, value)| *value == "*").map(|(key, _)| safe_label(key)).collect()
@@ -41,7 +42,7 @@ fn safe(name: &str) -> String {
     safe_label(name).to_ascii_lowercase()
 }
 
-/// With an underscore for whatever may not stand in a name.
+/// Replaces each invalid character with an underscore.
 pub fn safe_label(name: &str) -> String {
     name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).collect()
 }

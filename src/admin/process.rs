@@ -1,17 +1,16 @@
-//! What the operating system says of this process: memory, descriptors, threads, processor time, bytes read and written.
+//! Process statistics from the operating system: memory, descriptors, threads, CPU time and I/O.
 //!
-//! Where it says nothing, as in a container without `/proc`, everything is 0.
+//! Unavailable values, as in a container without `/proc`, are 0.
 
 use crate::os;
 use std::fs;
 use std::time::Duration;
 
-/// See the module's comment.
 #[derive(Clone, Default, Debug)]
 pub struct Process {
-    /// Bytes that nothing but this process holds.
+    /// Resident anonymous memory.
     pub anonymous_bytes: u64,
-    /// Bytes of files that it has mapped.
+    /// Resident memory of mapped files.
     pub mapped_bytes: u64,
     pub virtual_bytes: u64,
     pub open_files: u64,
@@ -23,11 +22,10 @@ pub struct Process {
     threads: Vec<(String, Duration)>,
 }
 
-/// What the threads of a core are called, by `shards`.
+/// The name that `shards` gives the quorum thread.
 const QUORUM: &str = "quorum";
 
 impl Process {
-    /// Asks.
     pub fn read() -> Process {
         let limits = fs::read_to_string("/proc/self/limits").unwrap_or_default();
         let limit = limits.lines().find_map(|line| line.strip_prefix("Max open files"));
@@ -59,7 +57,7 @@ impl Process {
         }
     }
 
-    /// Processor time that a core has had, of so many; the last one is the quorum's.
+    /// The CPU time of an event loop. The last of the `cores` loops runs the quorum.
     pub fn busy_of(&self, core: usize, cores: usize) -> Duration {
         let name = if core + 1 == cores { QUORUM.to_owned() } else { format!("shard-{core}") };
         self.threads.iter().find(|(other, _)| *other == name).map_or(Duration::ZERO, |(_, busy)| *busy)
@@ -75,7 +73,7 @@ impl Process {
     }
 }
 
-/// The name of a thread, and the processor time that it has had. It may have ended.
+/// A thread's name and CPU time; `None` if it has exited.
 fn thread(entry: std::io::Result<fs::DirEntry>) -> Option<(String, Duration)> {
     let path = entry.ok()?.path();
     let name = fs::read_to_string(path.join("comm")).ok()?;

@@ -1,7 +1,7 @@
-//! The text that Prometheus scrapes: every row of the table in a view of the node, and what clients measure of themselves.
+//! Renders the node's metrics and client telemetry in Prometheus's text format.
 //!
-//! A distribution is a summary: quantiles over the last minutes, as far as there was an earlier view, and a count of everything. The count has
-//! another name since version 1 of the exporter, and both here.
+//! A histogram becomes a summary: quantiles over the last minutes, if there is an earlier view, and a total
+//! count. Version 1 of the JMX exporter renamed the count, so it has both names here.
 //!
 //! Invariant: all series of a name stand together, after its `# HELP` and `# TYPE` lines.
 
@@ -14,7 +14,6 @@ use crate::admin::view::View;
 use std::collections::HashMap;
 use std::fmt::Write;
 
-/// The text's media type.
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 const COUNT_HELP: &str = "Number of observations of the summary with the same name.";
@@ -24,11 +23,11 @@ pub struct Family {
     pub name: String,
     kind: &'static str,
     help: &'static str,
-    /// A line for each.
+    /// One line per series.
     pub series: String,
 }
 
-/// Writes everything down.
+/// Renders the body of `/metrics`.
 pub fn text(view: &View, history: &History) -> String {
     let mut families = Families::default();
     for metric in TABLE {
@@ -66,7 +65,7 @@ pub fn text(view: &View, history: &History) -> String {
                         label(&mut said, &metric.attribute.replace('-', "_"), word);
                         line(series, name, "", &said, 1.0);
                     }
-                    // The exporter has nothing to say of other words.
+                    // The JMX exporter omits other string values.
                     Value::Word(_) => {}
                     Value::Int(number) => line(series, name, "", &said, number as f64),
                     Value::Usage(bytes) => line(series, name, "", &said, bytes as f64),
@@ -80,7 +79,6 @@ pub fn text(view: &View, history: &History) -> String {
     families.text()
 }
 
-/// All names so far.
 #[derive(Default)]
 pub struct Families {
     list: Vec<Family>,
@@ -88,7 +86,7 @@ pub struct Families {
 }
 
 impl Families {
-    /// The place of a name, which is new or has had some series.
+    /// Returns the index of a family, and creates the family if needed.
     fn place(&mut self, name: String, kind: &'static str, help: &'static str) -> usize {
         let next = self.list.len();
         let place = *self.places.entry(name.clone()).or_insert(next);
@@ -98,7 +96,7 @@ impl Families {
         place
     }
 
-    /// The family of a name, which is of this kind if it is new.
+    /// Returns a family, and creates it with this type if needed.
     pub fn at(&mut self, name: String, kind: &'static str, help: &'static str) -> &mut Family {
         let place = self.place(name, kind, help);
         &mut self.list[place]
@@ -125,7 +123,7 @@ pub fn kind_of(metric: &Metric) -> &'static str {
     }
 }
 
-/// Adds a label to others.
+/// Appends a label to a label list.
 pub fn label(said: &mut String, name: &str, value: &str) {
     if !said.is_empty() {
         said.push(',');
@@ -142,7 +140,7 @@ pub fn label(said: &mut String, name: &str, value: &str) {
     said.push('"');
 }
 
-/// Adds a value.
+/// Appends a sample line.
 pub fn line(series: &mut String, name: &str, suffix: &str, labels: &str, value: f64) {
     let _ = match labels {
         "" => writeln!(series, "{name}{suffix} {value}"),

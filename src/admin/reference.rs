@@ -22,7 +22,7 @@ The admin listener and the metrics listener serve these metrics at `/metrics` fo
 - A *core* is an event loop thread: the shards, numbered from 0, and then the quorum thread.
 ";
 
-/// The one row whose value is a word that Prometheus does not get.
+/// The only string metric that is not exported to Prometheus.
 const JOLOKIA_ONLY: &str = "kafka.server:type=KafkaServer,name=ClusterId";
 
 /// `domain:type=TYPE`, which every bean of the table begins with.

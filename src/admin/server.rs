@@ -1,4 +1,4 @@
-//! HTTP for the admin plane: which path is answered by what.
+//! Accepts and routes the admin server's HTTP requests.
 
 use crate::admin::access::{Access, Denial};
 use crate::admin::console::Service;
@@ -28,16 +28,16 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
 pub const CONNECTIONS_MAX: usize = 64;
-/// Answers that may be as large as the node has partitions, while their readers take them. Whoever comes then waits.
+/// Bounds the responses in flight whose size grows with the partition count. Further requests wait.
 const LARGE_ANSWERS_MAX: usize = 8;
 const BODY_SIZE_MAX: usize = 1 << 20;
-/// Values in the answers to one body, after which nothing more is answered.
+/// Once a bulk response has this many values, its remaining requests fail.
 const ANSWERS_SIZE_MAX: usize = 200_000;
-/// How long a connection may take for its one request and the answer.
+/// Covers a connection's single request and its response.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long a connection may stay without a request while another waits for its place.
+/// How long a connection may stay without a request while another waits for its slot.
 const SILENCE: Duration = Duration::from_millis(250);
-/// How long nobody is let in after that was not possible.
+/// The backoff after a failed accept.
 const PAUSE: Duration = Duration::from_millis(100);
 /// At most one failed authentication is logged in this time.
 const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(1);
@@ -47,19 +47,19 @@ const JSON: &str = "application/json; charset=utf-8";
 
 type Answer = Response<Full<Bytes>>;
 
-/// What all connections share.
+/// The state that all connections share.
 pub struct Plane {
     observer: Observer,
     facts: Arc<Facts>,
     life: Life,
     lag: lag::Monitor,
-    /// Held while the node is looked at, so that its cores are asked one thing at a time.
+    /// Locked while a view is taken, so that each shard has at most one query in flight.
     history: Mutex<History>,
     /// Whether `/ready?replicated` has succeeded since the start.
     was_replicated: Cell<bool>,
 }
 
-/// What the connections of one listener share.
+/// The state that the connections of one listener share.
 pub struct Endpoint {
     config: Listener,
     tls: Option<Arc<ListenerTls>>,
@@ -70,7 +70,7 @@ pub struct Endpoint {
     room: Arc<Semaphore>,
 }
 
-/// A large answer, until it is sent.
+/// A large response, which holds its permit until it is sent.
 struct Large {
     text: String,
     _room: Option<OwnedSemaphorePermit>,
@@ -108,7 +108,7 @@ impl Endpoint {
         response
     }
 
-    /// Waits until a large answer may be made.
+    /// Waits for a permit to build a large response.
     async fn room(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.room).acquire_owned().await.ok()
     }
@@ -141,7 +141,7 @@ impl Plane {
                 tokio::time::sleep(PAUSE).await;
                 continue;
             };
-            // Those who have asked nothing give way to one who waits: it may be the probe that decides on a restart.
+            // Idle connections are closed in favour of a new one, which may be a liveness probe.
             let permit = tokio::time::timeout(SILENCE, room.clone().acquire_owned()).await;
             silent.retain(|(task, has_asked)| !task.is_finished() && !has_asked.get());
             let permit = match permit {
@@ -190,7 +190,7 @@ impl Plane {
             )
         });
         let mut http = http1::Builder::new();
-        // One request each, so that none is cut off for what came before it.
+        // One request per connection, so that earlier requests do not use up a later one's timeout.
         http.timer(TokioTimer::new()).keep_alive(false);
         // A client that leaves in the middle of a response does not want it.
         let _ = http.serve_connection(TokioIo::new(socket), service).await;
@@ -228,7 +228,8 @@ impl Plane {
         }
     }
 
-    /// Paces a rolling restart. After its first success it stays ready, so that one broker's failure does not make all unready.
+    /// Paces a rolling restart. After its first success it stays ready, so that one broker's failure does not
+    /// make all unready.
     async fn replicated(&self) -> Answer {
         if !self.was_replicated.get() {
             let view = match self.look(&*self.history.lock().await, Parts::default()).await {
@@ -286,9 +287,9 @@ impl Plane {
         }
     }
 
-    /// Answers each, all out of one view.
+    /// Serves all requests from one view.
     async fn jolokia(&self, asks: Vec<Result<jolokia::Call, jolokia::Refusal>>) -> Vec<Value> {
-        // Rates are those of topics too.
+        // The stored view is also the baseline for topic rates.
         let first = Parts { topics: true, ..Parts::default() };
         let parts = asks.iter().flatten().fold(first, |parts, call| parts.and(call.ask.parts()));
         let lag = self.lag(parts).await;
@@ -312,7 +313,7 @@ impl Plane {
             };
             size += jolokia::size_of(&answer);
             answers.push(answer);
-            // Others want to know whether the node is live.
+            // Lets liveness probes run in between.
             tokio::task::yield_now().await;
         }
         if let Ok(view) = view {

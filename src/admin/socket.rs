@@ -1,7 +1,7 @@
 //! A connection of the admin listener, with or without TLS, which sends in small writes.
 //!
-//! A kernel that does not preempt itself copies all of a write before anybody else gets the CPU. For the megabytes of a scrape that
-//! is a millisecond, in which a core on the same CPU serves nobody.
+//! A non-preemptive kernel copies a whole write before it schedules another thread. For the megabytes of a
+//! scrape, that stalls a shard on the same CPU for a millisecond.
 
 use shards::ListenerTls;
 use std::io::{self, ErrorKind, Read, Write};
@@ -25,7 +25,8 @@ pub struct Socket {
 struct NonBlocking<'a>(&'a TcpStream);
 
 impl Socket {
-    /// Completes the handshake if the listener has TLS and the client starts one. Health probes may use plain HTTP all the same.
+    /// Completes the handshake if the listener has TLS and the client starts one. Health probes may use plain
+    /// HTTP all the same.
     pub async fn accept(stream: TcpStream, tls: Option<&ListenerTls>) -> io::Result<Self> {
         let mut first = [0];
         let Some(tls) = tls else { return Ok(Self { stream, session: None }) };
@@ -88,7 +89,7 @@ impl AsyncWrite for Socket {
         }
     }
 
-    /// Or hyper would copy each answer, and give its room among the large ones back before it is sent.
+    /// Otherwise hyper would copy each response, and release its permit before it is sent.
     fn is_write_vectored(&self) -> bool {
         true
     }

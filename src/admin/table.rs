@@ -1,9 +1,10 @@
-//! The one table of metrics: each with Kafka's name for it among its MBeans, or with one of our own in the domain `corelog`.
+//! The one table of metrics: each with Kafka's name for it among its MBeans, or with one of our own in the
+//! domain `corelog`.
 //!
-//! Where Kafka counts something that cannot happen here, the metric is there and says 0, since dashboards and alerts add it to others. What
-//! would have to be made up is not there.
+//! A Kafka metric for an event that cannot happen here is always 0, since dashboards and alerts add it to
+//! others. Metrics whose values would have to be invented are omitted.
 //!
-//! Each row has one line of doc comment, which is its `# HELP` text and its description in `docs/reference/metrics.md`. Where rows
+//! Each row's doc comment is its `# HELP` text and its description in `docs/reference/metrics.md`. Where rows
 //! share a Prometheus name, the first row's text must fit them all.
 
 mod remote_store;
@@ -32,12 +33,11 @@ const AUTHORIZER: &str =
     "kafka.server:type=plugins,config=authorizer.class.name,class=StandardAuthorizer,role=*";
 
 macro_rules! table {
-    ($(#[doc = $help:literal] $metric:expr;)*) => { &[$($metric.described($help),)*] };
+    ($($(#[doc = $help:literal])+ $metric:expr;)*) => { &[$($metric.described(concat!($($help),+)),)*] };
 }
 
-/// See the module's comment.
 pub static TABLE: &[Metric] = table! {
-    // What clients write and read, for all topics and for each.
+    // Produce and fetch traffic, in total and by topic.
     /// Records appended to the partitions that this broker leads.
     meter("kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec", "messages", |v, out| all(v, out, |t| t.messages_in)).of_topics();
     /// Records appended to the partitions that this broker leads.
@@ -88,7 +88,7 @@ pub static TABLE: &[Metric] = table! {
     meter("kafka.server:type=BrokerTopicMetrics,name=NoKeyCompactedTopicRecordsPerSec", "requests", |v, out| one(out, sum(v, |core| core.report.faults.missing_keys)));
     /// Always 0: a batch with a wrong magic byte is rejected without being counted here.
     meter("kafka.server:type=BrokerTopicMetrics,name=InvalidMagicNumberRecordsPerSec", "requests", |_, out| one(out, 0_u64));
-    // Requests. Times are those between two turns of a core: what is answered in the turn in which it came took 0.
+    // Requests. The clock is read once per turn, so a request that completes within its turn takes 0 ms.
     /// Requests received, by API and version.
     meter("kafka.network:type=RequestMetrics,name=RequestsPerSec,request=*,version=*", "requests", requests);
     /// Error codes in responses, by API. NONE counts successes.
@@ -113,7 +113,8 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.network:type=RequestChannel,name=RequestQueueSize", |v, out| one(out, sum(v, |core| core.loop_.channel_backlog)));
     /// Always 0: there is no response queue.
     gauge("kafka.network:type=RequestChannel,name=ResponseQueueSize", |_, out| one(out, 0_u64));
-    /// Produce, Fetch and ShareFetch requests that await their response, and partitions of Fetch and ListOffsets that wait for remote storage.
+    /// Produce, Fetch and ShareFetch requests that await their response, and partitions of Fetch and
+    /// ListOffsets that wait for remote storage.
     gauge("kafka.server:type=DelayedOperationPurgatory,name=PurgatorySize,delayedOperation=*", delayed);
     /// Equals the purgatory size.
     gauge("kafka.server:type=DelayedOperationPurgatory,name=NumDelayedOperations,delayedOperation=*", delayed);
@@ -124,7 +125,7 @@ pub static TABLE: &[Metric] = table! {
     });
     /// Produce requests that timed out while waiting for replication.
     meter("kafka.server:type=DelayedProduceMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, sum(v, |core| core.report.produces_expired)));
-    // Fetch sessions (KIP-227) and clients that tell of themselves (KIP-714).
+    // Fetch sessions (KIP-227) and client telemetry (KIP-714).
     /// Cached fetch sessions (KIP-227).
     gauge("kafka.server:type=FetchSessionCache,name=NumIncrementalFetchSessions", |v, out| one(out, of_shards(v, |s| s.fetch_sessions)));
     /// Partitions in all cached fetch sessions.
@@ -171,7 +172,8 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.server:type=ShareSessionCache,name=SharePartitionsCount", |v, out| one(out, of_shards(v, |s| s.share.session_partitions)));
     /// Share sessions that ended because their connection closed.
     meter("kafka.server:type=ShareSessionCache,name=ShareSessionEvictionsPerSec", "evictions", |v, out| one(out, of_shards(v, |s| s.share.sessions_evicted)));
-    /// ShareFetch requests that waited for their whole maximum wait time, counted once for each shard they waited on.
+    /// ShareFetch requests that waited for their whole maximum wait time, counted once for each shard they
+    /// waited on.
     meter("kafka.server:type=DelayedShareFetchMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.share.fetches_expired)));
     /// Share-partitions in memory.
     gauge("corelog.server:type=SharePartitions,name=Loaded", |v, out| one(out, of_shards(v, |s| s.share.partitions)));
@@ -234,7 +236,7 @@ pub static TABLE: &[Metric] = table! {
     ratio("kafka.server:type=KafkaRequestHandlerPool,name=BrokerRequestHandlerAvgIdlePercent", |v, out| out(&[], idle(v)));
     /// Idle time of the quorum thread since the previous scrape, from 0 to 1.
     ratio("kafka.server:type=KafkaRequestHandlerPool,name=ControllerRequestHandlerAvgIdlePercent", quorum_idle);
-    // Partitions: how many, and how each stands.
+    // Partition counts and states.
     /// Replicas on this broker.
     gauge("kafka.server:type=ReplicaManager,name=PartitionCount", |v, out| one(out, v.partitions.len())).of_partitions();
     /// Partitions that this broker leads.
@@ -394,7 +396,6 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.server:type=MetadataLoader,name=CurrentControllerId", |v, out| quorum(v, out, leader));
     /// Metadata snapshots loaded since the node started.
     gauge("kafka.server:type=MetadataLoader,name=HandleLoadSnapshotCount", |v, out| quorum(v, out, |q| q.snapshots_read.into()));
-    // Where this run has written none, its age is that of the run.
     /// Milliseconds since this process wrote a metadata snapshot, or since its start if it wrote none.
     gauge("kafka.server:type=SnapshotEmitter,name=LatestSnapshotGeneratedAgeMs", |v, out| {
         let written = v.cores.iter().find_map(|core| core.report.quorum.as_ref()?.snapshot);
@@ -540,16 +541,17 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=group-coordinator-metrics,state=*", "share-group-count", |v, out| states(v, out, "share", &["Empty", "Stable", "Dead"])).of_groups();
     /// Streams groups that this broker coordinates, by state.
     attribute("kafka.server:type=group-coordinator-metrics,state=*", "streams-group-count", |v, out| states(v, out, "streams", &["Empty", "NotReady", "Assigning", "Reconciling", "Stable", "Dead"])).of_groups();
-    /// Offsets by which a group that this broker coordinates is behind in a topic, summed over the partitions.
+    /// Offsets by which a group that this broker coordinates is behind in a topic, summed over the
+    /// partitions.
     attribute("corelog.group:type=Lag,group=*,topic=*", "lag", |v, out| v.lag.each(out, |it| it.lag)).named(&["corelog_group_lag"]).of_lag();
     /// Partitions of the topic in which the group has no offset.
     attribute("corelog.group:type=Lag,group=*,topic=*", "uncommitted-partitions", |v, out| v.lag.each(out, |it| Some(it.uncommitted))).named(&["corelog_group_uncommitted_partitions"]).of_lag();
     /// Partitions that the group's lag leaves out because their leader did not report its offsets.
     attribute("corelog.group:type=Lag,group=*,topic=*", "unavailable-partitions", |v, out| v.lag.each(out, |it| Some(it.unavailable))).named(&["corelog_group_unavailable_partitions"]).of_lag();
-    /// Pairs of group and topic whose lag is not reported because of a limit, and share groups that could not be read.
+    /// Pairs of group and topic whose lag is not reported because of a limit, and share groups that could not
+    /// be read.
     attribute("corelog.group:type=Lag", "omitted-series", |v, out| one(out, v.lag.omitted)).named(&["corelog_group_omitted_series"]).of_lag();
-    // The process, under the names that exporters for the JVM give it. There is no JVM: its heap is the memory that nothing else holds, and
-    // there is no collector that could take time.
+    // The process, under the names of JVM exporters. Anonymous memory counts as heap, and GC time is 0.
     /// CPU time of the process: seconds for Prometheus, nanoseconds for Jolokia.
     total("java.lang:type=OperatingSystem", "ProcessCpuTime", |v, out| out(&[], Value::Scaled(v.process.cpu.as_nanos() as i64, 1e9))).named(&["process_cpu_seconds_total"]);
     /// Open file descriptors.
@@ -651,7 +653,7 @@ pub static TABLE: &[Metric] = table! {
     meter("kafka.server:type=DelayedRemoteListOffsetsMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.remote_reads.expired_searches)));
     /// Tiered partitions that this broker leads and whose remote log metadata is not read to its end yet.
     gauge("corelog.remote:type=Metadata,name=LoadingPartitions", |v, out| remote_all(v, out, |r| u64::from(!r.is_loaded))).of_partitions();
-    // Our own: the build, each core, and everything that a bound has had dropped.
+    // Corelog's own metrics: the build, the event loops, and drops at limits.
     /// Always 1. The label is the version of Corelog.
     attribute("corelog.server:type=Build", "version", |_, out| out(&[], Value::Word(env!("CARGO_PKG_VERSION")))).named(&["corelog_build_info"]);
     /// Event loop turns of each core. The last core is the quorum thread.
@@ -662,7 +664,8 @@ pub static TABLE: &[Metric] = table! {
     gauge("corelog.shards:type=Core,name=IdlePercent,core=*", |v, out| cores(v, out, |core| Value::Float(core.idle)));
     /// Open connections of each core, those to other nodes included.
     gauge("corelog.shards:type=Core,name=Connections,core=*", |v, out| cores(v, out, |core| core.loop_.connections.into()));
-    /// Connections that moved to another shard: to the owner of most of their requests, or away from a saturated shard.
+    /// Connections that moved to another shard: to the owner of most of their requests, or away from a
+    /// saturated shard.
     meter("corelog.shards:type=Connections,name=MovesPerSec,reason=*", "connections", |v, out| {
         out(&["owner"], of_shards(v, |s| s.moves.to_owner).into());
         out(&["load"], of_shards(v, |s| s.moves.for_load).into());

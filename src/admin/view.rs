@@ -1,7 +1,7 @@
-//! The node at one moment, put together from what its cores tell.
+//! A snapshot of the node's metrics, assembled from the reports of its event loops.
 //!
-//! Cores are asked one question at a time each, so that a look costs none of them more than a slice in a turn. What one core says is a little
-//! older than what another says; no number of it was ever wrong.
+//! Each loop has one query in flight, so a view costs it at most one slice of work per turn. The reports are
+//! from slightly different times, but each value was correct when it was read.
 
 use crate::admin::lag::Lags;
 use crate::admin::process::Process;
@@ -17,10 +17,10 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-/// How long a core may take to answer. Its turns are short; one that hangs must not hold up whoever looks for it.
+/// Turns are short, and a hung event loop must not block the health check that detects it.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// What does not change while the node runs.
+/// Properties that are constant while the node runs.
 pub struct Facts {
     pub cluster: String,
     pub node_id: i32,
@@ -28,22 +28,21 @@ pub struct Facts {
     pub is_controller: bool,
     pub log_dirs: Vec<String>,
     pub started: Instant,
-    /// The same by the wall clock, in milliseconds since 1970.
+    /// The start time, in milliseconds since 1970.
     pub started_ms: i64,
 }
 
-/// How far the node's life is.
+/// The node's lifecycle state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum State {
     Starting,
-    /// It serves clients.
     Ready,
     Stopping,
 }
 
 impl State {
-    /// Kafka's number for it.
+    /// The value of Kafka's `BrokerState` metric.
     pub fn broker_state(self) -> u64 {
         match self {
             State::Starting => 1,
@@ -53,7 +52,7 @@ impl State {
     }
 }
 
-/// What is looked at: more of it costs the cores more.
+/// The optional parts of a view. Each costs the shards extra work.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Parts {
     pub topics: bool,
@@ -77,15 +76,15 @@ impl Parts {
     }
 }
 
-/// One core.
+/// The metrics of one event loop.
 pub struct Core {
     pub report: CoreReport,
-    /// By the number of the listener.
+    /// By listener index.
     pub traffic: Vec<Traffic>,
     pub loop_: Snapshot,
-    /// Processor time that it has had.
+    /// Total CPU time.
     pub busy: Duration,
-    /// The part of its time that it has lately slept: since the view before, or since the start.
+    /// The idle ratio since the previous view, or since the start.
     pub idle: f64,
     /// Bytes a second of throttled replicas in the same time: sent, and received.
     pub throttled_rates: [f64; 2],
@@ -97,48 +96,47 @@ pub struct Core {
     pub share_write_rate: f64,
 }
 
-/// See the module's comment.
 pub struct View {
     pub facts: Arc<Facts>,
     pub state: State,
     pub at: Instant,
-    /// The shards, and the quorum's core behind them.
+    /// The shards, followed by the quorum's loop.
     pub cores: Vec<Core>,
     /// By the name of the API.
     pub apis: BTreeMap<&'static str, ApiCounts>,
     /// By name.
     pub topics: BTreeMap<Arc<str>, TopicCounts>,
-    /// Those that are no more included.
+    /// Includes deleted topics.
     pub all_topics: TopicCounts,
     pub partitions: Vec<PartitionReport>,
-    /// Producers that partitions have forgotten for want of room, when partitions were last looked at.
+    /// Producers evicted at the limit, as of the last view that included partitions.
     pub producers_dropped: u64,
     pub groups: Vec<GroupCount>,
-    /// That groups have committed.
+    /// The number of committed offsets.
     pub offsets_count: u64,
     /// Added by the caller, since it also comes from other brokers.
     pub lag: Arc<Lags>,
-    /// What clients have told of themselves.
+    /// Client telemetry (KIP-714).
     pub clients: Vec<ClientReport>,
     pub image: Arc<Image>,
-    /// Of listeners, by their numbers.
+    /// Listener names, by index.
     pub listeners: Vec<String>,
-    /// For each listener with TLS: its name, its failed handshakes, and the days until its certificate and its
-    /// first CRL expire.
+    /// For each listener with TLS: its name, its failed handshakes, and the days until its certificate and
+    /// its first CRL expire.
     pub tls: Vec<(String, u64, [Option<f64>; 2])>,
     /// `None` if tiered storage is off.
     pub remote_store: Option<Arc<objects::Metrics>>,
     pub process: Process,
-    /// What was dropped beside the cores: what, why, and how many.
+    /// Drops outside the event loops: the item, the reason and the count.
     pub drops: Vec<(&'static str, &'static str, u64)>,
 }
 
-/// A core that does not answer.
+/// The index of an event loop that did not respond.
 #[derive(Debug)]
 pub struct Silent(pub usize);
 
 impl View {
-    /// Looks at the node.
+    /// Queries all event loops.
     pub async fn take(
         observer: &Observer,
         facts: &Arc<Facts>,
@@ -232,7 +230,7 @@ impl View {
         Ok(view)
     }
 
-    /// Asks these questions and all that follow from their answers, one at a time of each core.
+    /// Sends these queries and their continuations, with one in flight per loop.
     async fn walk(
         &mut self,
         observer: &Observer,
@@ -256,7 +254,7 @@ impl View {
         Ok(())
     }
 
-    /// Takes a slice in; the question after the next one.
+    /// Merges one slice of a report, and returns the query for the next slice.
     fn add(&mut self, report: Report) -> Option<ReportRequest> {
         match report {
             Report::Alive | Report::Core(_) | Report::GroupEvents(_) => None,
@@ -293,23 +291,22 @@ impl View {
         }
     }
 
-    /// The wall clock, in milliseconds since 1970. It may have been set since the start, as for whoever has noted a time by it.
+    /// Milliseconds since 1970. Reads the wall clock, which may have been stepped since the start, because
+    /// the timestamps that it is compared with do.
     pub fn now_ms(&self) -> i64 {
         wall_clock().0
     }
 
-    /// How long the node had run.
     pub fn uptime(&self) -> Duration {
         self.at.duration_since(self.facts.started)
     }
 
-    /// The shards.
     pub fn shards(&self) -> &[Core] {
         &self.cores[..self.cores.len() - 1]
     }
 }
 
-/// Asks several cores at once; what they answer, in the order of the questions' cores.
+/// Queries several loops concurrently. The results are ordered by loop.
 async fn ask_all(
     observer: &Observer,
     questions: impl Iterator<Item = (usize, ReportRequest)>,
@@ -317,7 +314,7 @@ async fn ask_all(
     let mut asked = JoinSet::new();
     for (core, question) in questions {
         let (tell, told) = oneshot::channel();
-        // Nobody may wait for it any more.
+        // The requester may have timed out.
         observer.ask(core, question, move |seen| drop(tell.send(seen)));
         asked.spawn(async move {
             match tokio::time::timeout(PATIENCE, told).await {
@@ -334,7 +331,7 @@ async fn ask_all(
     Ok(all)
 }
 
-/// Whether every core takes its turns.
+/// Checks that every event loop responds.
 pub async fn all_answer(observer: &Observer) -> Result<(), Silent> {
     ask_all(observer, (0..observer.cores_count()).map(|core| (core, ReportRequest::Alive))).await.map(drop)
 }

@@ -1,6 +1,7 @@
 //! `corelog cluster start`: a cluster on one machine, for trying and for tests.
 //!
-//! Each node is an ordinary `corelog start` with a file of its own, so that it can be killed and started again by hand.
+//! Each node is an ordinary `corelog start` with a file of its own, so that it can be killed and started
+//! again by hand.
 //!
 //! Invariants: a folder that holds anything else is never touched, and no node outlives this process.
 
@@ -25,7 +26,7 @@ const PORT_DEFAULT: u16 = 9092;
 const FILE: &str = "server.properties";
 const LOG: &str = "server.log";
 
-/// What the command line says.
+/// The options of `cluster start`.
 #[derive(Debug, PartialEq)]
 pub struct Shape {
     pub count: Option<u16>,
@@ -39,12 +40,12 @@ struct Node {
     folder: PathBuf,
     address: String,
     console_url: Option<String>,
-    /// Starts it again from a shell.
+    /// The shell command that restarts the node.
     command: String,
     process: Child,
 }
 
-/// Runs until a signal comes or no node is left; the exit code.
+/// Runs until a signal arrives or all nodes have exited. Returns the exit code.
 pub fn run(shape: &Shape) -> Result<u8, String> {
     signal::block();
     let (signal, signals) = channel();
@@ -62,7 +63,7 @@ pub fn run(shape: &Shape) -> Result<u8, String> {
             let _ = output::print(&welcome(&nodes, client_file.as_deref()), 0);
         }
     }
-    // Brokers first, while there is a controller to let them go.
+    // Brokers stop first, because controlled shutdown needs a controller.
     for together in nodes.chunks_mut(CONTROLLERS_MAX.into()).rev() {
         for node in &*together {
             let _ = os::terminate(node.process.id() as i32);
@@ -74,7 +75,7 @@ pub fn run(shape: &Shape) -> Result<u8, String> {
     Ok(u8::from(!is_well))
 }
 
-/// The nodes' folders, made and formatted unless they are there.
+/// Returns the nodes' folders, which are created and formatted if missing.
 fn prepare(shape: &Shape) -> Result<Vec<PathBuf>, String> {
     let failed = |error: std::io::Error| format!("{}: {error}", shape.dir);
     let dir = std::path::absolute(&shape.dir).map_err(failed)?;
@@ -200,7 +201,7 @@ impl Node {
             command.arg("start").arg(folder.join(FILE));
             command.args(shape.overrides.iter().map(|(key, value)| format!("--override={key}={value}")));
             os::end_with_parent(&mut command);
-            // In a group of its own Ctrl-C does not reach it.
+            // A separate process group keeps Ctrl-C from reaching the node.
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).process_group(0).spawn()
         };
         let process = spawn().map_err(|error| format!("{}: {error}", folder.display()))?;
@@ -212,7 +213,7 @@ impl Node {
         Ok(Self { folder, address, console_url, command, process })
     }
 
-    /// Says so if it has ended.
+    /// Prints a message if the node has exited.
     fn is_running(&mut self) -> bool {
         let Ok(Some(status)) = self.process.try_wait() else { return true };
         let log = std::fs::read_to_string(self.folder.join(LOG)).unwrap_or_default();

@@ -1,6 +1,7 @@
-//! The words behind `corelog cluster` that are not those of `kafka-cluster.sh`: their command lines.
+//! Parses the subcommands of `corelog cluster` that `kafka-cluster.sh` does not have.
 //!
-//! `start` and `recover` work on directories and lie here; those that ask a running cluster are `tools::commands::maintenance`.
+//! `start` and `recover` work on directories and are implemented here. The subcommands for a running cluster
+//! are in `tools::commands::maintenance`.
 
 mod local;
 mod recover;
@@ -9,7 +10,6 @@ mod secure;
 use crate::cli::{self, Args, StartOptions, start_option};
 use crate::{output, help};
 
-/// What was asked for.
 #[derive(Debug, PartialEq)]
 pub enum Command {
     Start(local::Shape),
@@ -55,7 +55,7 @@ fn maintenance_commands() -> impl Iterator<Item = &'static str> {
     tools::commands::maintenance::TOOLS.iter().filter_map(|tool| tool.name.strip_prefix("cluster "))
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub fn run(command: &Command) -> u8 {
     let done = match command {
         Command::Start(shape) => local::run(shape),

@@ -1,8 +1,9 @@
 //! `corelog cluster recover`: a quorum that has lost its majority for good goes on with one survivor.
 //!
-//! What can be read of the survivor's metadata log becomes one snapshot that names it as the only voter. The lost controllers may
-//! have committed more, and brokers may have acted on that. So every number that must never go back is set far ahead: the log's
-//! offset and epoch, partitions' epochs, producer ids. Other nodes then find their own copies behind, and fetch the snapshot.
+//! What can be read of the survivor's metadata log becomes one snapshot that names it as the only voter. The
+//! lost controllers may have committed more, and brokers may have acted on that. So every number that must
+//! never go back is set far ahead: the log's offset and epoch, partitions' epochs, producer ids. Other nodes
+//! then find their own copies behind, and fetch the snapshot.
 //!
 //! Invariants: nothing is deleted, and the snapshot is durable before the old files are moved aside.
 
@@ -31,7 +32,7 @@ WARNING: everything that the lost controllers committed after this offset is los
   - The other controllers must never start on their old metadata logs again: they would form a second cluster.
 ";
 
-/// What is to be printed.
+/// Returns the report to print.
 pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
     let settings = settings::load(file, &[])?;
     let (node, now) = (&settings.config.node, Now { mono: Mono(0), wall: settings::wall_clock() });
@@ -96,7 +97,7 @@ fn encode(mut image: Image, id: SnapshotId, voter: Voter, now: Now) -> Result<Ve
                 partition.leader_epoch.0 = partition.leader_epoch.0.saturating_add(EPOCHS_AHEAD);
                 partition.partition_epoch = partition.partition_epoch.saturating_add(EPOCHS_AHEAD);
             }
-            // Those that come back register anew.
+            // Controllers that return register again.
             Record::RegisterController(_) => continue,
             _ => {}
         }

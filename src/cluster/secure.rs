@@ -1,5 +1,5 @@
-//! The secrets and settings of `corelog cluster start --secure`: SASL_SSL with SCRAM for clients and brokers, mutual TLS to
-//! controllers, ACLs, and HTTPS with a password on the admin listener.
+//! The secrets and settings of `corelog cluster start --secure`: SASL_SSL with SCRAM for clients and brokers,
+//! mutual TLS to controllers, ACLs, and HTTPS with a password on the admin listener.
 //!
 //! Invariant: a secret is only ever in a file of mode 0600, never in an argument or in the output.
 

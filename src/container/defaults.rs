@@ -1,6 +1,7 @@
 //! The settings that a container has when neither a file nor a variable gives them.
 //!
-//! Invariant: a key that is set keeps its items; `listeners` and the protocol map may gain the controller listener.
+//! Invariant: a key that is set keeps its items; `listeners` and the protocol map may gain the controller
+//! listener.
 
 use super::Draft;
 use crate::log::Level;
@@ -19,7 +20,8 @@ const SINGLE_BROKER_KEYS: [&str; 5] = [
 ];
 const DATA_DIR: &str = "/var/lib/kafka/data";
 const BITNAMI_DATA_DIR: &str = "/bitnami/kafka/data";
-/// Apache's image stores data there unless `log.dirs` is set. Ours has neither, so one that exists is a volume.
+/// Apache's image stores data there unless `log.dirs` is set. Ours has neither, so one that exists is a
+/// volume.
 const APACHE_DATA_DIRS: [&str; 2] = ["/tmp/kraft-combined-logs", "/tmp/kafka-logs"];
 /// A pod without a CPU limit sees all CPUs of a host that it shares.
 const POD_SHARDS_MAX: usize = 4;
@@ -33,7 +35,8 @@ pub fn apply(draft: &mut Draft) {
     }
     let roles = draft.list("process.roles");
     let has_role = |role: &str| roles.is_empty() || roles.iter().any(|it| it == role);
-    // An empty value counts: after a failed substitution, a member of a cluster must not elect itself as the only voter.
+    // An empty value counts: after a failed substitution, a member of a cluster must not elect itself as the
+    // only voter.
     let has_quorum = [VOTERS, BOOTSTRAP_SERVERS].iter().any(|key| draft.props.contains_key(*key));
     if draft.get("listeners").is_none() && draft.get("advertised.listeners").is_some() {
         let on_all_addresses = |listener: &String| match parts(listener) {
@@ -111,7 +114,8 @@ fn parts(listener: &str) -> Option<(&str, &str, u16)> {
     Some((name, host, port.parse().ok()?))
 }
 
-/// Prefers data that one of the images left, then a volume at another image's path, then this image's own volume.
+/// Prefers data that one of the images left, then a volume at another image's path, then this image's own
+/// volume.
 fn data_dir(draft: &Draft) -> String {
     let mounts = std::fs::read(draft.path("/proc/self/mountinfo")).unwrap_or_default();
     let mounts = String::from_utf8_lossy(&mounts);

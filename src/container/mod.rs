@@ -1,5 +1,5 @@
-//! `corelog start --from-env`: a node that is configured the way the container images of Apache, Confluent and Bitnami configure
-//! Kafka, and that formats its log dirs on the first start.
+//! `corelog start --from-env`: a node that is configured the way the container images of Apache, Confluent
+//! and Bitnami configure Kafka, and that formats its log dirs on the first start.
 //!
 //! Later sources win: defaults, a mounted `server.properties`, variables, `--override`.
 //!
@@ -26,7 +26,8 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// Corelog's own path. A container that mounts it starts as `corelog start FILE` does: without variables or formatting.
+/// Corelog's own path. A container that mounts it starts as `corelog start FILE` does: without variables or
+/// formatting.
 const OWN_FILE: &str = "/etc/corelog/server.properties";
 /// What a relative path in [`OWN_FILE`] is relative to.
 const OWN_HOME: &str = "/var/lib/corelog";
@@ -113,7 +114,8 @@ pub fn run(mut args: Args, start: fn(Result<Settings, String>, &StartOptions) ->
     start(prepare(draft, &args), &args.options)
 }
 
-/// The settings of a running node, from its arguments, its working directory and the text of its `/proc/PID/environ`.
+/// The settings of a running node, from its arguments, its working directory and the text of its
+/// `/proc/PID/environ`.
 pub fn load(args: &Args, dir: &Path, environ: &str) -> Result<Settings, String> {
     if args.uses_own_file() {
         return settings::load(OWN_FILE, &args.options.overrides);

@@ -1,5 +1,5 @@
-//! Key stores and SASL users: `/etc/kafka/secrets` as in Apache's and Confluent's images, and Bitnami's `certs` directory and
-//! user variables.
+//! Key stores and SASL users: `/etc/kafka/secrets` as in Apache's and Confluent's images, and Bitnami's
+//! `certs` directory and user variables.
 //!
 //! Invariants: there is no default user or password. Errors name variables and files, never their contents.
 
@@ -10,7 +10,8 @@ use security::sasl::Mechanism;
 use std::collections::{BTreeMap, BTreeSet};
 
 const SECRETS_DIR: &str = "/etc/kafka/secrets";
-/// Variables that name a file in [`SECRETS_DIR`], and the key that gets its path or, for a password, its contents.
+/// Variables that name a file in [`SECRETS_DIR`], and the key that gets its path or, for a password, its
+/// contents.
 const SECRET_FILES: [(&str, &str); 5] = [
     ("KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location"),
     ("KAFKA_SSL_TRUSTSTORE_FILENAME", "ssl.truststore.location"),
@@ -212,7 +213,8 @@ impl Variables {
         mut mechanisms: Vec<String>,
         mut users: Vec<User>,
     ) -> Result<(), String> {
-        // Only controllers write credentials, so a dedicated one also writes those for the brokers' listeners.
+        // Only controllers write credentials, so a dedicated one also writes those for the brokers'
+        // listeners.
         if draft.get("process.roles") == Some("controller") {
             mechanisms.extend(draft.list(MECHANISMS));
             users.extend(self.clients()?);

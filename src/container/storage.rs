@@ -1,7 +1,7 @@
 //! Formatting on a container's first start, and the checks that keep it away from data.
 //!
-//! Invariant: a directory that holds partitions is never formatted, and neither is a new metadata log beside such a directory.
-//! The node would treat those partitions as strays.
+//! Invariant: a directory that holds partitions is never formatted, and neither is a new metadata log beside
+//! such a directory. The node would treat those partitions as strays.
 
 use super::{Draft, files};
 use crate::cli::{FormatArgs, InitialVoters};
@@ -21,7 +21,7 @@ use std::path::Path;
 const CLUSTER_ID_DEFAULT: &str = "5L6g3nShT-eMCtK--X86sw";
 const CLUSTER_ID: &str = "CLUSTER_ID";
 
-/// What the variables say about the format.
+/// The format options from environment variables.
 #[derive(Default)]
 pub struct Format {
     /// The variable and its value.
@@ -134,7 +134,7 @@ pub fn maybe_format(draft: &mut Draft, settings: &Settings) -> Result<(), String
     Ok(())
 }
 
-/// Fails with the way out if an image with another user wrote the data.
+/// Fails, and names the fix, if an image with another user wrote the data.
 pub fn check_owner(settings: &Settings) -> Result<(), String> {
     for dir in settings.all_dirs() {
         let file = dir.join(FILE);
@@ -163,7 +163,8 @@ fn holds_partitions(dir: &Path) -> bool {
     })
 }
 
-/// A controller forms a quorum of its own only if it knows of no other, since it may be replacing one whose disk was lost.
+/// A controller forms a quorum of its own only if it knows of no other, since it may be replacing one whose
+/// disk was lost.
 fn initial_voters(draft: &mut Draft, node: &NodeConfig) -> Result<InitialVoters, String> {
     if !node.is_controller || !node.voters.is_empty() {
         return Ok(InitialVoters::Unsaid);

@@ -1,6 +1,7 @@
-//! From variables to config keys, and what to say about the variables that are not keys.
+//! Converts variables to config keys, and reports the variables that are not keys.
 //!
-//! Invariant: a `KAFKA_*` variable becomes a key or gets a note, unless it only describes the image or a Kubernetes service.
+//! Invariant: a `KAFKA_*` variable becomes a key or gets a note, unless it only describes the image or a
+//! Kubernetes service.
 
 use super::Draft;
 use crate::environment;
@@ -80,7 +81,8 @@ pub fn key_of(name: &str) -> Option<String> {
     })
 }
 
-/// The images paste a value into a properties file, so its backslashes are escapes. Unlike there, a line break stays in the value.
+/// The images paste a value into a properties file, so its backslashes are escapes. Unlike there, a line
+/// break stays in the value.
 fn unescape(value: &str) -> Result<String, &'static str> {
     let (mut line, mut is_escaped) = ("key=".to_owned(), false);
     for c in value.trim_end_matches(['\r', '\n']).chars().filter(|c| *c != '\r') {
@@ -99,7 +101,7 @@ fn unescape(value: &str) -> Result<String, &'static str> {
     Ok(entries.into_iter().next().map(|entry| entry.value).unwrap_or_default())
 }
 
-/// What takes the place of a variable that is no key.
+/// Names the replacement for a variable that is not a config key.
 fn replacement(name: &str, value: &str) -> Option<(Level, &'static str)> {
     const METRICS: &str =
         "there is no JMX; scrape /metrics or /jolokia/ on corelog.admin.listener, port 9404";

@@ -1,4 +1,5 @@
-//! The checks of each log directory: its file system, its mount options, and the scheduler of the disks below it.
+//! The checks of each log directory: its file system, its mount options, and the scheduler of the disks below
+//! it.
 
 use super::host::Host;
 use super::{Finding, table};
@@ -116,7 +117,8 @@ fn mount_options(mount: &Mount) -> Vec<Finding> {
     findings
 }
 
-/// Adds the whole disks below a block device: a partition's disk, or the members of a RAID or device mapper volume.
+/// Adds the whole disks below a block device: a partition's disk, or the members of a RAID or device mapper
+/// volume.
 fn collect_disks(host: &Host, device: &str, disks: &mut BTreeSet<String>) {
     let mut dir = host.resolve(Path::new(device));
     if host.path(&format!("{device}/partition")).exists() {

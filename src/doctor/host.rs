@@ -1,4 +1,5 @@
-//! The host under examination: its files, below a root that tests replace, and the two facts that only a system call gives.
+//! The host under examination: its files, below a root that tests replace, and the two facts that only a
+//! system call gives.
 
 use shards::RingUnavailable;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! `corelog doctor`: checks a host for what slows a node down or endangers its data, and says what to change and why.
+//! `corelog doctor`: checks a host for what slows a node down or endangers its data, and says what to change
+//! and why.
 //!
 //! The recommended values are in `deploy/tuning.tsv`, which the appliance applies.
 //!

@@ -4,7 +4,8 @@ use super::*;
 use expect_test::expect;
 use shards::RingUnavailable;
 
-/// A host with eight CPUs that passes every check. Its log directory is on a RAID of an SSD's partition and a hard disk.
+/// A host with eight CPUs that passes every check. Its log directory is on a RAID of an SSD's partition and a
+/// hard disk.
 struct Fake {
     host: Host,
     node: Node,

@@ -1,7 +1,7 @@
 //! Completion scripts for bash, zsh and fish.
 //!
-//! All three walk the words before the cursor to find the command, then offer its options after a dash, files after an option
-//! that takes a value, and otherwise its subcommands, or files if it has none.
+//! All three walk the words before the cursor to find the command, then offer its options after a dash, files
+//! after an option that takes a value, and otherwise its subcommands, or files if it has none.
 
 use super::rows;
 use crate::help;

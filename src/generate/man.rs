@@ -67,7 +67,8 @@ fn list(paragraph: &str) -> String {
     rows(paragraph).into_iter().map(item).collect()
 }
 
-/// Keeps roff from reading requests into the text or changing its punctuation, and lets it break long JSON after commas.
+/// Keeps roff from reading requests into the text or changing its punctuation, and lets it break long JSON
+/// after commas.
 fn escape(text: &str) -> String {
     let pairs = [
         ("\\", "\\e"),

@@ -1,4 +1,5 @@
-//! `corelog generate`: man pages and shell completions, made from the help texts and the tools' option tables.
+//! `corelog generate`: man pages and shell completions, made from the help texts and the tools' option
+//! tables.
 //!
 //! Invariant: no command or option is listed here, so the output cannot drift from the help.
 
@@ -64,7 +65,8 @@ pub fn run(output: &Output) -> u8 {
     output::print(&text, 0)
 }
 
-/// The indented rows of a paragraph of help: each a term and its description, which may continue on deeper lines.
+/// The indented rows of a paragraph of help: each a term and its description, which may continue on deeper
+/// lines.
 fn rows(paragraph: &str) -> Vec<(&str, String)> {
     let mut rows: Vec<(&str, String)> = Vec::new();
     for line in paragraph.lines().filter_map(|line| line.strip_prefix("  ")) {

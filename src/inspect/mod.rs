@@ -1,9 +1,9 @@
-//! `corelog inspect DIR`: what lies in a log dir or in a partition's directory, Kafka's or ours, read whole and without changing anything.
+//! `corelog inspect DIR`: scans a log dir or a partition directory, Kafka's or ours, without changing it.
 //!
-//! The code that opens logs at a start does it, on a disk that keeps its changes for itself (`overlay`). `takeover` says
-//! of log dirs what a start would do to them, and `remote` checks the store of tiered storage.
+//! It runs the startup recovery code on a copy-on-write disk (`overlay`). `takeover` reports the changes that
+//! a start would make, and `remote` checks the store of tiered storage.
 //!
-//! Exit code: 0 where all is well, 1 where nothing can be read or a node would not start, 2 where something is damaged.
+//! Exit code: 0 if healthy, 1 if nothing can be read or a node would not start, 2 for corruption.
 
 mod overlay;
 pub mod remote;
@@ -27,7 +27,7 @@ use storage::log::Loaded;
 use storage::names::{self, DirKind, DirName};
 use storage::{Disk, LogConfig};
 
-/// Looks, and says what is to be said.
+/// Prints the report and returns the exit code.
 pub fn run(dirs: &[String], takes_over: bool) -> u8 {
     shards::examine::raise_descriptor_limit();
     let dirs: Vec<&Path> = dirs.iter().map(Path::new).collect();
@@ -70,10 +70,11 @@ fn report(dir: &Path) -> io::Result<(String, u8)> {
     Ok((out, if is_damaged { 2 } else { 0 }))
 }
 
-/// One log, read whole.
+/// The result of a full scan of one log.
 struct Look {
     loaded: Loaded,
-    /// What a start after a clean stop would find wrong beside the records; nothing where there was none, since indexes are made anew then.
+    /// Faults outside the segments that a start after a clean shutdown would find. Empty after an unclean
+    /// shutdown, which rebuilds the indexes.
     sidecars: OpenReport,
     whole: OpenReport,
     /// See [`quorum_faults`].
@@ -106,7 +107,7 @@ impl Look {
         Ok(Self { loaded, sidecars, whole, of_quorum: quorum_faults(partition) })
     }
 
-    /// What is wrong, a sentence for each.
+    /// One sentence per fault.
     fn faults(&self) -> Vec<String> {
         let mut faults = self.of_quorum.clone();
         for hole in &self.loaded.holes {
@@ -138,7 +139,7 @@ impl Look {
     }
 }
 
-/// What is wrong with the files that only the metadata log has.
+/// Checks the files that only the metadata log has.
 fn quorum_faults(partition: &PartitionDir) -> Vec<String> {
     if partition.name.topic != names::METADATA_TOPIC {
         return Vec::new();
@@ -155,8 +156,8 @@ fn quorum_faults(partition: &PartitionDir) -> Vec<String> {
     faults
 }
 
-/// Whether compaction may have left offsets out: the cleaner has been there, or the topic's policy sends it there. What `server.properties`
-/// says of that is not known here, and not needed: the cleaner notes where it has been.
+/// Whether compaction may have left offset gaps, by the cleaner checkpoint or the cleanup policy. The policy
+/// in `server.properties` is unknown here, but the checkpoint covers that case.
 fn may_have_gaps(name: &DirName, found: &LogDir, image: &Image) -> bool {
     let policy = || {
         image.topic_named(&name.topic)?;
@@ -168,13 +169,13 @@ fn may_have_gaps(name: &DirName, found: &LogDir, image: &Image) -> bool {
     of(&found.cleaner, name).is_some() || policy().is_some_and(|policy| policy.contains("compact"))
 }
 
-/// What a checkpoint says of a partition.
+/// A partition's offset in a checkpoint file.
 fn of(offsets: &Option<Vec<PartitionOffset>>, name: &DirName) -> Option<Offset> {
     let is_it = |entry: &&PartitionOffset| entry.topic == name.topic && entry.partition == name.partition;
     offsets.iter().flatten().rfind(is_it).map(|entry| entry.offset)
 }
 
-/// A line for each partition, with what is wrong below it. Whether anything is.
+/// Writes a line for each partition, followed by its faults. Returns whether there were faults.
 fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String) -> bool {
     let who = match MetaProperties::read(dir) {
         Ok(Some(meta)) => meta.summary(),
@@ -229,7 +230,6 @@ fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String)
     is_damaged
 }
 
-/// Everything about one partition.
 fn describe_partition(partition: &PartitionDir, found: &LogDir, look: &Look) -> String {
     let (loaded, mut out) = (&look.loaded, String::new());
     let id = partition.topic_id.map_or("that cannot be read".to_owned(), |id| id.to_string());

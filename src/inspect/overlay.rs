@@ -1,11 +1,11 @@
-//! A disk that may be written to and does not change: what is written stays in memory, and is seen by whoever reads on.
+//! A copy-on-write disk: writes stay in memory, and later reads see them.
 //!
-//! So the code that opens logs at a start can be let loose on a directory that only is to be looked at.
+//! It lets log recovery run on a directory that must not change.
 //!
 //! Invariants:
-//! - nothing below it is ever opened for writing;
-//! - of a file that is only cut, or written over with what it holds, nothing is copied; another one is copied when it is first
-//!   changed, up to [`COPY_BYTES_MAX`].
+//! - no underlying file is opened for writing;
+//! - truncating a file, or overwriting it with identical bytes, copies nothing; any other change copies the
+//!   file, up to [`COPY_BYTES_MAX`].
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, IoSlice};
@@ -17,23 +17,21 @@ use storage::file::{DirEntry, read_full};
 use storage::jobs::disk::StdDisk;
 use storage::{Disk, DiskSpace, File, OpenMode};
 
-/// Larger files are cut, or written over with what they hold, and never changed otherwise when a log is opened.
+/// Recovery only truncates larger files, or overwrites them with identical bytes.
 const COPY_BYTES_MAX: u64 = 256 << 20;
 
-/// See the module's comment.
 #[derive(Clone, Default)]
 pub struct Overlay(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    /// Where something differs from what lies below: another content, or nothing.
+    /// The files that differ from the underlying disk; `None` for a deleted file.
     changed: BTreeMap<PathBuf, Option<Arc<Mutex<Content>>>>,
     dirs: Vec<PathBuf>,
 }
 
-/// What a file holds.
 enum Content {
-    /// The beginning of one that lies below.
+    /// A prefix of an underlying file.
     Below(Box<dyn File>, u64),
     Own(Vec<u8>),
 }
@@ -50,7 +48,7 @@ impl Content {
         }
     }
 
-    /// Whether it holds these bytes there already, and lies below.
+    /// Whether the file is not copied yet and already has these bytes at `position`.
     fn is_same_below(&self, bytes: &[u8], position: u64) -> io::Result<bool> {
         let Self::Below(file, len) = self else { return Ok(false) };
         if position + bytes.len() as u64 > *len {
@@ -60,7 +58,7 @@ impl Content {
         Ok(read_full(&**file, &mut held, position)? == bytes.len() && held == bytes)
     }
 
-    /// The bytes, to be changed.
+    /// Copies the file into memory if needed, and returns its bytes.
     fn own(&mut self) -> io::Result<&mut Vec<u8>> {
         if let Self::Below(file, len) = self {
             if *len > COPY_BYTES_MAX {
@@ -79,7 +77,7 @@ impl Content {
 }
 
 impl Overlay {
-    /// Files that are not what they were, each with what has become of it.
+    /// The files that differ from the underlying disk.
     pub fn changes(&self) -> Vec<(PathBuf, Change)> {
         let state = lock(&self.0);
         let changed = state.changed.iter().filter_map(|(path, content)| {
@@ -101,12 +99,11 @@ impl Overlay {
     }
 }
 
-/// What has become of a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Change {
     Made,
     Written,
-    /// By so many bytes.
+    /// The number of bytes removed.
     Cut(u64),
     Removed,
 }

@@ -1,4 +1,5 @@
-//! `corelog inspect --remote`: compares the remote store with `__remote_log_metadata`, which it reads from the cluster as a client.
+//! `corelog inspect --remote`: compares the remote store with `__remote_log_metadata`, which it reads from
+//! the cluster as a client.
 //!
 //! Works on a cluster of Kafka's as well, and changes nothing.
 

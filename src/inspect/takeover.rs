@@ -1,7 +1,8 @@
-//! `corelog inspect --takeover DIR...`: whether a node may start on log dirs, what that would change, and what it would not serve.
+//! `corelog inspect --takeover DIR...`: whether a node may start on log dirs, what that would change, and
+//! what it would not serve.
 //!
-//! What a start checks is checked by the same code (`shards::examine`). Settings are not known here, but for those that the dirs
-//! imply; `corelog config check` has its say on the others.
+//! It runs the same checks as a start (`shards::examine`), with the settings that the directories imply.
+//! `corelog config check` covers the other settings.
 
 use super::overlay::{Change, Overlay};
 use super::{may_have_gaps, of, quorum_faults};
@@ -24,7 +25,7 @@ use storage::{Disk, LogConfig};
 
 const METADATA_DIR: &str = "__cluster_metadata-0";
 
-/// What is to be said, by what it means for whoever asks.
+/// The lines of the report, by section.
 #[derive(Default)]
 struct Findings {
     refusals: Vec<String>,
@@ -123,7 +124,7 @@ fn config(dirs: &[PathBuf], found: &[LogDir], node_id: i32) -> Result<StaticConf
     let quorum = if state.contains("\"data_version\":1") || has_voters(&log) {
         ("controller.quorum.bootstrap.servers", "localhost:9093".to_owned())
     } else {
-        // Of a static quorum the settings name the voters, and this file repeats them.
+        // A static quorum's voters are in the config, and this file repeats them.
         let voters = state.split("\"voterId\":").skip(1).filter_map(|rest| rest.split(['}', ',']).next());
         let mut voters: Vec<String> = voters.map(|id| format!("{}@localhost:9093", id.trim())).collect();
         if voters.is_empty() {
@@ -131,7 +132,7 @@ fn config(dirs: &[PathBuf], found: &[LogDir], node_id: i32) -> Result<StaticConf
         }
         ("controller.quorum.voters", voters.join(","))
     };
-    // A dir of the metadata log alone is none of log.dirs: no clean stop leaves its mark there.
+    // A dedicated metadata dir is not in `log.dirs`, and gets no clean shutdown marker.
     let holds_more =
         |found: &LogDir| found.partitions.iter().any(|at| at.name.topic != names::METADATA_TOPIC);
     let log_dirs = dirs.iter().zip(found).filter(|(dir, found)| *dir != metadata || holds_more(found));
@@ -163,7 +164,7 @@ fn has_voters(log: &Path) -> bool {
     raft::snapshot::read(&bytes).is_ok_and(|contents| contents.kraft_version > 0)
 }
 
-/// Partitions that the metadata places on this node and that lie in none of its dirs.
+/// Reports partitions that are assigned to this node but are in none of its log dirs.
 fn missing(image: &Image, node_id: i32, dirs: &[LogDir], found: &mut Findings) {
     let is_here = |topic: &str, index| {
         let mut all = dirs.iter().flat_map(|dir| &dir.partitions).map(|partition| &partition.name);
@@ -178,7 +179,7 @@ fn missing(image: &Image, node_id: i32, dirs: &[LogDir], found: &mut Findings) {
     }
 }
 
-/// What becomes of the logs of a dir.
+/// Reports the changes that a start would make to a directory's logs.
 fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
     let mut say = |partition: &PartitionDir, what: String| {
         let name = partition.path.file_name().unwrap_or_default().to_string_lossy();
@@ -302,7 +303,7 @@ fn truncations(
     lines.iter().map(|line| format!("{}: {line}", partition.path.display())).collect()
 }
 
-/// The same for the metadata log, where a start rejects or repairs any corruption but a torn end.
+/// The truncations of the metadata log, where a start rejects or repairs any corruption but a torn tail.
 fn metadata_truncations(partition: &PartitionDir) -> Vec<String> {
     let rules = OpenRules {
         config: LogConfig::default(),
@@ -320,8 +321,8 @@ fn metadata_truncations(partition: &PartitionDir) -> Vec<String> {
     truncations(partition, &loaded, &OpenReport { cut: report.cut, ..OpenReport::default() }, None)
 }
 
-/// The offset from which a start takes a hole for a torn write and truncates there: only after an unclean stop, and only if the topic
-/// syncs every record.
+/// The offset from which a start takes a hole for a torn write and truncates there: only after an unclean
+/// stop, and only if the topic syncs every record.
 fn torn_from(name: &DirName, found: &LogDir, image: &Image) -> Option<Offset> {
     let is_synced = image.topic_config(&name.topic)?.get("flush.messages").is_some_and(|it| it.trim() == "1");
     let hw = of(&found.high_watermarks, name).filter(|_| is_synced && found.clean_shutdown.is_none())?;

@@ -1,9 +1,9 @@
-//! The thread that writes log lines, so that nobody who has something to say waits for whoever reads it.
+//! The thread that writes log messages, so that a slow reader blocks no caller.
 //!
-//! Lines wait in a queue that is bounded in bytes. A line that finds no room is dropped and counted, and the count is written
-//! where the lines would have stood. Knows nothing of what a line looks like.
+//! The queue is bounded in bytes. When it is full, messages are dropped, and their count is logged in their
+//! place.
 //!
-//! Invariants: `put` never waits; `flush` waits no longer than it is told to; lines leave in the order in which they came.
+//! Invariants: `put` never blocks; `flush` honours its timeout; messages keep their order.
 
 use std::io::{ErrorKind, Write};
 use std::sync::Arc;
@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::time::Duration;
 
-/// What may wait for a reader. A busy start says a tenth of it.
+/// A busy startup logs a tenth of this.
 const QUEUE_BYTES_MAX: usize = 1 << 20;
-/// What a line costs beside its text.
+/// The overhead of a queued message.
 const LINE_BYTES: usize = 64;
 
 /// A handle for all threads.
@@ -27,21 +27,21 @@ struct Counts {
     waiting_bytes: AtomicUsize,
     /// Lines dropped since the count was last written.
     dropped: AtomicU64,
-    /// All that ever were.
+    /// Messages dropped since the start.
     dropped_ever: AtomicU64,
 }
 
 enum Entry {
     Line {
         text: String,
-        /// How many were dropped right before it.
+        /// Messages dropped directly before this one.
         dropped: u64,
     },
     Flush(Sender<()>),
 }
 
 impl Writer {
-    /// Starts the thread. `notice` makes the line that says how many are missing.
+    /// Starts the thread. `notice` formats the message that reports drops.
     pub fn start(
         out: impl Write + Send + 'static,
         notice: impl Fn(u64) -> String + Send + 'static,
@@ -53,7 +53,7 @@ impl Writer {
         Ok(Writer { entries, counts })
     }
 
-    /// Queues a line, or drops it when too much waits already.
+    /// Queues a message, or drops it if the queue is full.
     pub fn put(&self, text: String) {
         let size = text.len() + LINE_BYTES;
         let waiting = self.counts.waiting_bytes.fetch_add(size, Ordering::Relaxed);
@@ -68,7 +68,6 @@ impl Writer {
         let _ = self.entries.send(Entry::Line { text, dropped });
     }
 
-    /// How many lines were dropped.
     pub fn dropped_count(&self) -> u64 {
         self.counts.dropped_ever.load(Ordering::Relaxed)
     }
@@ -91,7 +90,7 @@ fn write(mut out: impl Write, notice: &dyn Fn(u64) -> String, entries: &Receiver
     loop {
         let entry = match entries.try_recv() {
             Err(TryRecvError::Empty) => {
-                // Perhaps nothing is said for hours now.
+                // Reports drops now, because the next message may be hours away.
                 tell(&mut out, counts.dropped.swap(0, Ordering::Relaxed));
                 entries.recv().ok()
             }
@@ -112,8 +111,8 @@ fn write(mut out: impl Write, notice: &dyn Fn(u64) -> String, entries: &Receiver
     }
 }
 
-/// Writes a line, also where the other end has made the descriptor one that does not wait. One that cannot be written is
-/// given up: it must not stop the node.
+/// Writes a message, even if the reader has made the descriptor non-blocking. A write error drops the
+/// message, since it must not stop the node.
 fn write_whole(out: &mut dyn Write, mut text: &[u8]) {
     while !text.is_empty() {
         match out.write(text) {

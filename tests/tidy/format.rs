@@ -1,4 +1,4 @@
-//! The page of what lies on disk names a test for everything it says, and these tests are there.
+//! Every claim in `storage/FORMAT.md` names a test that exists.
 
 use super::{files, report, root};
 use std::collections::BTreeSet;
@@ -10,7 +10,7 @@ fn quoted(line: &str) -> impl Iterator<Item = &str> {
     line.split('`').skip(1).step_by(2)
 }
 
-/// A name such as tests have, and nothing else on the page.
+/// On that page, only test names have this shape.
 fn is_test(word: &str) -> bool {
     word.matches('_').count() >= 2
         && !word.starts_with('_')

@@ -1,7 +1,7 @@
-//! The registry of config keys says what is true: a key that is declared honoured is read by the code.
+//! Checks that the code reads every config key that is declared honoured.
 //!
-//! Reading means that code outside of `metadata::config`, which only checks and describes values, takes a value by the key's
-//! name or uses the field that it was read into.
+//! Reading means that code outside of `metadata::config`, which only checks and describes values, takes a
+//! value by the key's name or uses the field that it was read into.
 
 use super::{code_lines, files, has_word, is_test_module, report, under};
 use metadata::config::key::{Class, Key};
@@ -17,7 +17,7 @@ const READERS: [&str; 6] = [
     "storage/objects/src/config.rs",
 ];
 
-/// Where values are checked and described; what happens there alone has no effect on a node.
+/// This module only validates and describes values, so a use there does not count.
 const REGISTRY: &str = "raft/metadata/src/config";
 
 /// Keys of which several make one value together, and the field that holds it.
@@ -137,7 +137,7 @@ impl Code {
             || together.is_some_and(|(_, field)| has_word(&self.outside, field))
     }
 
-    /// The same through the topic key whose default it is.
+    /// Whether the code reads the topic key that this broker key is the default for.
     fn reads_for_topics(&self, name: &str) -> bool {
         let synonyms = keys::broker_synonyms(name);
         let is_default =

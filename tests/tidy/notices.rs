@@ -1,4 +1,5 @@
-//! `THIRD-PARTY-NOTICES.md` names every crate that is linked into the binary, with the notices its licence asks for.
+//! `THIRD-PARTY-NOTICES.md` names every crate that is linked into the binary, with the notices its licence
+//! asks for.
 //!
 //! The page is generated from the crates' own files. `UPDATE_EXPECT=1` rewrites it.
 

@@ -1,6 +1,8 @@
-//! The disk that the machine booted from: its config partition, the state on its loader partition, and its slots.
+//! The disk that the machine booted from: its config partition, the state on its loader partition, and its
+//! slots.
 //!
-//! Invariant: its file systems are writable only for the moment of a change, so a power failure finds them clean.
+//! Invariant: its file systems are writable only for the moment of a change, so a power failure finds them
+//! clean.
 
 use crate::console::say;
 use crate::devices::{self, Drivers};

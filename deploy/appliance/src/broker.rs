@@ -1,4 +1,5 @@
-//! The broker's `server.properties` and its `storage format` options, from the config file and the machine. Pure.
+//! The broker's `server.properties` and its `storage format` options, from the config file and the machine.
+//! Pure.
 //!
 //! Invariants:
 //! - a key of the config file keeps its line number, so that the broker's errors point into that file;

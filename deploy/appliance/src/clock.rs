@@ -26,7 +26,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(300);
 /// A system clock that is further than this from the hardware clock has been stepped by chronyd.
 const STEP_SECONDS_MIN: u64 = 60;
 
-/// A hardware clock that is far from the last run. Times are seconds, and `elapsed` counts from its detection.
+/// A hardware clock that is far from the last run. Times are seconds, and `elapsed` counts from its
+/// detection.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Jump {
     last: LastRun,
@@ -37,7 +38,7 @@ struct Jump {
 
 #[derive(Debug, PartialEq)]
 enum Verdict {
-    /// With what to record as the last run.
+    /// Carries the value to record as the last run.
     Hold(LastRun),
     Confirmed,
     Accept,

@@ -38,7 +38,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// Reads the file in `dir`. A missing file gives the defaults, unless settings were saved under another name.
+    /// Reads the file in `dir`. A missing file gives the defaults, unless settings were saved under another
+    /// name.
     pub fn read(dir: &Path) -> Result<Config, String> {
         let unreadable = |error: std::io::Error| format!("{FILE}: {error}");
         let mut misnamed = None;

@@ -1,4 +1,5 @@
-//! The screen and the first serial port. A thread writes to them, so that a stopped terminal cannot stall the supervisor.
+//! The screen and the first serial port. A thread writes to them, so that a stopped terminal cannot stall the
+//! supervisor.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};

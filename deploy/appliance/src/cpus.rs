@@ -1,8 +1,8 @@
 //! Divides the CPUs between the shards and everything else. Pure.
 //!
-//! The broker keeps the first physical core of `corelog.cpus` free of shards (`shards/src/cpus.rs`). The system gets that
-//! core too, and every CPU outside `corelog.cpus`. One core cannot serve the interrupts of a large machine, so by default
-//! every 16th core stays outside.
+//! The broker keeps the first physical core of `corelog.cpus` free of shards (`shards/src/cpus.rs`). The
+//! system gets that core too, and every CPU outside `corelog.cpus`. One core cannot serve the interrupts of a
+//! large machine, so by default every 16th core stays outside.
 
 const CPUS_MIN_TO_PIN: usize = 4;
 const CORES_PER_SYSTEM_CORE: usize = 16;
@@ -17,7 +17,8 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// `cores` has the CPUs of each physical core, in ascending order. Returns `None` if nothing can be isolated.
+    /// `cores` has the CPUs of each physical core, in ascending order. Returns `None` if nothing can be
+    /// isolated.
     pub fn of(cores: &[Vec<usize>], configured: Option<Vec<usize>>) -> Option<Layout> {
         let mut broker = configured.unwrap_or_else(|| {
             let is_kept = |index: &usize| *index == 0 || !index.is_multiple_of(CORES_PER_SYSTEM_CORE);

@@ -34,7 +34,7 @@ pub struct Disk {
 pub enum Content {
     /// Our data file system, with its UUID.
     Ours(String),
-    /// The same without its first superblock.
+    /// Our data file system without its first superblock.
     Damaged(String),
     Update,
     Blank,
@@ -105,8 +105,8 @@ pub fn classify(file: &File, size_bytes: u64) -> io::Result<Content> {
     }
 }
 
-/// Looks for a backup of our superblock, with which each allocation group starts. mkfs.xfs makes a power of two
-/// of groups, or groups of 1 TiB, and rounds their size to the RAID stripe.
+/// Looks for a backup of our superblock, with which each allocation group starts. mkfs.xfs makes a power of
+/// two of groups, or groups of 1 TiB, and rounds their size to the RAID stripe.
 fn damaged_uuid(file: &File, size_bytes: u64) -> io::Result<Option<String>> {
     let is_ours = |sector: &[u8]| sector.starts_with(b"XFSB") && &sector[108..120] == LABEL.as_bytes();
     let mut buffer = vec![0; 4 * MIB as usize];
@@ -126,8 +126,9 @@ fn damaged_uuid(file: &File, size_bytes: u64) -> io::Result<Option<String>> {
     Ok(None)
 }
 
-/// Blank means only zeros in the first and last 64 MiB, where partition tables, RAID sets, volume managers and file systems
-/// keep their headers, and in 1,024 evenly spaced MiB. That is every byte of a disk of up to 1 GiB.
+/// Blank means only zeros in the first and last 64 MiB, where partition tables, RAID sets, volume managers
+/// and file systems keep their headers, and in 1,024 evenly spaced MiB. That is every byte of a disk of up to
+/// 1 GiB.
 fn is_blank(file: &File, size_bytes: u64) -> io::Result<bool> {
     let count = size_bytes.div_ceil(MIB);
     let mut pieces: Vec<u64> = (0..count.min(64)).chain(count.saturating_sub(64)..count).collect();

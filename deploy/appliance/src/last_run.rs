@@ -1,4 +1,5 @@
-//! When the broker last ran, by a clock that was not in doubt. Every data disk has it, so that it outlives the boot disk.
+//! When the broker last ran, by a clock that was not in doubt. Every data disk has it, so that it outlives
+//! the boot disk.
 
 use crate::os::{names, read};
 use std::fs::{self, File};

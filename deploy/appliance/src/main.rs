@@ -1,4 +1,5 @@
-//! The init process of the appliance: the order of a boot, from the first mount to the broker, and the shutdown.
+//! The init process of the appliance: the order of a boot, from the first mount to the broker, and the
+//! shutdown.
 //!
 //! Invariants:
 //! - outside the appliance image it exits before it touches anything;
@@ -178,8 +179,8 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     supervisor::run(boot, &mut network, drivers, &mut clock, |address| configure(address, &dirs))
 }
 
-/// Returns whether the broker knows every key. An unknown key may be a typo, so it prevents formatting. It does not stop a
-/// formatted node, which may have fallen back to a release that is older than the key.
+/// Returns whether the broker knows every key. An unknown key may be a typo, so it prevents formatting. It
+/// does not stop a formatted node, which may have fallen back to a release that is older than the key.
 fn check_properties() -> Result<bool, String> {
     let (code, report) = os::output(&mut os::corelog(&["config", "check", PROPERTIES]))?;
     let report = report.replace(PROPERTIES, config::FILE);

@@ -225,7 +225,8 @@ fn choose_interface(config: &Config) -> Result<Option<String>, String> {
     Ok(None)
 }
 
-/// The words of `line` are parsed addresses, numbers and the kernel's interface names, so none contains a space.
+/// The words of `line` are parsed addresses, numbers and the kernel's interface names, so none contains a
+/// space.
 fn ip(line: &str) -> Result<(), String> {
     os::run("ip", &line.split(' ').collect::<Vec<_>>()).map(drop).context(line)
 }

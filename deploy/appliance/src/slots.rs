@@ -45,7 +45,8 @@ impl fmt::Display for Slot {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct State {
     pub active: Slot,
-    /// The other slot, while it holds a system that has been active. GRUB boots it when `active` fails three times.
+    /// The other slot, while it holds a system that has been active. GRUB boots it when `active` fails three
+    /// times.
     pub spare: Option<Slot>,
     /// The slot that GRUB boots once.
     pub next: Option<Slot>,

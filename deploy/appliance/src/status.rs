@@ -1,4 +1,5 @@
-//! The summary on the console when the broker is ready. There is no login, so it shows what an operator would look up.
+//! The summary on the console when the broker is ready. There is no login, so it shows what an operator would
+//! look up.
 
 use crate::console::say;
 use crate::os::{names, read};

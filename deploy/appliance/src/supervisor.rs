@@ -1,5 +1,5 @@
-//! Runs the broker: restarts it with backoff, and follows its health through systemd's notification protocol, which needs
-//! no listener. Commits an update once the broker has stayed healthy.
+//! Runs the broker: restarts it with backoff, and follows its health through systemd's notification protocol,
+//! which needs no listener. Commits an update once the broker has stayed healthy.
 
 use crate::boot_disk::BootDisk;
 use crate::clock::{self, Clock};
@@ -32,7 +32,8 @@ struct Broker {
     health: Option<(Instant, Instant)>,
 }
 
-/// Returns when the machine is to stop, with the broker stopped. `configure` writes `PROPERTIES` for an address.
+/// Returns when the machine is to stop, with the broker stopped. `configure` writes `PROPERTIES` for an
+/// address.
 pub fn run(
     boot: &mut BootDisk,
     network: &mut Network,

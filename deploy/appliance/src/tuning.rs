@@ -1,4 +1,5 @@
-//! Tunes the host for latency, by writing files below a given root. The values are those of `deploy/tuning.tsv`.
+//! Tunes the host for latency, by writing files below a given root. The values are those of
+//! `deploy/tuning.tsv`.
 
 use crate::config::Config;
 use crate::cpus::{self, Layout};

@@ -1,7 +1,8 @@
 //! The format of an update, which is also that of a slot: a ustar archive whose first member is a manifest.
 //!
-//! The manifest has the version in its first line, then the output of `sha256sum` for the other members in their order.
-//! The checksums detect corruption. They do not authenticate: supplying an update takes the same access as rewriting the boot disk.
+//! The manifest has the version in its first line, then the output of `sha256sum` for the other members in
+//! their order. The checksums detect corruption. They do not authenticate: supplying an update takes the same
+//! access as rewriting the boot disk.
 
 use sha2::{Digest, Sha256};
 use std::fs::File;

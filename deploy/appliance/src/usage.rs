@@ -1,7 +1,8 @@
-//! How a node has run on its data disks, recorded as an empty file on each, so that it outlives the boot disk.
+//! How a node has run on its data disks, recorded as an empty file on each, so that it outlives the boot
+//! disk.
 //!
-//! Invariant: the broker does not start on defaults after its config file or its quorum is lost. It would serve the data
-//! to every client, and a member of a cluster would elect itself and fork the metadata log.
+//! Invariant: the broker does not start on defaults after its config file or its quorum is lost. It would
+//! serve the data to every client, and a member of a cluster would elect itself and fork the metadata log.
 
 use crate::config::{Config, FILE};
 use crate::disks::Known;

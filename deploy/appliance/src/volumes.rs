@@ -1,6 +1,7 @@
 //! Carries out the plan of `disks`: formats and mounts the data disks, and finds the log directories on them.
 //!
-//! A data disk is one XFS file system at `/data/UUID`. Each has a directory `log`, and one also has `metadata`.
+//! A data disk is one XFS file system at `/data/UUID`. Each has a directory `log`, and one also has
+//! `metadata`.
 
 use crate::broker::{self, Dirs};
 use crate::config::Config;
@@ -145,8 +146,8 @@ fn format(disk: &Disk, options: &[&str]) -> Result<String, String> {
     uuid(&disk.name).ok_or_else(|| format!("{device} has no file system after mkfs.xfs"))
 }
 
-/// Searches the XFS and ext file systems of a disk for a log directory. They are mounted without journal replay, so
-/// nothing is written.
+/// Searches the XFS and ext file systems of a disk for a log directory. They are mounted without journal
+/// replay, so nothing is written.
 fn check_erasable(disk: &Disk, content: &Content) -> Result<(), String> {
     const DIR: &str = "/run/inspect";
     let mut parts = vec![(&disk.name, content.clone())];

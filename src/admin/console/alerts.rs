@@ -1,5 +1,5 @@
-//! The problems that only this node's metrics show: the alerts of `deploy/monitoring/alerts.yaml` that Kafka's
-//! admin APIs cannot answer. A problem is shown at once, without the alert's `for`.
+//! The problems that only this node's metrics show: the alerts of `deploy/monitoring/alerts.yaml` that
+//! Kafka's admin APIs cannot answer. A problem is shown at once, without the alert's `for`.
 //!
 //! Samples are taken only while a console is open. A counter that may have risen before the alert's window
 //! makes only a warning, which says how far back it looks.

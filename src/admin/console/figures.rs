@@ -1,4 +1,5 @@
-//! The console's routes under `node/`: what only this node can show. `tools/console/web/types/node.d.ts` has their shapes.
+//! The console's routes under `node/`: what only this node can show. `tools/console/web/types/node.d.ts` has
+//! their shapes.
 //!
 //! Invariant: a topic or group is named only to a user who may describe it.
 

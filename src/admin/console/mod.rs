@@ -1,7 +1,9 @@
-//! Serves the web console on the admin listener. The crate `console` decides; this module bounds what that may cost.
+//! Serves the web console on the admin listener. The crate `console` decides; this module bounds what that
+//! may cost.
 //!
 //! Invariants:
-//! - the admin thread never waits for the console, and half of its connections stay free for probes and scrapers;
+//! - the admin thread never waits for the console, and half of its connections stay free for probes and
+//!   scrapers;
 //! - while no console is open, there is no thread or timer, and no sample is taken.
 
 mod alerts;

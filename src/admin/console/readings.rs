@@ -1,7 +1,7 @@
 //! Reads the shards' counters for the console, and derives rates from two readings.
 //!
-//! Shards count nothing for the console: a partition's rates come from the growth of its log. A reading is taken only when
-//! a request needs it, and is shared by all requests of its interval.
+//! Shards count nothing for the console: a partition's rates come from the growth of its log. A reading is
+//! taken only when a request needs it, and is shared by all requests of its interval.
 
 use crate::admin::process::Process;
 use crate::settings::wall_clock;
@@ -28,7 +28,7 @@ pub struct Interval<T> {
     pub before: T,
     pub after: T,
     pub length: Duration,
-    /// Of `after`, in milliseconds since 1970.
+    /// The time of `after`, in milliseconds since 1970.
     pub time_ms: i64,
     ended_at: Instant,
 }
@@ -51,7 +51,7 @@ pub struct ShardCounters {
     pub sent_bytes: u64,
     pub requests: u64,
     pub produce_times: Histogram,
-    /// Of consumers.
+    /// Consumer fetches only.
     pub fetch_times: Histogram,
 }
 
@@ -129,7 +129,7 @@ impl Counters {
         Ok(counters)
     }
 
-    /// Of all topics, deleted ones included.
+    /// The sum over all topics, deleted ones included.
     pub fn total(&self) -> TopicCounters {
         self.topics.values().fold(TopicCounters::default(), |sum, topic| sum.plus(*topic))
     }
@@ -218,7 +218,8 @@ pub fn round(value: f64, decimals: i32) -> f64 {
     (value * 10_f64.powi(decimals)).round() / 10_f64.powi(decimals)
 }
 
-/// Where retention or compaction has shrunk the log meanwhile, the new records count with the log's mean record size.
+/// Where retention or compaction has shrunk the log meanwhile, the new records count with the log's mean
+/// record size.
 fn growth(before: &PartitionReport, after: &PartitionReport) -> (u64, u64) {
     let count = |from: i64, to: i64| u64::try_from(to.saturating_sub(from)).unwrap_or(0);
     let records = if before.is_offline { 0 } else { count(before.log_end.0, after.log_end.0) };

@@ -37,7 +37,7 @@ pub struct Bounds {
     pub end: Option<i64>,
 }
 
-/// For one broker.
+/// The offsets to request from one broker.
 #[derive(Default)]
 pub struct Queries {
     pub ends: BTreeMap<PartitionId, LeaderEpoch>,
@@ -55,7 +55,7 @@ pub struct Results {
 
 #[derive(Default)]
 pub struct Brokers {
-    /// Those that the last measurement used, by address.
+    /// The connections that the last measurement used, by address.
     connections: HashMap<String, Connection>,
     failure_logged_at: Option<Instant>,
 }

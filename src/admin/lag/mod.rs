@@ -44,7 +44,7 @@ pub struct Lags {
 pub struct Series {
     group: Arc<str>,
     topic: Arc<str>,
-    /// `None` if it is known of no partition.
+    /// `None` if no partition's lag is known.
     pub lag: Option<i64>,
     /// Partitions in which the group has no offset.
     pub uncommitted: i64,

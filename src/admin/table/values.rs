@@ -58,7 +58,7 @@ pub fn most(view: &View, of: fn(&ShardReport) -> u64) -> u64 {
     view.cores.iter().filter_map(|core| core.report.shard.as_ref()).map(of).max().unwrap_or(0)
 }
 
-/// Of the logs in each dir that cannot be compacted: the sum of something that follows from how much there would be.
+/// For each log directory, sums `of(uncompacted bytes)` over its uncleanable partitions.
 pub fn uncleanable(view: &View, out: &mut Out<'_>, of: fn(u64) -> u64) {
     for (place, dir) in (0..).zip(&view.facts.log_dirs) {
         let there = view.partitions.iter().filter(|partition| partition.dir == place);
@@ -79,7 +79,7 @@ pub fn quorum_idle(view: &View, out: &mut Out<'_>) {
     out(&[], Value::Float(view.cores.last().map_or(1.0, |core| core.idle)));
 }
 
-/// As in Kafka it is there once a replica has been throttled.
+/// As in Kafka, the metric appears once a replica has been throttled.
 pub fn throttled(view: &View, out: &mut Out<'_>, side: usize) {
     if view.cores.iter().filter_map(|core| core.report.shard).any(|shard| shard.throttled_bytes[side] > 0) {
         out(&[], Value::Float(view.cores.iter().map(|core| core.throttled_rates[side]).sum()));
@@ -149,7 +149,7 @@ pub fn one_level(level: i16) -> Value<'static> {
     Value::Int(level.into())
 }
 
-/// `group.version` is `groupVersion` there.
+/// Converts `group.version` to `groupVersion`.
 pub fn camel_case(feature: &str) -> String {
     let mut words = feature.split('.');
     let first = words.next().unwrap_or_default().to_owned();
@@ -217,7 +217,7 @@ pub fn throttles(api: &ApiCounts) -> Histogram {
     all
 }
 
-/// Requests that wait for others than the core that has taken them up.
+/// Pending requests, the equivalent of Kafka's purgatories.
 pub fn delayed(view: &View, out: &mut Out<'_>) {
     for name in ["Fetch", "Produce", "ShareFetch"] {
         let api = view.apis.get(name);

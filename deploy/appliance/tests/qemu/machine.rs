@@ -1,4 +1,5 @@
-//! One virtual machine with its disks, and one boot of it. QEMU exits at a reboot, so a test sees every boot separately.
+//! One virtual machine with its disks, and one boot of it. QEMU exits at a reboot, so a test sees every boot
+//! separately.
 //!
 //! Invariant: a guest can reach nothing outside its QEMU but the loopback sockets that the test gives it.
 
@@ -28,7 +29,8 @@ pub static BUILT: LazyLock<PathBuf> = LazyLock::new(|| {
     out
 });
 
-/// The firmware spins on each of a thousand small reads. With io_uring they need not wait for another thread to be scheduled.
+/// The firmware spins on each of a thousand small reads. With io_uring they need not wait for another thread
+/// to be scheduled.
 static AIO: LazyLock<&str> = LazyLock::new(|| {
     let probe = "echo quit | qemu-system-x86_64 -machine none -display none -monitor stdio \
                  -drive if=none,format=raw,readonly=on,aio=io_uring,file=/bin/sh";

@@ -1,4 +1,5 @@
-//! An Ethernet switch for the guests, with a time server. QEMU delivers each frame as one datagram on loopback.
+//! An Ethernet switch for the guests, with a time server. QEMU delivers each frame as one datagram on
+//! loopback.
 
 use std::collections::HashMap;
 use std::net::UdpSocket;
@@ -9,8 +10,8 @@ const IP: [u8; 4] = [10, 0, 2, 123];
 const MAC: [u8; 6] = [0x52, 0x54, 0, 0, 0, 0x7b];
 const SECONDS_FROM_1900_TO_1970: u64 = 2_208_988_800;
 
-/// Switches frames between the `members`, which are UDP ports. A hub would not do: QEMU's restricted user network resets
-/// every connection that it sees.
+/// Switches frames between the `members`, which are UDP ports. A hub would not do: QEMU's restricted user
+/// network resets every connection that it sees.
 pub fn start(port: u16, members: [u16; 4]) {
     let socket = UdpSocket::bind(("127.0.0.1", port)).unwrap();
     std::thread::spawn(move || {

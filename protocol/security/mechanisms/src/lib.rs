@@ -1,6 +1,8 @@
-//! The SASL mechanisms that need files, the network or a system library: OAUTHBEARER, OAuth over PLAIN, and GSSAPI.
+//! The SASL mechanisms that need files, the network or a system library: OAUTHBEARER, OAuth over PLAIN, and
+//! GSSAPI.
 //!
-//! A [`Registry`] turns a [`Spec`] into exchanges for either end. Every call may block, so none is made on a shard.
+//! A [`Registry`] turns a [`Spec`] into exchanges for either end. Every call may block, so none is made on a
+//! shard.
 //!
 //! Invariants:
 //! - a setting that could narrow who authenticates is honoured or is an error;
@@ -53,7 +55,7 @@ impl Registry {
         self.acceptor(spec).map(drop)
     }
 
-    /// The same for a client's.
+    /// Checks a client's settings and files, without the network.
     pub fn check_client(&self, spec: &Spec) -> Result<(), String> {
         self.initiator(spec).map(drop)
     }

@@ -36,8 +36,9 @@ pub struct Options<'a> {
 }
 
 impl<'a> Options<'a> {
-    /// The value of a config key (`sasl.*`, `principal.*`), of one of Strimzi's options (`oauth.*`) or of another JAAS option. As in
-    /// Strimzi, a system property or an environment variable overrides its JAAS option.
+    /// The value of a config key (`sasl.*`, `principal.*`), of one of Strimzi's options (`oauth.*`) or of
+    /// another JAAS option. As in Strimzi, a system property or an environment variable overrides its JAAS
+    /// option.
     pub fn raw(self, name: &str) -> Option<&'a str> {
         if name.starts_with("sasl.") || name.starts_with("principal.") {
             return self.spec.keys.get(name).and_then(text);
@@ -49,7 +50,7 @@ impl<'a> Options<'a> {
         outer.or_else(|| self.spec.options.get(name).and_then(text))
     }
 
-    /// The same, unless it is blank.
+    /// The setting's value, unless it is blank.
     pub fn get(self, name: &str) -> Option<&'a str> {
         self.raw(name).map(str::trim).filter(|value| !value.is_empty())
     }
@@ -89,7 +90,7 @@ impl<'a> Options<'a> {
         self.allowed(name, ALLOWED_URLS)
     }
 
-    /// The same for a file, if the key is set.
+    /// A file of Kafka's handlers, which a system property must allow; `None` if the key is unset.
     pub fn allowed_file(self, name: &str) -> Result<Option<String>, String> {
         self.get(name).map(|_| self.allowed(name, ALLOWED_FILES).map(str::to_owned)).transpose()
     }

@@ -1,7 +1,9 @@
-//! JAAS login configurations: the value of `sasl.jaas.config`, and the file that `java.security.auth.login.config` names.
+//! JAAS login configurations: the value of `sasl.jaas.config`, and the file that
+//! `java.security.auth.login.config` names.
 //!
-//! An entry is `Class flag key=value ... ;`, and a file has sections `Name { entries };`. Java tokenizes both alike: a bare word
-//! has letters, digits and `. - _ $` and does not start with a digit; anything else is quoted.
+//! An entry is `Class flag key=value ... ;`, and a file has sections `Name { entries };`. Java tokenizes both
+//! alike: a bare word has letters, digits and `. - _ $` and does not start with a digit; anything else is
+//! quoted.
 //!
 //! Invariant: an error names a line and a cause, and never quotes the text, which holds passwords.
 
@@ -24,7 +26,8 @@ pub struct Entry {
 pub struct File {
     pub path: String,
     pub sections: BTreeMap<String, Vec<Entry>>,
-    /// The sections with a `${name}` that is not known here. A JVM may know it, so it is an error only on use.
+    /// The sections with a `${name}` that is not known here. A JVM may know it, so it is an error only on
+    /// use.
     pub unexpanded: BTreeMap<String, Error>,
 }
 
@@ -83,7 +86,8 @@ impl File {
     }
 }
 
-/// The `-Dname=value` options of a Java command line such as `KAFKA_OPTS`, which Kafka's scripts split at white space.
+/// The `-Dname=value` options of a Java command line such as `KAFKA_OPTS`, which Kafka's scripts split at
+/// white space.
 #[must_use]
 pub fn system_properties(options: &str) -> BTreeMap<String, String> {
     let pairs = options.split_whitespace().filter_map(|word| word.strip_prefix("-D")?.split_once('='));

@@ -1,7 +1,7 @@
 //! Translates Java's regular expressions, in mapping rules and tool options, to the syntax of `fancy-regex`.
 //!
-//! Java's classes and its `(?i)` know only ASCII unless `(?U)` or `(?u)` is set, and it has more line terminators.
-//! So flags are applied here, and literals are written by their code. Groups keep their numbers.
+//! Java's classes and its `(?i)` know only ASCII unless `(?U)` or `(?u)` is set, and it has more line
+//! terminators. So flags are applied here, and literals are written by their code. Groups keep their numbers.
 
 /// Java's name of a class, its members, and its members under `(?U)`.
 const CLASSES: [(&str, &str, &str); 14] = [
@@ -38,7 +38,8 @@ enum Escape {
     Other(char),
 }
 
-/// `None` if the pattern is malformed, or has `\X` or `\N{...}`. Unicode blocks fail when the result is compiled.
+/// `None` if the pattern is malformed, or has `\X` or `\N{...}`. Unicode blocks fail when the result is
+/// compiled.
 #[must_use]
 pub fn from_java(pattern: &str) -> Option<String> {
     let pattern = unquoted(pattern);

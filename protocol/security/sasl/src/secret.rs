@@ -10,7 +10,8 @@ use subtle::ConstantTimeEq;
 #[derive(Clone, Default, Eq)]
 pub struct Secret(Vec<u8>);
 
-/// A generator for nonces and salts: HMAC-SHA-256 of a counter. The I/O layer seeds it from the kernel, the simulator from its seed.
+/// A generator for nonces and salts: HMAC-SHA-256 of a counter. The I/O layer seeds it from the kernel, the
+/// simulator from its seed.
 #[derive(Clone, Debug)]
 pub struct SecretRng {
     key: Secret,

@@ -1,4 +1,5 @@
-//! The secrets of delegation tokens (KIP-48). None is stored: each follows from `delegation.token.secret.key` and the token's id.
+//! The secrets of delegation tokens (KIP-48). None is stored: each follows from `delegation.token.secret.key`
+//! and the token's id.
 
 use crate::sasl::scram::{self, Credential, Hash, ITERATIONS};
 use crate::secret::Secret;

@@ -1,4 +1,5 @@
-//! Loaded stores and rules, from which sessions start. New stores make a new context, so no session of the old one is resumed.
+//! Loaded stores and rules, from which sessions start. New stores make a new context, so no session of the
+//! old one is resumed.
 
 use std::sync::Arc;
 
@@ -66,8 +67,9 @@ impl Context {
         Self::with_keys(settings, keys)
     }
 
-    /// For settings that do not load: all of them but the key store, or else all but the stores. So a broken key
-    /// store does not keep a CA or a revoked certificate trusted. `None` if that changes nothing or fails too.
+    /// For settings that do not load: all of them but the key store, or else all but the stores. So a broken
+    /// key store does not keep a CA or a revoked certificate trusted. `None` if that changes nothing or fails
+    /// too.
     #[must_use]
     pub fn load_partly(&self, settings: &Settings) -> Option<Self> {
         let Settings { key_store, key_password, .. } = self.settings.clone();
@@ -105,7 +107,8 @@ impl Context {
             .with_cert_resolver(keys.clone());
         server.ignore_client_order = true;
         if settings.client_auth != ClientAuth::None {
-            // A resumed handshake checks no certificate and can be resumed in turn, so an expired one would be accepted for ever.
+            // A resumed handshake checks no certificate and can be resumed in turn, so an expired one would
+            // be accepted for ever.
             server.session_storage = Arc::new(NoServerSessionStorage {});
             server.send_tls13_tickets = 0;
         }
@@ -182,8 +185,8 @@ impl Context {
         &self.settings
     }
 
-    /// The trust store and the key store's own chains, in PEM. A client that trusts them accepts this server, also where the
-    /// trust store has only the clients' CA.
+    /// The trust store and the key store's own chains, in PEM. A client that trusts them accepts this server,
+    /// also where the trust store has only the clients' CA.
     #[must_use]
     pub fn server_trust_pem(&self) -> String {
         let own = self.keys.0.iter().flat_map(|certified| &certified.cert);

@@ -1,7 +1,7 @@
 //! Whether a certificate is for a host, by Java's rules.
 //!
-//! An IP address must be a subject alternative name. A host name is compared with the DNS names, or with the most specific
-//! common name if there are none. A `*` matches within the leftmost label only.
+//! An IP address must be a subject alternative name. A host name is compared with the DNS names, or with the
+//! most specific common name if there are none. A `*` matches within the leftmost label only.
 
 use std::net::IpAddr;
 

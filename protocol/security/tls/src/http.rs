@@ -1,9 +1,11 @@
-//! A blocking HTTP/1.1 client, with or without TLS, for identity providers and the Kubernetes API. It must not run on a shard.
+//! A blocking HTTP/1.1 client, with or without TLS, for identity providers and the Kubernetes API. It must
+//! not run on a shard.
 //!
 //! Each request has a connection of its own. Redirects are not followed, and no proxy is used.
 //!
 //! Invariants:
-//! - after the host name is resolved, a request takes at most `connect_timeout` for each address plus `timeout`;
+//! - after the host name is resolved, a request takes at most `connect_timeout` for each address plus
+//!   `timeout`;
 //! - an error names the host and the cause, and never the path, a header or a body.
 
 use std::error::Error;
@@ -122,7 +124,8 @@ impl Client {
     }
 }
 
-/// `Uri` takes a port that is no 16-bit number for none, which would send the credentials to the default port.
+/// `Uri` takes a port that is no 16-bit number for none, which would send the credentials to the default
+/// port.
 fn port(uri: &Uri, has_tls: bool) -> Result<u16, &'static str> {
     let authority = uri.authority().map_or("", |authority| authority.as_str());
     let after_host = authority.rsplit(['@', ']']).next().unwrap_or_default();
@@ -207,7 +210,8 @@ impl Stream {
     }
 }
 
-/// All its reads and writes share one timeout, so a server that sends a byte now and then cannot hold the thread.
+/// All its reads and writes share one timeout, so a server that sends a byte now and then cannot hold the
+/// thread.
 struct Socket {
     socket: TcpStream,
     began: Instant,

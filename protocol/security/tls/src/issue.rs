@@ -1,4 +1,5 @@
-//! Issues the certificates of a cluster on one machine. The CA's key is never written, so it can sign nothing later.
+//! Issues the certificates of a cluster on one machine. The CA's key is never written, so it can sign nothing
+//! later.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -1,7 +1,7 @@
 //! The JVM options that decide which peers Kafka trusts, from every variable that reaches its JVM.
 //!
-//! `javax.net.ssl.trustStore` is honoured. Another option is an error for a listener that would admit a client
-//! that Kafka rejects, and otherwise a warning.
+//! `javax.net.ssl.trustStore` is honoured. Another option is an error for a listener that would admit a
+//! client that Kafka rejects, and otherwise a warning.
 //!
 //! Invariant: no message quotes a password.
 
@@ -78,8 +78,8 @@ impl Options {
         &OPTIONS
     }
 
-    /// The CAs that a client trusts if it has no trust store of its own. As in Java, they are the public roots
-    /// unless `javax.net.ssl.trustStore` names a file that exists.
+    /// The CAs that a client trusts if it has no trust store of its own. As in Java, they are the public
+    /// roots unless `javax.net.ssl.trustStore` names a file that exists.
     pub fn default_trusted(&self) -> Result<Vec<Certificate>, String> {
         let counts =
             |store: &Store| store.path().is_some_and(|path| path.exists() || path.as_os_str() == "NONE");
@@ -182,7 +182,8 @@ fn security_properties(text: &str) -> BTreeMap<String, String> {
     pairs.map(|(key, value)| (key.to_owned(), value.trim_start_matches(separators).to_owned())).collect()
 }
 
-/// Whether an entry of a `disabledAlgorithms` list names a protocol or a cipher suite, or a part of the suite.
+/// Whether an entry of a `disabledAlgorithms` list names a protocol or a cipher suite, or a part of the
+/// suite.
 fn disables(entry: &str, name: &str) -> bool {
     let [entry, name] = [entry, name].map(|text| text.to_uppercase().replace('-', "_"));
     match entry.split_once('*') {

@@ -1,7 +1,7 @@
 //! TLS 1.2 and 1.3 with Kafka's `ssl.*` settings, for nodes and tools.
 //!
-//! [`Settings`] are read from properties. A [`Context`] loads their stores and starts a [`Session`] for each connection. A session
-//! does no I/O but through the reader or writer that it is given.
+//! [`Settings`] are read from properties. A [`Context`] loads their stores and starts a [`Session`] for each
+//! connection. A session does no I/O but through the reader or writer that it is given.
 //!
 //! Invariant: an error names the key, the file and the cause, and never a password.
 

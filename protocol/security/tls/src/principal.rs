@@ -1,4 +1,5 @@
-//! From a client's certificate to its user name: the subject as Java prints it (RFC 2253), then `ssl.principal.mapping.rules`.
+//! From a client's certificate to its user name: the subject as Java prints it (RFC 2253), then
+//! `ssl.principal.mapping.rules`.
 //!
 //! ACLs and `super.users` hold these very strings, so the format is Java's to the byte.
 
@@ -64,7 +65,8 @@ impl MappingRules {
         Ok(Self(rules))
     }
 
-    /// The user name by the first rule that matches the whole subject. `None` if there is none, or if matching gives up.
+    /// The user name by the first rule that matches the whole subject. `None` if there is none, or if
+    /// matching gives up.
     #[must_use]
     pub fn apply(&self, subject: &str) -> Option<String> {
         for rule in &self.0 {

@@ -68,7 +68,8 @@ impl Context {
         Ok(())
     }
 
-    /// Fails unless nodes with these stores and nodes with the new ones can connect to each other. Host names are not checked.
+    /// Fails unless nodes with these stores and nodes with the new ones can connect to each other. Host names
+    /// are not checked.
     pub fn check_compatible(&self, new: &Self) -> Result<(), String> {
         for (client, server, direction) in [(self, new, "old to new"), (new, self, "new to old")] {
             handshake(client.connect_to_any_host()?, server.accept()?).map_err(|cause| {

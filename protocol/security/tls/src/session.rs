@@ -1,15 +1,15 @@
 //! One TLS connection. This is the only file that drives rustls's connection API.
 //!
-//! Invariant: no plaintext stays inside rustls between calls. What the caller had no room for is in `plaintext`, and
-//! [`Session::has_plaintext`] says so, because no readiness of the socket will.
+//! Invariant: no plaintext stays inside rustls between calls. What the caller had no room for is in
+//! `plaintext`, and [`Session::has_plaintext`] says so, because no readiness of the socket will.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, ErrorKind, Read, Write};
 
 use rustls::{AlertDescription, CertificateError, Connection, Error};
 
-/// How much ciphertext may yield no plaintext in one [`Session::decrypt_bounded`]: an incomplete record, and the headers of many
-/// whole ones. A KeyUpdate has 27 bytes and costs as much as kilobytes of data.
+/// How much ciphertext may yield no plaintext in one [`Session::decrypt_bounded`]: an incomplete record, and
+/// the headers of many whole ones. A KeyUpdate has 27 bytes and costs as much as kilobytes of data.
 const OVERHEAD_SIZE_MAX: usize = 24 << 10;
 
 #[derive(Debug)]
@@ -38,7 +38,8 @@ impl Session {
         Self { connection, plaintext: VecDeque::new(), deferred: Vec::new(), is_closed_by_peer: false }
     }
 
-    /// Drives the handshake to its end. After `WouldBlock` it can be called again; a failure of TLS itself is `InvalidData`.
+    /// Drives the handshake to its end. After `WouldBlock` it can be called again; a failure of TLS itself is
+    /// `InvalidData`.
     pub fn handshake(&mut self, socket: &mut (impl Read + Write)) -> io::Result<()> {
         loop {
             self.flush(socket)?;
@@ -59,7 +60,8 @@ impl Session {
         }
     }
 
-    /// Decrypts received bytes. `take` returns how much of the plaintext it has taken; the rest is kept for [`Self::drain`].
+    /// Decrypts received bytes. `take` returns how much of the plaintext it has taken; the rest is kept for
+    /// [`Self::drain`].
     pub fn decrypt(&mut self, mut ciphertext: &[u8], mut take: impl FnMut(&[u8]) -> usize) -> io::Result<()> {
         while !ciphertext.is_empty() && !self.is_closed_by_peer {
             self.connection.read_tls(&mut ciphertext)?;
@@ -70,7 +72,8 @@ impl Session {
     }
 
     /// [`Self::decrypt`] for an event loop: it stops early at a flood of KeyUpdates or tiny records. While
-    /// [`Self::has_deferred`], the caller goes on with [`Self::decrypt_deferred`] in a later turn and receives nothing new.
+    /// [`Self::has_deferred`], the caller goes on with [`Self::decrypt_deferred`] in a later turn and
+    /// receives nothing new.
     pub fn decrypt_bounded(
         &mut self,
         mut ciphertext: &[u8],
@@ -151,8 +154,8 @@ impl Session {
         self.connection.peer_certificates()?.first().map(|der| &der[..])
     }
 
-    /// A full record grows rustls's receive buffer to 32 KiB, and only the start of a read shrinks it again. Without this read, an
-    /// idle connection would keep all of it.
+    /// A full record grows rustls's receive buffer to 32 KiB, and only the start of a read shrinks it again.
+    /// Without this read, an idle connection would keep all of it.
     fn shrink_receive_buffer(&mut self) {
         let _ = self.connection.read_tls(&mut NoInput);
     }

@@ -1,4 +1,5 @@
-//! The `ssl.*` keys of a listener or a client. On a node, `listener.name.NAME.KEY` overrides `KEY`, key by key.
+//! The `ssl.*` keys of a listener or a client. On a node, `listener.name.NAME.KEY` overrides `KEY`, key by
+//! key.
 
 use std::path::Path;
 
@@ -23,7 +24,8 @@ pub struct Settings {
     pub(crate) key_store: Option<Store>,
     pub(crate) key_password: Option<Secret>,
     pub(crate) trust_store: Option<Store>,
-    /// `javax.net.ssl.trustStore`, which counts without `trust_store`. Without both, the public roots are trusted.
+    /// `javax.net.ssl.trustStore`, which counts without `trust_store`. Without both, the public roots are
+    /// trusted.
     pub(crate) jvm_trust_store: Option<Store>,
     pub(crate) crl_files: Vec<Store>,
     pub(crate) client_auth: ClientAuth,
@@ -59,8 +61,8 @@ impl Settings {
         Keys { get, prefix: String::new() }.read(ClientAuth::None)
     }
 
-    /// Also how the node connects to that listener of other nodes. A SASL_SSL listener asks for client certificates only if its
-    /// own `ssl.client.auth` says so.
+    /// Also how the node connects to that listener of other nodes. A SASL_SSL listener asks for client
+    /// certificates only if its own `ssl.client.auth` says so.
     pub fn of_listener(get: Get<'_>, listener: &str, has_sasl: bool) -> Result<Self, String> {
         let keys = Keys { get, prefix: format!("listener.name.{}.", listener.to_lowercase()) };
         let found =

@@ -1,4 +1,5 @@
-//! Verifies signatures that Java accepts and webpki has no algorithm for, such as RSA-PSS with any salt length.
+//! Verifies signatures that Java accepts and webpki has no algorithm for, such as RSA-PSS with any salt
+//! length.
 //!
 //! AWS-LC has them but its Rust wrapper does not offer them, so this file calls the C functions.
 //!
@@ -55,7 +56,7 @@ pub fn is_signed(
     Algorithm::of(algorithm).is_some_and(|it| it.verifies(key, message, signature))
 }
 
-/// The same for a handshake; `None` if the scheme is not one of [`PSS_KEY_SCHEMES`].
+/// Verifies a handshake signature; `None` if the scheme is not one of [`PSS_KEY_SCHEMES`].
 pub fn is_signed_with_pss_key(
     key: &SubjectPublicKeyInfo<'_>,
     scheme: SignatureScheme,
@@ -106,9 +107,9 @@ impl Algorithm {
 
     fn verifies(self, info: &SubjectPublicKeyInfo<'_>, message: &[u8], signature: &[u8]) -> bool {
         let mut input = lc::CBS { data: info.raw.as_ptr(), len: info.raw.len() };
-        // SAFETY: the slices outlive the calls, which only read them. `key` and `context` are used only if they
-        // are not null, and are freed once, which null allows too. `options` belongs to `context`, and is used
-        // only after the call that sets it has succeeded. Digests are static.
+        // SAFETY: the slices outlive the calls, which only read them. `key` and `context` are used only if
+        // they are not null, and are freed once, which null allows too. `options` belongs to `context`, and
+        // is used only after the call that sets it has succeeded. Digests are static.
         unsafe {
             lc::CRYPTO_library_init();
             let (key, context) = (lc::EVP_parse_public_key(&raw mut input), lc::EVP_MD_CTX_new());

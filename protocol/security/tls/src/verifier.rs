@@ -4,8 +4,9 @@
 //! 2. Otherwise webpki builds and verifies a path, and [`crate::path`] adds the rules that only Java has.
 //! 3. Where the web's profile allows no path, [`crate::path`] searches for one that Java accepts.
 //!
-//! Then comes a server's host name. Chains signed with SHA-1 and RSA keys below 2048 bits are rejected.
-//! The handshake's signature is checked against the bare public key, since rustls would parse the certificate with webpki again.
+//! Then comes a server's host name. Chains signed with SHA-1 and RSA keys below 2048 bits are rejected. The
+//! handshake's signature is checked against the bare public key, since rustls would parse the certificate
+//! with webpki again.
 
 use std::sync::Arc;
 
@@ -24,11 +25,13 @@ use crate::settings::{ClientAuth, Settings};
 use crate::stores::Certificate;
 use crate::{hostname, signature};
 
-/// The list of CA names in a handshake has a 16-bit length, and Java accepts no handshake message above 32 KiB.
+/// The list of CA names in a handshake has a 16-bit length, and Java accepts no handshake message above 32
+/// KiB.
 const SUBJECTS_SIZE_MAX: usize = 24 << 10;
 /// A chain with more certificates is rejected, as in Java (`jdk.tls.maxCertificateChainLength`).
 pub const CHAIN_COUNT_MAX: usize = 10;
-/// Path building tries every order of the intermediates that share a subject. Two allow for a cross-signed or renewed CA.
+/// Path building tries every order of the intermediates that share a subject. Two allow for a cross-signed or
+/// renewed CA.
 const SAME_SUBJECT_COUNT_MAX: usize = 2;
 
 /// The contents of the trust store and of the CRL files.
@@ -56,7 +59,8 @@ pub struct Verifier {
 impl Verifier {
     /// Certificates that cannot be parsed trust nothing.
     pub fn new(trust: Trust, settings: &Settings, algorithms: WebPkiSupportedAlgorithms) -> Self {
-        // As in Java, a trust anchor of version 1 may issue certificates: it has no extensions that could say so.
+        // As in Java, a trust anchor of version 1 may issue certificates: it has no extensions that could say
+        // so.
         let as_issuer = |der: &Certificate| {
             let certificate = parse(der).ok().filter(|it| it.version.0 < 2 || path::is_ca(it))?;
             Some((Name::of(certificate.subject()), der.clone()))
@@ -185,7 +189,8 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         self.verify(der, chain, Usage::Server, now)?;
-        // Name constraints do not cover every common name (not one with `*`), so under them it must not count.
+        // Name constraints do not cover every common name (not one with `*`), so under them it must not
+        // count.
         let is_constrained = || {
             self.anchors.iter().any(|anchor| anchor.name_constraints.is_some())
                 || chain.iter().any(|der| parse(der).map_or(true, |it| path::has_name_constraints(&it)))
@@ -276,7 +281,8 @@ fn other(cause: &str) -> Error {
     CertificateError::Other(rustls::OtherError(cause.into())).into()
 }
 
-/// The certificates of a peer's chain that a path may use. webpki does not look at an issuer's key usage, so that is done here.
+/// The certificates of a peer's chain that a path may use. webpki does not look at an issuer's key usage, so
+/// that is done here.
 fn intermediates<'a>(chain: &[CertificateDer<'a>]) -> Vec<CertificateDer<'a>> {
     let mut subjects: Vec<Vec<u8>> = Vec::new();
     let mut kept = Vec::new();

@@ -19,7 +19,8 @@ const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data");
 const SERVER: &str = "keystore.location=@server.pem truststore.location=@ca.crt";
 const CLIENT: &str = "truststore.location=@ca.crt";
 
-/// `key=value` words without the `ssl.` of each key. `@a` is the path of a file, and `<a+b` the text of files on one line.
+/// `key=value` words without the `ssl.` of each key. `@a` is the path of a file, and `<a+b` the text of files
+/// on one line.
 fn load(words: &str) -> Result<Context, String> {
     let value = |text: &str| match (text.strip_prefix('@'), text.strip_prefix('<')) {
         (Some(name), _) => format!("{DATA}/{name}"),

@@ -1,4 +1,5 @@
-//! MIT Kerberos's GSS-API (RFC 2744), loaded at run time so that neither the build nor a node without Kerberos needs it.
+//! MIT Kerberos's GSS-API (RFC 2744), loaded at run time so that neither the build nor a node without
+//! Kerberos needs it.
 //!
 //! Invariants:
 //! - every handle has one owner, which releases it once;
@@ -144,7 +145,8 @@ impl Library {
         Some(self.display(&full).ok()?.strip_prefix("x@")?.to_owned())
     }
 
-    /// `store` has MIT's keys `keytab`, `client_keytab` and `ccache`. Without a principal, any of the store will do.
+    /// `store` has MIT's keys `keytab`, `client_keytab` and `ccache`. Without a principal, any of the store
+    /// will do.
     pub fn credential(
         &self,
         principal: Option<&str>,
@@ -180,7 +182,8 @@ impl Library {
         Ok(Credential(out))
     }
 
-    /// Takes a client's first token. Returns its principal, and the reply if it asked for mutual authentication.
+    /// Takes a client's first token. Returns its principal, and the reply if it asked for mutual
+    /// authentication.
     pub fn accept(
         &'static self,
         credential: Credential,

@@ -1,7 +1,9 @@
-//! GSSAPI (RFC 4752) with Kerberos and without a security layer, from the options of Java's `Krb5LoginModule`.
+//! GSSAPI (RFC 4752) with Kerberos and without a security layer, from the options of Java's
+//! `Krb5LoginModule`.
 //!
-//! The client sends its ticket, the server its reply, the client an empty token, the server its wrapped offer, and the client its
-//! wrapped choice. Without mutual authentication the offer follows the ticket. Keytabs are read for each exchange.
+//! The client sends its ticket, the server its reply, the client an empty token, the server its wrapped
+//! offer, and the client its wrapped choice. Without mutual authentication the offer follows the ticket.
+//! Keytabs are read for each exchange.
 
 mod gss;
 pub mod rules;

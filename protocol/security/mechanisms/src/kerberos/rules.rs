@@ -1,6 +1,7 @@
 //! `sasl.kerberos.principal.to.local.rules`: from a Kerberos principal to a user name.
 //!
-//! A rule is `DEFAULT` or `RULE:[n:format](match)s/from/to/g/L`, where all behind the brackets is optional. The first that fits counts.
+//! A rule is `DEFAULT` or `RULE:[n:format](match)s/from/to/g/L`, where all behind the brackets is optional.
+//! The first that fits counts.
 
 use fancy_regex::Regex;
 use security::pattern::from_java;

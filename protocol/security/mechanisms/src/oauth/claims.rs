@@ -1,4 +1,4 @@
-//! What a token's claims must say, and which of them is the user. It reads no clock and knows no signature.
+//! Validates a token's claims and extracts the user. It reads no clock and checks no signature.
 
 use serde_json::Value;
 
@@ -27,7 +27,8 @@ pub struct UserClaim {
     /// Names of nested objects.
     pub path: Vec<String>,
     pub prefix: String,
-    /// As by Java's `trim`, which leaves Unicode's spaces. Trimming more than Kafka or Strimzi would merge two users.
+    /// As by Java's `trim`, which leaves Unicode's spaces. Trimming more than Kafka or Strimzi would merge
+    /// two users.
     pub is_trimmed: bool,
 }
 

@@ -1,4 +1,5 @@
-//! A URL of an identity provider, with the trust store, timeouts and retries of Kafka's handlers or Strimzi's.
+//! A URL of an identity provider, with the trust store, timeouts and retries of Kafka's handlers or
+//! Strimzi's.
 
 use std::io::Read;
 use std::time::{Duration, Instant};

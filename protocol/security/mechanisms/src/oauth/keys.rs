@@ -4,7 +4,8 @@
 //! Invariants:
 //! - a token causes a fetch `pause` after the end of the last one at the earliest;
 //! - a failed fetch keeps the old keys, until `expiry`;
-//! - a token with a known key never waits for a fetch. Others wait briefly, and not for a slow or failing provider.
+//! - a token with a known key never waits for a fetch. Others wait briefly, and not for a slow or failing
+//!   provider.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -20,7 +21,7 @@ const INTERVAL_MIN: Duration = Duration::from_secs(1);
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// How long after the request for a fetch tokens wait for it. They hold threads that all logins share.
 const WAIT_MAX: Duration = Duration::from_millis(500);
-/// The same for the first fetch of a listener that was added at run time.
+/// How long tokens wait for the first fetch of a listener that was added at run time.
 const FIRST_WAIT_MAX: Duration = Duration::from_secs(5);
 const FAILED: &str = "failed to fetch the JWKS; retrying";
 
@@ -42,7 +43,7 @@ pub struct Source {
     pub refresh: Duration,
     pub expiry: Duration,
     pub pause: Duration,
-    /// Of the first fetch.
+    /// Retries of the first fetch.
     pub retries: Retries,
     /// Whether the node starts only if the first fetch succeeds.
     pub fails_fast: bool,

@@ -1,8 +1,8 @@
 //! The client's side of OAUTHBEARER: where the token comes from, with Kafka's login handlers or Strimzi's.
 //!
-//! A token from an endpoint serves all connections until `sasl.login.refresh.window.factor` of its lifetime has passed. If the
-//! next cannot be fetched, it serves until it expires. A refresh has a thread of its own, so a slow provider holds up no login
-//! for long while there is a valid token.
+//! A token from an endpoint serves all connections until `sasl.login.refresh.window.factor` of its lifetime
+//! has passed. If the next cannot be fetched, it serves until it expires. A refresh has a thread of its own,
+//! so a slow provider holds up no login for long while there is a valid token.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::sync::{Arc, Mutex};
@@ -23,8 +23,8 @@ use crate::{Warn, lock, now_ms};
 const JWT_ASSERTION: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 /// How long the result of a failed fetch answers further connections.
 const FAILURE_PAUSE_MS: i64 = 1_000;
-/// How long after its start logins wait for a refresh that they can do without. A link between nodes carries nothing meanwhile,
-/// so it is well below the quorum's timeouts.
+/// How long after its start logins wait for a refresh that they can do without. A link between nodes carries
+/// nothing meanwhile, so it is well below the quorum's timeouts.
 const REFRESH_WAIT: Duration = Duration::from_millis(500);
 
 pub struct Initiator {

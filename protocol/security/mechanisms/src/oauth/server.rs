@@ -1,4 +1,5 @@
-//! The server's side of OAUTHBEARER and of Strimzi's OAuth over PLAIN, and the settings of Kafka's two validators.
+//! The server's side of OAUTHBEARER and of Strimzi's OAuth over PLAIN, and the settings of Kafka's two
+//! validators.
 
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -30,9 +31,9 @@ pub struct Acceptor {
     warning: Once,
 }
 
-/// What shows that a token is genuine.
+/// How a token is verified.
 pub(super) enum Proof {
-    /// Nothing does.
+    /// The token is not verified.
     Unsecured {
         scope_claim: String,
         required_scopes: Vec<String>,

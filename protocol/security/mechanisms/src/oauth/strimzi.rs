@@ -1,4 +1,5 @@
-//! The validators of Strimzi's OAuth library: by JWKS or by introspection (RFC 7662), for OAUTHBEARER or over PLAIN.
+//! The validators of Strimzi's OAuth library: by JWKS or by introspection (RFC 7662), for OAUTHBEARER or over
+//! PLAIN.
 
 use std::time::Duration;
 
@@ -19,8 +20,9 @@ const INTROSPECTION: &str = "oauth.introspection.endpoint.uri";
 const USER_INFO: &str = "oauth.userinfo.endpoint.uri";
 const FORCE_JSON_PATH: &str = "oauth.force.jsonpath.username.extraction";
 const TOKEN_ENDPOINT: &str = "oauth.token.endpoint.uri";
-/// The options behind `oauth.` that are implemented, that concern the login handler in the same entry, or that cannot change who
-/// authenticates. A final dot makes a prefix. Any other might reject tokens in Strimzi, so it stops the start.
+/// The options behind `oauth.` that are implemented, that concern the login handler in the same entry, or
+/// that cannot change who authenticates. A final dot makes a prefix. Any other might reject tokens in
+/// Strimzi, so it stops the start.
 const KNOWN: &str = "access.token access.token.is.jwt access.token.location audience check.access.token.type \
     check.audience check.issuer client.assertion client.assertion.location client.assertion.type \
     client.credentials.grant.type client.id client.secret config.id connect.timeout.seconds crypto.provider. \

@@ -1,4 +1,5 @@
-//! Kafka's and Strimzi's handlers against fixed keys and an identity provider on loopback, which speaks HTTPS.
+//! Kafka's and Strimzi's handlers against fixed keys and an identity provider on loopback, which speaks
+//! HTTPS.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -69,14 +70,14 @@ impl Provider {
         (state.0, state.1) = (status, body.to_owned());
     }
 
-    /// Those since the last call.
+    /// The requests since the last call.
     fn requests(&self) -> Vec<String> {
         std::mem::take(&mut self.state.lock().unwrap().2)
     }
 }
 
-/// `settings` are `name=value` between spaces, and of two equal names the later counts. Every value is an allowed URL and file,
-/// unless it contains `forbidden`.
+/// `settings` are `name=value` between spaces, and of two equal names the later counts. Every value is an
+/// allowed URL and file, unless it contains `forbidden`.
 fn with<T>(settings: &str, build: impl FnOnce(Options<'_>) -> T) -> T {
     let trust =
         format!("ssl.truststore.location={TLS_DATA}/ca.crt oauth.ssl.truststore.location={TLS_DATA}/ca.crt");

@@ -1,6 +1,7 @@
 //! The client's side of a SASL exchange, for tools and for a node's connections to other nodes.
 //!
-//! It does not derive SCRAM's salted password itself: the caller does, on a thread that may take the time, and may cache it.
+//! It does not derive SCRAM's salted password itself: the caller does, on a thread that may take the time,
+//! and may cache it.
 
 use std::sync::Arc;
 

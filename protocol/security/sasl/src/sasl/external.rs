@@ -1,4 +1,5 @@
-//! The interface to mechanisms whose steps block: OAUTHBEARER, GSSAPI, and OAuth over PLAIN. The crate `mechanisms` implements it.
+//! The interface to mechanisms whose steps block: OAUTHBEARER, GSSAPI, and OAuth over PLAIN. The crate
+//! `mechanisms` implements it.
 //!
 //! A node calls these traits in jobs only. Dropping an exchange does not block.
 
@@ -42,7 +43,8 @@ pub trait Server: Send {
 
 /// The client's side of one exchange.
 pub trait Client: Send {
-    /// Takes the server's token, or an empty one at first. Returns the token to send, or `None` once authenticated.
+    /// Takes the server's token, or an empty one at first. Returns the token to send, or `None` once
+    /// authenticated.
     fn step(&mut self, token: &[u8]) -> Result<Option<Vec<u8>>, String>;
 }
 

@@ -1,4 +1,5 @@
-//! SASL as Kafka uses it: the mechanisms, an exchange for each end, and the settings of listeners and clients.
+//! SASL as Kafka uses it: the mechanisms, an exchange for each end, and the settings of listeners and
+//! clients.
 
 pub mod classes;
 pub mod client;

@@ -11,7 +11,8 @@ use sha2::{Digest, Sha256, Sha512};
 
 use crate::secret::Secret;
 
-/// What Kafka allows for a credential. The upper bound also limits the work that a server can ask of a client.
+/// What Kafka allows for a credential. The upper bound also limits the work that a server can ask of a
+/// client.
 pub const ITERATIONS: RangeInclusive<i32> = 4_096..=16_384;
 
 /// The discriminant is `ScramMechanism` on the wire and in metadata records.

@@ -7,7 +7,8 @@ use super::scram::{self, Credential, Hash};
 use super::settings::Enabled;
 use crate::secret::{Secret, SecretRng};
 
-/// The longest SCRAM message. Kafka has no bound but the frame's; a client's first message is kept until its second.
+/// The longest SCRAM message. Kafka has no bound but the frame's; a client's first message is kept until its
+/// second.
 const SCRAM_MESSAGE_SIZE_MAX: usize = 16 << 10;
 
 /// An exchange in progress.
@@ -52,8 +53,8 @@ pub struct Failure {
 pub type Credentials<'a> = &'a dyn Fn(Hash, &str, bool) -> Option<Credential>;
 
 impl Exchange {
-    /// The id of the delegation token that a SCRAM exchange is about, given its next message. [`Step::Authenticated`] then
-    /// names that id, not a user.
+    /// The id of the delegation token that a SCRAM exchange is about, given its next message.
+    /// [`Step::Authenticated`] then names that id, not a user.
     #[must_use]
     pub fn delegation_token(&self, message: &[u8]) -> Option<String> {
         if let Self::Challenged(challenge) = self {

@@ -2,7 +2,8 @@
 //!
 //! `listener.name.NAME.KEY` overrides `KEY`, and `listener.name.NAME.MECHANISM.KEY` overrides both.
 //!
-//! Invariant: a setting that could decide who authenticates is honoured or is an error. Errors name keys, never values of JAAS options.
+//! Invariant: a setting that could decide who authenticates is honoured or is an error. Errors name keys,
+//! never values of JAAS options.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -127,8 +128,9 @@ impl<'a> Source<'a> {
         Ok(Listener { enabled, receive_size_max, external })
     }
 
-    /// How a node authenticates to that listener of other nodes; `None` if its JAAS entry is only for accepting clients.
-    /// `mechanism_key` is `sasl.mechanism.inter.broker.protocol` or `sasl.mechanism.controller.protocol`.
+    /// How a node authenticates to that listener of other nodes; `None` if its JAAS entry is only for
+    /// accepting clients. `mechanism_key` is `sasl.mechanism.inter.broker.protocol` or
+    /// `sasl.mechanism.controller.protocol`.
     pub fn node_login(self, listener: &str, mechanism_key: &str) -> Result<Option<Method>, String> {
         let mechanism = mechanism(mechanism_key, self.value(mechanism_key).unwrap_or("GSSAPI"))?;
         let entries = self.server_entries(listener, mechanism)?;

@@ -1,4 +1,5 @@
-//! What must hold for any JAAS text and any SASL message. The fuzz targets `jaas` and `sasl` include this file.
+//! What must hold for any JAAS text and any SASL message. The fuzz targets `jaas` and `sasl` include this
+//! file.
 
 use std::collections::BTreeMap;
 
@@ -23,8 +24,8 @@ pub fn jaas(bytes: &[u8]) {
     assert_eq!(entry.options, BTreeMap::from([("key".to_owned(), Secret::new(text.as_bytes()))]));
 }
 
-/// The input is a client's or a server's messages, separated by line feeds, and also a user name. Without the password neither
-/// end accepts them; with it the user logs in under exactly that name.
+/// The input is a client's or a server's messages, separated by line feeds, and also a user name. Without the
+/// password neither end accepts them; with it the user logs in under exactly that name.
 pub fn sasl(bytes: &[u8]) {
     let password = Secret::new(SecretRng::new(&Secret::default(), 1).nonce());
     let user = String::from_utf8_lossy(bytes).into_owned();

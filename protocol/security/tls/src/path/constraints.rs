@@ -1,7 +1,8 @@
-//! Name constraints (RFC 5280, 4.2.1.10) on directory names, host names, e-mail addresses, URIs and IP addresses.
+//! Name constraints (RFC 5280, 4.2.1.10) on directory names, host names, e-mail addresses, URIs and IP
+//! addresses.
 //!
-//! As in Java, a common name that reads as a host name or an address is constrained too, unless the certificate
-//! has an alternative name of that form.
+//! As in Java, a common name that reads as a host name or an address is constrained too, unless the
+//! certificate has an alternative name of that form.
 //!
 //! Invariant: a name that cannot be compared with a constraint of its form is rejected.
 

@@ -65,11 +65,12 @@ pub struct Validator<'a> {
 
 struct Search<'a> {
     validator: &'a Validator<'a>,
-    /// The trust anchors, then the intermediates, each with its subject, its issuer and whether it is an anchor.
+    /// The trust anchors, then the intermediates, each with its subject, its issuer and whether it is an
+    /// anchor.
     issuers: &'a [(&'a X509Certificate<'a>, Name, Name, bool)],
     path: Vec<&'a X509Certificate<'a>>,
     tried_count: usize,
-    /// Of the first complete path.
+    /// The error of the first complete path.
     rejection: Option<Rejection>,
 }
 
@@ -99,7 +100,8 @@ impl Validator<'_> {
         Err(search.rejection.unwrap_or(CertificateError::UnknownIssuer.into()))
     }
 
-    /// Checks all but the signatures of a path, which starts with the peer's certificate and lacks the anchor.
+    /// Checks all but the signatures of a path, which starts with the peer's certificate and lacks the
+    /// anchor.
     pub fn check(
         &self,
         path: &[&X509Certificate<'_>],
@@ -110,7 +112,8 @@ impl Validator<'_> {
                 "the authority key identifier is not that of the CA in the trust store",
             ));
         }
-        // Trust stores often hold the intermediate CAs too, and the path then ends below the CA that revokes them.
+        // Trust stores often hold the intermediate CAs too, and the path then ends below the CA that revokes
+        // them.
         if self.crls.iter().any(|crl| crl.lists(anchor)) && !is_self_issued(anchor) {
             return Err(CertificateError::Revoked.into());
         }

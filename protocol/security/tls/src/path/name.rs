@@ -1,7 +1,7 @@
 //! Distinguished names, compared by meaning as Java's `X500Principal` compares them.
 //!
-//! In a PrintableString or UTF8String of a well-known attribute, the string type, case, Unicode form and extra
-//! spaces do not count. Every other value is compared by its type and bytes.
+//! In a PrintableString or UTF8String of a well-known attribute, the string type, case, Unicode form and
+//! extra spaces do not count. Every other value is compared by its type and bytes.
 
 use unicode_normalization::UnicodeNormalization;
 use x509_parser::asn1_rs::Tag;

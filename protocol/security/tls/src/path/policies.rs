@@ -1,7 +1,7 @@
 //! Certificate policies (RFC 5280, 6.1) for a verifier that accepts any policy, as Java's trust manager does.
 //!
-//! Such a verifier only needs to know whether the policy tree is empty. So the state is the set of policies that
-//! its deepest level expects, which cannot grow exponentially as the tree can.
+//! Such a verifier only needs to know whether the policy tree is empty. So the state is the set of policies
+//! that its deepest level expects, which cannot grow exponentially as the tree can.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,8 @@
 //! Certificate revocation lists (RFC 5280, 5) from `corelog.ssl.crl.location`. Nothing is fetched.
 //!
 //! Invariants:
-//! - a CRL counts only if the certificate's issuer has signed it, except against the trust store's own entries;
+//! - a CRL counts only if the certificate's issuer has signed it, except against the trust store's own
+//!   entries;
 //! - a listed certificate is rejected, also after the CRL has expired;
 //! - every certificate in a client's path needs a CRL that covers it and has not expired, as in Java.
 
@@ -34,7 +35,8 @@ pub struct Crl {
     expires_at_s: i64,
     scope: Scope,
     authority_key_id: Option<Vec<u8>>,
-    /// Whether a key has signed it, since a check hashes the whole CRL. Only a handshake brings an intermediate's key.
+    /// Whether a key has signed it, since a check hashes the whole CRL. Only a handshake brings an
+    /// intermediate's key.
     signers: Mutex<BTreeMap<Vec<u8>, bool>>,
 }
 

@@ -1,5 +1,5 @@
-//! What must hold for any JKS file, subject, certificate chain and mapping rule. The fuzz targets `jks`, `subject`,
-//! `path` and `rules` include this file.
+//! What must hold for any JKS file, subject, certificate chain and mapping rule. The fuzz targets `jks`,
+//! `subject`, `path` and `rules` include this file.
 
 use x509_parser::asn1_rs::Any;
 use x509_parser::prelude::{FromDer, X509Certificate};
@@ -53,7 +53,8 @@ pub fn rules(bytes: &[u8]) {
     }
 }
 
-/// The input is certificates and CRLs in DER. Signatures are taken as valid, so that changed fields reach the rules.
+/// The input is certificates and CRLs in DER. Signatures are taken as valid, so that changed fields reach the
+/// rules.
 pub fn path(mut bytes: &[u8]) {
     const NOW_S: i64 = 1_800_000_000;
     let (mut certificates, mut crls) = (Vec::new(), Vec::new());

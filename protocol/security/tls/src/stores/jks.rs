@@ -1,8 +1,9 @@
-//! Java's JKS format. No maintained crate reads a trust store without its password, or a password outside ASCII.
+//! Java's JKS format. No maintained crate reads a trust store without its password, or a password outside
+//! ASCII.
 //!
-//! All numbers are big-endian: magic, version (1 or 2), entry count, the entries, and a SHA-1 digest that covers the password.
-//! An entry is a tag (1 a key, 2 a trusted certificate), an alias and a time, then a protected key with its chain, or one
-//! certificate. In version 2 a certificate has its type in front.
+//! All numbers are big-endian: magic, version (1 or 2), entry count, the entries, and a SHA-1 digest that
+//! covers the password. An entry is a tag (1 a key, 2 a trusted certificate), an alias and a time, then a
+//! protected key with its chain, or one certificate. In version 2 a certificate has its type in front.
 
 use rustls::pki_types::PrivateKeyDer;
 use sha1::{Digest, Sha1};
@@ -53,7 +54,8 @@ impl<'a> Store<'a> {
     }
 }
 
-/// The octets of an EncryptedPrivateKeyInfo are a salt, the key XORed with a chain of digests, and a digest of the key.
+/// The octets of an EncryptedPrivateKeyInfo are a salt, the key XORed with a chain of digests, and a digest
+/// of the key.
 fn unprotect(protected: &[u8], password: &[u8]) -> Option<Vec<u8>> {
     let (_, info) = Any::from_der(protected).ok()?;
     let (after_algorithm, _) = Any::from_der(info.data).ok()?;

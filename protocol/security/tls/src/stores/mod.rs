@@ -1,7 +1,7 @@
 //! Key stores and trust stores: JKS, PKCS12 and PEM.
 //!
-//! A file's first bytes decide its format, not `ssl.keystore.type`: keytool writes PKCS12 into files named `.jks`, and Java
-//! loads either under either type.
+//! A file's first bytes decide its format, not `ssl.keystore.type`: keytool writes PKCS12 into files named
+//! `.jks`, and Java loads either under either type.
 
 pub(crate) mod jks;
 mod pem;

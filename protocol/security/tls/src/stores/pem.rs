@@ -1,4 +1,5 @@
-//! PEM files and inline PEM values. A properties file joins continued lines, so any white space may stand for a line end.
+//! PEM files and inline PEM values. A properties file joins continued lines, so any white space may stand for
+//! a line end.
 //!
 //! Keys are PKCS#8 (plain, PBES2 or PBE-SHA1-3DES), PKCS#1 or SEC1. The first certificate is the key's own.
 
