@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn the_other_forms_have_the_size_kafkas_have() {
+    fn other_bootstrap_checkpoints_match_kafkas_sizes() {
         let levels = levels();
         assert_eq!(encode(1, &levels).len(), 427);
         assert_eq!(encode(0, &levels[..1]).len(), 249);

@@ -34,7 +34,7 @@ pub enum Command {
     Cluster(cluster::Command),
     /// `corelog bench`, with its own arguments.
     Bench(Vec<String>),
-    Stop(Wanted),
+    Stop(StopFilter),
     Storage(Storage),
     /// One of Kafka's tools, by name, with its own arguments.
     Tool {
@@ -62,7 +62,7 @@ pub struct StartOptions {
 
 /// Selects the nodes to stop; all of them by default.
 #[derive(Debug, Default, PartialEq)]
-pub struct Wanted {
+pub struct StopFilter {
     pub node_id: Option<String>,
     pub process_role: Option<String>,
 }
@@ -93,7 +93,7 @@ pub struct FormatArgs {
 #[derive(Debug, Default, PartialEq)]
 pub enum InitialVoters {
     #[default]
-    Unsaid,
+    Unspecified,
     Standalone,
     /// `--no-initial-controllers`: the node joins a quorum that others form.
     Absent,
@@ -356,7 +356,7 @@ fn inspect_remote(mut args: Args) -> Result<Command, String> {
 }
 
 fn stop(mut args: Args) -> Result<Command, String> {
-    let mut wanted = Wanted::default();
+    let mut wanted = StopFilter::default();
     while let Some(arg) = args.next() {
         let (option, attached) = match arg.split_once('=') {
             Some((option, value)) => (option, Some(value.to_string())),
@@ -491,7 +491,7 @@ fn choose(
     new: InitialVoters,
     wrong: &dyn Fn(&str) -> String,
 ) -> Result<(), String> {
-    if *slot != InitialVoters::Unsaid && std::mem::discriminant(slot) != std::mem::discriminant(&new) {
+    if *slot != InitialVoters::Unspecified && std::mem::discriminant(slot) != std::mem::discriminant(&new) {
         return Err(wrong(&format!(
             "argument {}: not allowed with argument {}",
             new.option(),
@@ -505,7 +505,7 @@ fn choose(
 impl InitialVoters {
     fn option(&self) -> &'static str {
         match self {
-            InitialVoters::Unsaid => "",
+            InitialVoters::Unspecified => "",
             InitialVoters::Standalone => "--standalone/-s",
             InitialVoters::Absent => "--no-initial-controllers/-N",
             InitialVoters::Given(_) => "--initial-controllers/-I",
@@ -542,7 +542,7 @@ mod tests {
             ("a.properties", vec![("x".to_string(), "y=z".to_string())])
         );
         assert_eq!(read("corelog storage random-uuid"), read("./kafka-storage.sh random-uuid"));
-        assert_eq!(read("kafka-server-stop.sh"), Ok(Command::Stop(Wanted::default())));
+        assert_eq!(read("kafka-server-stop.sh"), Ok(Command::Stop(StopFilter::default())));
     }
 
     #[test]
@@ -610,7 +610,7 @@ mod tests {
     }
 
     #[test]
-    fn every_command_explains_itself() {
+    fn every_command_has_help() {
         for (line, words) in [
             ("corelog help", "development mode"),
             ("corelog start -h", "development mode"),
@@ -634,7 +634,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_lines_are_refused_in_kafkas_words() {
+    fn invalid_arguments_get_kafkas_error_messages() {
         for (line, words) in [
             ("corelog storage", "kafka-storage: error: too few arguments"),
             ("corelog storage format -c f", "kafka-storage: error: argument --cluster-id/-t is required"),

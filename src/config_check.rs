@@ -12,7 +12,7 @@ use metadata::config::keys;
 use std::fmt::Write as _;
 
 /// Keys that Kafka had before its release 4.
-const GONE: [&str; 20] = [
+const REMOVED_KEYS: [&str; 20] = [
     "auto.include.jmx.reporter",
     "broker.id.generation.enable",
     "control.plane.listener.name",
@@ -72,7 +72,10 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         settings.unknown_keys().map(|it| (it.key, it.printable, it.hint)).collect(),
     );
     section("Warnings", warnings.iter().map(|one| row(&one.key, Some(&one.reason))).collect());
-    section("ACLs are not enforced because authorizer.class.name is unset (ignored)", notices.without_authorizer.iter().map(|key| row(key, None)).collect());
+    section(
+        "ACLs are not enforced because authorizer.class.name is unset (ignored)",
+        notices.without_authorizer.iter().map(|key| row(key, None)).collect(),
+    );
     section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| row(key, None)).collect());
     let count = settings.entries.len();
     let insecure = settings.secured().err();
@@ -101,7 +104,7 @@ pub fn hint(key: &str) -> Option<String> {
     }
     // Also finds a key that is spelled like a variable of Kafka's container image.
     let key = key.strip_prefix("KAFKA_").unwrap_or(key).to_ascii_lowercase().replace(['_', '-'], ".");
-    if key.starts_with("zookeeper.") || GONE.contains(&key.as_str()) {
+    if key.starts_with("zookeeper.") || REMOVED_KEYS.contains(&key.as_str()) {
         return Some("removed in Kafka 4.0".to_owned());
     }
     let synonym = keys::topic_synonym(&key).or_else(|| keys::group_synonym(&key));
@@ -146,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_followed_is_told_so() {
+    fn config_check_passes_a_fully_honoured_file() {
         assert_eq!(check("", &[]), ("A node would start with these 5 settings.\n".into(), 0));
     }
 
@@ -171,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_that_is_not_followed_is_told_with_its_line() {
+    fn config_check_lists_each_ignored_key_with_its_line() {
         let more = "num.io.threads=9\nlog.retention.hour=1\nzookeeper.connect=a\nretention.ms=5\nsomething.else=1\n\
                     corelog.shard=2\nKAFKA_NUM_PARTITIONS=2\nclear\\u001b[2J=1\nbroker.rack='a'\nsuper.users=User:a\n";
         let (said, code) = check(more, &[("create.topic.policy.class.name", "x")]);

@@ -7,12 +7,12 @@
 
 use crate::cli::{FormatArgs, InitialVoters};
 use crate::format::Plan;
-use storage::meta_properties::{FILE, MetaProperties};
 use crate::settings::{self, Settings};
 use crate::{bootstrap, output};
 use metadata::config::Props;
 use protocol::Uuid;
 use std::path::Path;
+use storage::meta_properties::{FILE, MetaProperties};
 
 /// All other keys have Kafka's defaults.
 const PRESETS: [(&str, &str); 13] = [

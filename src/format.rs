@@ -6,7 +6,6 @@
 
 use crate::bootstrap::{Checkpoint, FILE, FOLDER, Voter};
 use crate::cli::{FormatArgs, InitialVoters};
-use storage::meta_properties::MetaProperties;
 use crate::settings::Settings;
 use metadata::features::{FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
 use protocol::{Rng, Timestamp, Uuid};
@@ -15,6 +14,7 @@ use std::fs;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use storage::meta_properties::MetaProperties;
 
 /// A validated format command.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl Plan {
         }
         let listener = node.controller_listener_names.first().cloned().unwrap_or_default();
         let voters = match &args.voters {
-            InitialVoters::Unsaid | InitialVoters::Absent => None,
+            InitialVoters::Unspecified | InitialVoters::Absent => None,
             InitialVoters::Standalone if !is_controller => {
                 return Err("You can only use --standalone on a controller.".into());
             }
@@ -73,7 +73,7 @@ impl Plan {
                         following: --standalone, --initial-controllers, or --no-initial-controllers."
                 .into());
         }
-        let is_dynamic = !has_static_voters && args.voters != InitialVoters::Unsaid;
+        let is_dynamic = !has_static_voters && args.voters != InitialVoters::Unspecified;
         let kraft_version = kraft_level(levels.remove(KRAFT_VERSION), is_dynamic)?;
         let levels = effective_levels(version, levels)?;
         Ok(Plan {
@@ -104,7 +104,7 @@ impl Plan {
             match MetaProperties::read(dir) {
                 Ok(Some(meta)) => formatted.push((dir, meta)),
                 Ok(None) => empty.push(dir),
-                Err(_) => say(
+                Err(_) => print_line(
                     out,
                     &format!("I/O error trying to read log directory {}. Ignoring...", dir.display()),
                 )?,
@@ -123,11 +123,11 @@ impl Plan {
             return Err("No available log directories to format.".into());
         }
         if empty.is_empty() {
-            return say(out, "All of the log directories are already formatted.");
+            return print_line(out, "All of the log directories are already formatted.");
         }
-        say(out, &format!("Bootstrap metadata: {}", self.describe()))?;
+        print_line(out, &format!("Bootstrap metadata: {}", self.describe()))?;
         for dir in empty {
-            say(
+            print_line(
                 out,
                 &format!(
                     "Formatting {} {} with metadata.version {}.",
@@ -210,7 +210,7 @@ impl Plan {
     }
 }
 
-fn say(out: &mut dyn Write, line: &str) -> Result<(), String> {
+fn print_line(out: &mut dyn Write, line: &str) -> Result<(), String> {
     writeln!(out, "{line}").map_err(|e| e.to_string())
 }
 
@@ -259,10 +259,10 @@ fn release(
     }
 }
 
-fn kraft_level(asked: Option<i16>, is_dynamic: bool) -> Result<i16, String> {
+fn kraft_level(requested: Option<i16>, is_dynamic: bool) -> Result<i16, String> {
     const DYNAMIC: &str = "controller.quorum.voters is empty and one of the flags --standalone, --initial-controllers, or \
                            --no-initial-controllers is used.";
-    match (asked, is_dynamic) {
+    match (requested, is_dynamic) {
         (None, _) => Ok(i16::from(is_dynamic)),
         (Some(0), true) => Err(format!(
             "Cannot set kraft.version to 0 if {DYNAMIC} For dynamic controllers support, try removing the --feature flag for \
@@ -279,11 +279,11 @@ fn kraft_level(asked: Option<i16>, is_dynamic: bool) -> Result<i16, String> {
 
 fn effective_levels(
     version: MetadataVersion,
-    asked: BTreeMap<String, i16>,
+    requested: BTreeMap<String, i16>,
 ) -> Result<BTreeMap<String, i16>, String> {
     let mut levels = BTreeMap::new();
     for feature in FEATURES.iter().filter(|f| f.name != METADATA_VERSION && f.name != KRAFT_VERSION) {
-        let level = asked.get(feature.name).copied().unwrap_or_else(|| feature.default_level(version));
+        let level = requested.get(feature.name).copied().unwrap_or_else(|| feature.default_level(version));
         if !(feature.min..=feature.max).contains(&level) {
             return Err(format!("No feature:{} with feature level {level}", feature.name));
         }

@@ -8,8 +8,8 @@
 
 mod writer;
 
-use kafka_client::calendar::{self, Parts};
 use crate::os;
+use kafka_client::calendar::{self, Parts};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fmt::{Display, Write as _};
 use std::io::IsTerminal;
@@ -100,7 +100,7 @@ static COPY: OnceLock<Writer> = OnceLock::new();
 static RAISED: AtomicU8 = AtomicU8::new(0);
 
 /// How long the end of the process waits for a reader of the log.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Starts the writer thread. Level and format come from flags, then the environment, then whether standard
 /// error is a terminal. Only the first call has an effect. Fails if a variable is invalid.
@@ -147,7 +147,7 @@ pub fn dropped_count() -> u64 {
 /// Waits briefly for queued messages to be written. Called before the process exits.
 pub fn flush() {
     for writer in LOG.get().map(|log| &log.writer).into_iter().chain(COPY.get()) {
-        writer.flush(LAST_WORDS);
+        writer.flush(FLUSH_TIMEOUT);
     }
 }
 

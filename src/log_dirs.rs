@@ -7,7 +7,6 @@
 //! Invariants: a directory's contents are trusted only under its lock. From then on no second descriptor of
 //! `.lock` is opened.
 
-use storage::meta_properties::MetaProperties;
 use crate::{log, os};
 use metadata::config::relations::NodeConfig;
 use metadata::topics::directory::LOST;
@@ -17,6 +16,7 @@ use std::path::{Path, PathBuf};
 use storage::jobs::boot::{self, BootNote};
 use storage::jobs::dir::{self, LockedDir};
 use storage::jobs::disk::{self, StdDisk};
+use storage::meta_properties::MetaProperties;
 use storage::{FileHandle, FileRef, OpenMode, names};
 
 /// The locked directories and their cluster id.

@@ -15,7 +15,6 @@ mod cluster;
 mod commit;
 mod config_check;
 mod config_warnings;
-mod output;
 mod container;
 mod development;
 mod doctor;
@@ -29,6 +28,7 @@ mod log;
 mod log_dirs;
 mod node;
 mod os;
+mod output;
 #[cfg(test)]
 mod reference;
 mod remote_metadata;

@@ -6,7 +6,7 @@
 use crate::admin::{self, Life};
 use crate::log_dirs::LogDirs;
 use crate::settings::{self, Settings};
-use crate::{config_warnings, output, development, environment, log, os, signal, start_script, systemd};
+use crate::{config_warnings, development, environment, log, os, output, signal, start_script, systemd};
 use shards::assemble::{self, Parts};
 use shards::{Notice, Running};
 use std::sync::Arc;
@@ -76,7 +76,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
 }
 
 /// An event that wakes the main thread.
-enum Seen {
+enum NodeEvent {
     Ready,
     Signal,
     Fatal(Box<str>),
@@ -85,22 +85,22 @@ enum Seen {
 fn serve(
     settings: &Settings,
     running: &mut Running,
-    seen: &Receiver<Seen>,
+    seen: &Receiver<NodeEvent>,
     life: &Life,
     console_url: &Receiver<String>,
     is_script: bool,
 ) -> Result<(), String> {
     loop {
         match seen.recv() {
-            Ok(Seen::Ready) => {
+            Ok(NodeEvent::Ready) => {
                 life.ready();
                 greet(settings, running, console_url);
                 if is_script || settings.container_notes.is_some() {
                     start_script::announce(settings);
                 }
             }
-            Ok(Seen::Signal) => break,
-            Ok(Seen::Fatal(why)) => return Err(why.into()),
+            Ok(NodeEvent::Signal) => break,
+            Ok(NodeEvent::Fatal(why)) => return Err(why.into()),
             Err(_) => break,
         }
     }
@@ -111,7 +111,7 @@ fn serve(
         if running.wait(Duration::from_millis(200)).is_ok() {
             return Ok(());
         }
-        if let Ok(Seen::Fatal(why)) = seen.try_recv() {
+        if let Ok(NodeEvent::Fatal(why)) = seen.try_recv() {
             return Err(why.into());
         }
     }
@@ -133,23 +133,23 @@ fn greet(settings: &Settings, running: &Running, console_url: &Receiver<String>)
     }
 }
 
-fn on_notice(events: &Sender<Seen>, core: u16, notice: Notice) {
+fn on_notice(events: &Sender<NodeEvent>, core: u16, notice: Notice) {
     match notice {
         Notice::Log(line) => log::from_core(&line),
         Notice::LogLevel(level) => log::raise(level),
         // The receiver is gone if the node is already shutting down.
-        Notice::Ready => drop(events.send(Seen::Ready)),
+        Notice::Ready => drop(events.send(NodeEvent::Ready)),
         // The acceptor has already been notified.
         Notice::Configured(_) => {}
-        Notice::Fatal(why) => drop(events.send(Seen::Fatal(why))),
+        Notice::Fatal(why) => drop(events.send(NodeEvent::Fatal(why))),
         Notice::Stopped => log::debug("a core has stopped", &[("core", &core)]),
     }
 }
 
-fn forward(signals: Receiver<i32>, events: Sender<Seen>) {
+fn forward(signals: Receiver<i32>, events: Sender<NodeEvent>) {
     std::thread::spawn(move || {
         while signals.recv().is_ok() {
-            let _ = events.send(Seen::Signal);
+            let _ = events.send(NodeEvent::Signal);
         }
     });
 }
@@ -172,7 +172,10 @@ fn report_ineffective(settings: &Settings) {
     }
     if !settings.notices.without_authorizer.is_empty() {
         let keys = settings.notices.without_authorizer.join(",");
-        log::warn("settings have no effect: ACLs are not enforced because authorizer.class.name is unset", &[("keys", &keys)]);
+        log::warn(
+            "settings have no effect: ACLs are not enforced because authorizer.class.name is unset",
+            &[("keys", &keys)],
+        );
     }
     environment::report(settings);
 }

@@ -223,10 +223,10 @@ fn reverse_lookup(address: IpAddr) -> Option<String> {
 pub fn short_host_name() -> String {
     let mut name = [0u8; 256];
     // SAFETY: the length is that of the buffer, and the call writes nothing beyond it.
-    let said = unsafe { libc::gethostname(name.as_mut_ptr().cast(), name.len()) };
+    let status = unsafe { libc::gethostname(name.as_mut_ptr().cast(), name.len()) };
     let len = name.iter().position(|byte| *byte == 0).unwrap_or(name.len());
     match std::str::from_utf8(&name[..len]) {
-        Ok(name) if said == 0 && !name.is_empty() => name.to_string(),
+        Ok(name) if status == 0 && !name.is_empty() => name.to_string(),
         _ => "localhost".to_string(),
     }
 }

@@ -480,7 +480,7 @@ pub mod tests {
     }
 
     #[test]
-    fn a_fault_is_told_with_its_place() {
+    fn config_error_names_its_location() {
         let wrong = format!("{GOOD}  num.partitions = many\n");
         assert_eq!(
             refused(&wrong, &[]),
@@ -492,7 +492,7 @@ pub mod tests {
     }
 
     #[test]
-    fn a_wrong_value_of_our_own_keys_is_told_with_its_place_and_the_choices() {
+    fn invalid_corelog_key_names_its_location_and_valid_values() {
         assert_eq!(
             refused(&format!("{GOOD}corelog.runtime=foo\n"), &[]),
             "FILE: line 6, column 1: Invalid value foo for configuration corelog.runtime: Must be ring, epoll or glommio"
@@ -518,7 +518,7 @@ pub mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_together_is_told_with_every_place() {
+    fn config_conflict_names_every_location() {
         let wrong = format!("{GOOD}replica.lag.time.max.ms=1\n");
         let said = refused(&wrong, &[("replica.fetch.wait.max.ms", "2")]);
         let places = "--override replica.fetch.wait.max.ms; FILE: line 6, column 1: requirement failed: replica.fetch.wait";

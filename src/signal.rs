@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 /// Signals this soon after the first are duplicates.
-const TOGETHER: Duration = Duration::from_secs(1);
+const DUPLICATE_WINDOW: Duration = Duration::from_secs(1);
 
 /// Blocks the signals in this thread and all threads started later.
 pub fn block() {
@@ -21,7 +21,7 @@ pub fn block() {
 /// Starts the thread that waits. The receiver gets the number of the first signal; a later one ends the
 /// process.
 pub fn listen() -> std::io::Result<Receiver<i32>> {
-    let (first, asked) = channel();
+    let (first, receiver) = channel();
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         let signal = os::wait_for_end_signal();
         log::info("stopping; another signal after one second forces an exit", &[("signal", &name(signal))]);
@@ -29,7 +29,7 @@ pub fn listen() -> std::io::Result<Receiver<i32>> {
         let _ = first.send(signal);
         let since = Instant::now();
         let mut signal = os::wait_for_end_signal();
-        while since.elapsed() < TOGETHER {
+        while since.elapsed() < DUPLICATE_WINDOW {
             log::debug("ignoring a signal within one second of the first", &[("signal", &name(signal))]);
             signal = os::wait_for_end_signal();
         }
@@ -37,7 +37,7 @@ pub fn listen() -> std::io::Result<Receiver<i32>> {
         log::flush();
         std::process::exit(128 + signal);
     })?;
-    Ok(asked)
+    Ok(receiver)
 }
 
 fn name(signal: i32) -> &'static str {

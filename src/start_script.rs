@@ -2,7 +2,7 @@
 //! messages that start scripts and test containers wait for.
 
 use crate::settings::Settings;
-use crate::{output, log, os};
+use crate::{log, os, output};
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsFd;

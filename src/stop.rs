@@ -8,15 +8,15 @@
 //! stops the nodes of other users. A node in a container is never stopped from outside, though its user id
 //! and path may be those of the host.
 
-use crate::cli::{self, Command, Wanted};
-use crate::{output, container, development, os, settings};
+use crate::cli::{self, Command, StopFilter};
+use crate::{container, development, os, output, settings};
 use metadata::config::relations::NodeConfig;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Sends SIGTERM to the selected nodes and prints each. The exit code is 1 if there is none.
-pub fn run(wanted: &Wanted) -> u8 {
-    let Some((own, _)) = look_at("self") else {
+pub fn run(wanted: &StopFilter) -> u8 {
+    let Some((own, _)) = read_process("self") else {
         output::print_error("corelog: cannot tell which executable this is");
         return 1;
     };
@@ -63,7 +63,7 @@ impl Process {
         }
     }
 
-    fn is_wanted(&self, wanted: &Wanted) -> bool {
+    fn is_wanted(&self, wanted: &StopFilter) -> bool {
         if wanted.node_id.is_none() && wanted.process_role.is_none() {
             return true;
         }
@@ -105,7 +105,7 @@ fn running(own: &Program) -> Vec<Process> {
 
 /// `None` if the process is not a node, or has exited.
 fn node(pid: i32, own: &Program) -> Option<Process> {
-    let (program, words) = look_at(&pid.to_string())?;
+    let (program, words) = read_process(&pid.to_string())?;
     if !own.may_stop(&program) {
         return None;
     }
@@ -151,7 +151,7 @@ impl Program {
 }
 
 /// A process by its name under `/proc`, with its command line.
-fn look_at(name: &str) -> Option<(Program, Vec<String>)> {
+fn read_process(name: &str) -> Option<(Program, Vec<String>)> {
     let proc = Path::new("/proc").join(name);
     let user = if name == "self" { os::user_id() } else { std::fs::metadata(&proc).ok()?.uid() };
     let root = std::fs::metadata(proc.join("root")).ok().map(|root| (root.dev(), root.ino()));
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_was_started_from_variables_is_found_by_its_own() {
+    fn stop_matches_a_from_env_node_by_its_environment() {
         use std::io::{Read, Write};
         use std::process::Stdio;
         let mut cat = std::process::Command::new("cat");
@@ -213,8 +213,8 @@ mod tests {
             cli::parse("corelog", ["start", "--from-env", "/dev/null"].map(str::to_owned).into_iter())
                 .unwrap();
         let node = Process { pid: child.id() as i32, folder: "/".into(), command };
-        let found =
-            ["1", "7"].map(|id| node.is_wanted(&Wanted { node_id: Some(id.to_owned()), process_role: None }));
+        let found = ["1", "7"]
+            .map(|id| node.is_wanted(&StopFilter { node_id: Some(id.to_owned()), process_role: None }));
         child.wait().unwrap();
         assert_eq!(found, [false, true]);
     }

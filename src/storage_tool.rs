@@ -5,11 +5,11 @@
 
 use crate::cli::Storage;
 use crate::format::Plan;
-use storage::meta_properties::MetaProperties;
 use crate::settings::{self, Settings};
 use crate::{config_warnings, output};
 use protocol::Uuid;
 use std::fmt::Write as _;
+use storage::meta_properties::MetaProperties;
 use tools::commands::features;
 
 /// Runs one command and returns the exit code.

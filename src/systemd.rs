@@ -12,18 +12,18 @@ use std::time::Duration;
 
 /// Reports readiness and starts the watchdog pings.
 pub fn ready(pulse: Pulse) {
-    if !tell("READY=1") {
+    if !notify("READY=1") {
         return;
     }
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let is_ours = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
-    let Some(patience) = number("WATCHDOG_USEC").filter(|usec| is_ours && *usec > 0) else { return };
+    let Some(timeout_us) = number("WATCHDOG_USEC").filter(|usec| is_ours && *usec > 0) else { return };
     // Allows two attempts before systemd restarts the node.
-    let interval = Duration::from_micros(patience / 4);
+    let interval = Duration::from_micros(timeout_us / 4);
     let watch = move || {
         loop {
             if pulse.beats(interval) {
-                tell("WATCHDOG=1");
+                notify("WATCHDOG=1");
             } else {
                 log::warn("a core is unresponsive; withholding the systemd watchdog ping", &[]);
             }
@@ -37,11 +37,11 @@ pub fn ready(pulse: Pulse) {
 
 /// Reports that shutdown has begun.
 pub fn stopping() {
-    tell("STOPPING=1");
+    notify("STOPPING=1");
 }
 
 /// Returns whether the notification was sent.
-fn tell(state: &str) -> bool {
+fn notify(state: &str) -> bool {
     let Some(name) = std::env::var_os("NOTIFY_SOCKET") else { return false };
     let send = || -> io::Result<()> {
         let address = match name.as_encoded_bytes().strip_prefix(b"@") {

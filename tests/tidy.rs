@@ -76,7 +76,7 @@ const TESTING: &[&str] = &["protocol", "client", "bodies", "protocol-codegen", "
 
 /// For each module of `broker`, the modules that it may import. All may import `messages`, which has a rule
 /// of its own; `shard` connects the modules.
-const ROOMS: &[(&str, &[&str])] = &[
+const MODULES: &[(&str, &[&str])] = &[
     ("node", &[]),
     ("connections", &["node"]),
     ("peers", &["node", "connections"]),
@@ -120,7 +120,7 @@ const PURE: &[&str] = &[
 ];
 
 /// Where sockets and clocks may appear.
-const EDGE: &[&str] = &[
+const IO_LAYER: &[&str] = &[
     "shards/src",
     "shards/tests",
     "storage/objects",
@@ -294,18 +294,18 @@ fn crates_depend_only_in_the_direction_of_the_arrows() {
 }
 
 #[test]
-fn rooms_of_the_broker_name_only_rooms_below_them() {
+fn broker_modules_import_only_lower_modules() {
     let mut found = Vec::new();
     for (name, text) in files(".rs") {
-        let Some((room, _)) = name.strip_prefix("shards/broker/src/").and_then(|rest| rest.split_once('/'))
+        let Some((module, _)) = name.strip_prefix("shards/broker/src/").and_then(|rest| rest.split_once('/'))
         else {
             continue;
         };
-        if room == "messages" {
+        if module == "messages" {
             continue;
         }
-        let Some((_, allowed)) = ROOMS.iter().find(|(known, _)| *known == room) else {
-            found.push(format!("{name}: `{room}` is in no row of ROOMS"));
+        let Some((_, allowed)) = MODULES.iter().find(|(known, _)| *known == module) else {
+            found.push(format!("{name}: `{module}` is in no row of MODULES"));
             continue;
         };
         for (line, code) in code_lines(&text) {
@@ -313,13 +313,13 @@ fn rooms_of_the_broker_name_only_rooms_below_them() {
                 has_word(code, other)
                     && (code.contains(&format!("crate::{other}")) || code.contains("crate::{"))
             };
-            let others = ROOMS.iter().map(|(other, _)| *other).filter(|other| *other != room);
+            let others = MODULES.iter().map(|(other, _)| *other).filter(|other| *other != module);
             for other in others.filter(|other| !allowed.contains(other) && is_named(other)) {
-                found.push(format!("{name}:{line}: `{room}` must not know `{other}`"));
+                found.push(format!("{name}:{line}: `{module}` must not know `{other}`"));
             }
         }
     }
-    report("rooms of the broker", found);
+    report("modules of the broker", found);
 }
 
 /// Covers the folders of `broker` and the files beside them. `shard.rs` and `shard/` are one module.
@@ -456,7 +456,7 @@ fn internal_crates_are_not_published() {
 }
 
 #[test]
-fn sockets_and_clocks_stay_at_the_edge() {
+fn sockets_and_clocks_stay_in_the_io_layer() {
     const WORDS: &[&str] = &[
         "TcpStream",
         "TcpListener",
@@ -468,7 +468,7 @@ fn sockets_and_clocks_stay_at_the_edge() {
     ];
     let mut found = Vec::new();
     for (name, text) in files(".rs") {
-        if under(&name, EDGE) || is_test_module(&name) || !name.contains("src/") {
+        if under(&name, IO_LAYER) || is_test_module(&name) || !name.contains("src/") {
             continue;
         }
         for (line, code) in code_lines(&text) {
@@ -479,14 +479,14 @@ fn sockets_and_clocks_stay_at_the_edge() {
             }
         }
     }
-    report("sockets and clocks outside the edge", found);
+    report("sockets and clocks outside the I/O layer", found);
 }
 
 #[test]
-fn files_are_touched_only_at_the_edge_and_in_storage_jobs() {
+fn file_access_stays_in_the_io_layer_and_storage_jobs() {
     let mut found = Vec::new();
     for (name, text) in files(".rs") {
-        let is_allowed = under(&name, EDGE)
+        let is_allowed = under(&name, IO_LAYER)
             || under(&name, &["storage/src/jobs", "protocol/codegen", "protocol/bodies"])
             || name == "storage/src/jobs.rs";
         if is_allowed || is_test_module(&name) || !name.contains("src/") {
@@ -502,7 +502,7 @@ fn files_are_touched_only_at_the_edge_and_in_storage_jobs() {
             }
         }
     }
-    report("files or environment outside the edge", found);
+    report("files or environment outside the I/O layer", found);
 }
 
 #[test]
@@ -526,7 +526,7 @@ fn async_code_stays_in_the_admin_plane_the_remote_store_and_the_glommio_backend(
 }
 
 #[test]
-fn deciding_crates_hold_no_locks_and_print_nothing() {
+fn pure_crates_hold_no_locks_and_print_nothing() {
     const WORDS: &[&str] =
         &["RefCell", "Mutex", "RwLock", "Condvar", "println", "eprintln", "thread_rng", "getrandom"];
     let mut found = Vec::new();
@@ -585,7 +585,7 @@ fn files_stay_below_eight_hundred_lines() {
 }
 
 #[test]
-fn no_file_is_named_after_nothing() {
+fn no_file_has_a_generic_name() {
     let mut found = Vec::new();
     for (name, _) in files(".rs") {
         let stem = name.rsplit('/').next().unwrap_or_default().trim_end_matches(".rs");
@@ -617,7 +617,7 @@ fn nothing_is_left_to_be_done_and_no_test_is_skipped() {
 
 #[test]
 fn the_readme_begins_with_one_paragraph_and_the_two_commands() {
-    let text = std::fs::read_to_string(root().join("README.md")).expect("it stands at the top");
+    let text = std::fs::read_to_string(root().join("README.md")).expect("the file is in the repository root");
     let parts: Vec<&str> = text.split("\n\n").take(3).collect();
     let commands = parts[2].lines().map(|line| line.split('#').next().unwrap_or_default().trim_end());
     assert_eq!(parts[0], "# Corelog");
@@ -631,7 +631,7 @@ fn no_path_of_one_machine_is_written_down() {
     let mut found = Vec::new();
     let extensions = [".rs", ".toml", ".md", ".py", ".sh", ".mjs", ".go", ".java", "run", ".txt"];
     let at_the_top = ["README.md", "ARCHITECTURE.md", "Cargo.toml", ".ci/run"].map(|name| {
-        let text = std::fs::read_to_string(root().join(name)).expect("it stands at the top");
+        let text = std::fs::read_to_string(root().join(name)).expect("the file is in the repository root");
         (name.to_string(), text)
     });
     for of_one in extensions.map(files).into_iter().chain([at_the_top.into()]) {

@@ -267,7 +267,8 @@ mod tests {
     fn check(text: &str, expected: &[(&str, &str)]) {
         let latin: Vec<u8> = text.chars().map(|c| u8::try_from(u32::from(c)).unwrap()).collect();
         let props = into_props(parse(&latin).unwrap());
-        let expected: BTreeMap<String, String> = expected.iter().map(|(k, v)| ((*k).to_string(), (*v).to_string())).collect();
+        let expected: BTreeMap<String, String> =
+            expected.iter().map(|(k, v)| ((*k).to_string(), (*v).to_string())).collect();
         assert_eq!(props, expected, "{text:?}");
     }
 

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_listed_user_with_its_own_password_is_let_in() {
+    fn basic_auth_accepts_only_a_listed_user_with_its_password() {
         let users = Users::parse("a:one, b:t:wo").unwrap();
         let check = |header: &str| Access::of("/metrics").check(&users, false, Some(header.as_bytes()));
         let basic = |credentials: &str| format!("basic {}", STANDARD.encode(credentials));

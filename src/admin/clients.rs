@@ -17,20 +17,20 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
 
 /// Bounds the label values that a client chooses.
-const TRAIT_SIZE_MAX: usize = 256;
+const LABEL_SIZE_MAX: usize = 256;
 /// Bounds the text of client metrics. Each line repeats the client's labels, so the text can be many times
 /// larger than the metrics are in memory.
 const TEXT_SIZE_MAX: usize = 16 << 20;
 /// The prefixes of Prometheus's own series and of the node exporter's.
-const OTHERS: [&str; 2] = ["scrape", "node"];
+const RESERVED_PREFIXES: [&str; 2] = ["scrape", "node"];
 
 /// Adds the metrics that these clients have pushed.
 pub fn write(clients: &[ClientReport], families: &mut Families) {
     let own: Vec<String> = TABLE.iter().flat_map(names::of).collect();
-    let own: HashSet<&str> = own.iter().map(|name| first_word(name)).chain(OTHERS).collect();
+    let own: HashSet<&str> = own.iter().map(|name| first_word(name)).chain(RESERVED_PREFIXES).collect();
     // Series are deduplicated by hash, since there may be a hundred thousand.
     let (hasher, mut seen) = (RandomState::new(), HashSet::new());
-    let mut room = TEXT_SIZE_MAX;
+    let mut bytes_left = TEXT_SIZE_MAX;
     // The node may not have noticed a client's lost connection yet, so the latest push wins.
     let mut clients: Vec<&ClientReport> = clients.iter().collect();
     clients.sort_by_key(|client| Reverse(client.pushed_at));
@@ -39,13 +39,13 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
         // The source port would create a new series on every reconnect.
         let traits = client.traits.iter().filter(|(name, _)| *name != "client_source_port");
         for (name, value) in traits.filter(|(_, value)| !value.is_empty()) {
-            label(&mut who, name, &value[..value.floor_char_boundary(TRAIT_SIZE_MAX)]);
+            label(&mut who, name, &value[..value.floor_char_boundary(LABEL_SIZE_MAX)]);
         }
         if !seen.insert(hasher.hash_one(&who)) {
             continue;
         }
         for row in client.series.rows() {
-            let mut name = spelled(row.name());
+            let mut name = sanitize(row.name());
             if own.contains(first_word(&name)) || !row.name().contains('.') {
                 continue;
             }
@@ -54,23 +54,23 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
             }
             // Labels are sorted, so that a duplicate series is recognised.
             let mut labels: Vec<(String, &str)> =
-                row.labels().map(|(key, value)| (spelled(key), value)).collect();
+                row.labels().map(|(key, value)| (sanitize(key), value)).collect();
             labels.sort_by(|(a, _), (b, _)| a.cmp(b));
             labels.dedup_by(|(a, _), (b, _)| a == b);
-            let mut said = who.clone();
+            let mut label_text = who.clone();
             for (key, value) in labels {
                 let is_taken = client.traits.iter().any(|(name, _)| *name == key);
                 // Prometheus reserves labels that start with two underscores.
                 if !is_taken && !key.starts_with("__") {
-                    label(&mut said, &key, value);
+                    label(&mut label_text, &key, value);
                 }
             }
-            if seen.insert(hasher.hash_one((&name, &said))) {
-                let Some(left) = room.checked_sub(name.len() + said.len()) else { return };
-                room = left;
+            if seen.insert(hasher.hash_one((&name, &label_text))) {
+                let Some(left) = bytes_left.checked_sub(name.len() + label_text.len()) else { return };
+                bytes_left = left;
                 let kind = if row.is_total { "counter" } else { "gauge" };
                 let family = families.at(name, kind, "Reported by clients (KIP-714).");
-                line(&mut family.series, &family.name, "", &said, row.value);
+                line(&mut family.series, &family.name, "", &label_text, row.value);
             }
         }
     }
@@ -81,7 +81,7 @@ fn first_word(name: &str) -> &str {
 }
 
 /// Converts a name to a valid Prometheus name.
-fn spelled(name: &str) -> String {
+fn sanitize(name: &str) -> String {
     let name = names::safe_label(name);
     if name.starts_with(|first: char| first.is_ascii_digit()) { format!("_{name}") } else { name }
 }

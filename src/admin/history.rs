@@ -22,7 +22,7 @@ pub const QUANTILES: [(f64, &str, &str); 6] = [
 ];
 
 /// Kafka's histograms forget samples of about this age.
-const SPREAD_WINDOW: Duration = Duration::from_secs(300);
+const QUANTILE_WINDOW: Duration = Duration::from_secs(300);
 const SPACING: Duration = Duration::from_secs(60);
 const VIEWS_MAX: usize = 16;
 
@@ -33,8 +33,8 @@ pub struct History {
 }
 
 /// A metric's earlier values, keyed by label values.
-pub struct Before {
-    spreads: HashMap<String, Histogram>,
+pub struct Baseline {
+    histograms: HashMap<String, Histogram>,
     counts: HashMap<String, i64>,
     since: Instant,
 }
@@ -63,14 +63,14 @@ impl History {
     }
 
     /// The metric's values `age` before `view`.
-    pub fn values_before(&self, metric: &Metric, view: &View, age: Duration) -> Before {
+    pub fn values_before(&self, metric: &Metric, view: &View, age: Duration) -> Baseline {
         let old = self.before(view, age);
         let since = old.map_or(view.facts.started, |old| old.at);
-        let mut before = Before { spreads: HashMap::new(), counts: HashMap::new(), since };
+        let mut before = Baseline { histograms: HashMap::new(), counts: HashMap::new(), since };
         if let Some(old) = old {
             metric.values(old, &mut |keys, value| {
-                if let Value::Spread(spread, _) = value {
-                    before.spreads.insert(keys.join("\0"), spread.clone());
+                if let Value::Histogram(spread, _) = value {
+                    before.histograms.insert(keys.join("\0"), spread.clone());
                 }
                 before.counts.insert(keys.join("\0"), count_of(value));
             });
@@ -79,15 +79,15 @@ impl History {
     }
 
     /// A histogram's values at the start of the quantile window.
-    pub fn window_of(&self, metric: &Metric, view: &View) -> Option<Before> {
-        metric.is_spread().then(|| self.values_before(metric, view, SPREAD_WINDOW))
+    pub fn window_of(&self, metric: &Metric, view: &View) -> Option<Baseline> {
+        metric.is_histogram().then(|| self.values_before(metric, view, QUANTILE_WINDOW))
     }
 }
 
-impl Before {
+impl Baseline {
     /// The samples added since the baseline, or all samples if none was added.
     pub fn new_in(&self, keys: &[&str], now: &Histogram) -> Histogram {
-        let new = self.spreads.get(&keys.join("\0")).map(|old| now.since(old));
+        let new = self.histograms.get(&keys.join("\0")).map(|old| now.since(old));
         new.filter(|new| new.count() > 0).unwrap_or_else(|| now.clone())
     }
 
@@ -102,7 +102,7 @@ impl Before {
 pub fn count_of(value: Value<'_>) -> i64 {
     match value {
         Value::Int(count) | Value::Scaled(count, _) => count,
-        Value::Spread(spread, _) => spread.count() as i64,
+        Value::Histogram(spread, _) => spread.count() as i64,
         Value::Float(_) | Value::Usage(_) | Value::Word(_) => 0,
     }
 }
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_partitions_have_dropped_before_is_no_part_of_a_rate() {
+    fn drop_rate_excludes_earlier_producer_evictions() {
         let facts = Facts {
             node_id: 1,
             is_broker: true,

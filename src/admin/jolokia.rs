@@ -8,7 +8,7 @@
 //! A request's error is reported in the response body, with HTTP status 200.
 
 use crate::admin::bean::{self, KeyOrder, Pattern};
-use crate::admin::history::{Before, History, QUANTILES, count_of};
+use crate::admin::history::{Baseline, History, QUANTILES, count_of};
 use crate::admin::metric::{Kind, Value as Found, parts_of};
 use crate::admin::table::TABLE;
 use crate::admin::view::{Parts, View};
@@ -27,7 +27,7 @@ const RATES: [(u64, &str); 3] = [(1, "OneMinuteRate"), (5, "FiveMinuteRate"), (1
 /// One request with its processing parameters.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Call {
-    pub ask: Ask,
+    pub operation: Operation,
     options: Options,
 }
 
@@ -46,7 +46,7 @@ struct Options {
 }
 
 #[derive(Clone, PartialEq, Debug)]
-pub enum Ask {
+pub enum Operation {
     Version,
     /// The metadata of beans; `path` selects a domain, then a bean, then a part of its metadata.
     List {
@@ -72,28 +72,28 @@ pub enum Attributes {
 }
 
 /// The status, the Java exception class and the message.
-pub type Refusal = (u16, &'static str, String);
+pub type RequestError = (u16, &'static str, String);
 
 /// Parses a GET request: the path after `/jolokia/`, or the query parameter `p` in its place.
-pub fn of_get(path: &str, query: &str) -> Result<Call, Refusal> {
-    let ask = match parameters(query).find(|(name, _)| *name == "p") {
+pub fn of_get(path: &str, query: &str) -> Result<Call, RequestError> {
+    let operation = match parameters(query).find(|(name, _)| *name == "p") {
         Some((_, path)) => of_parts(split(&path)),
         None => of_path(path),
     };
-    Ok(Call { ask: ask?, options: Options::of(query) })
+    Ok(Call { operation: operation?, options: Options::of(query) })
 }
 
-fn of_path(path: &str) -> Result<Ask, Refusal> {
+fn of_path(path: &str) -> Result<Operation, RequestError> {
     // URL encoders also encode Jolokia's escape character. An encoded slash does not separate parts.
     of_parts(split(&path.replace("%21", "!")).iter().map(|part| percent_decoded(part)).collect())
 }
 
-fn of_parts(parts: Vec<String>) -> Result<Ask, Refusal> {
+fn of_parts(parts: Vec<String>) -> Result<Operation, RequestError> {
     let mut parts = parts.into_iter();
-    let ask = match parts.next().map(|kind| kind.to_ascii_lowercase()).as_deref() {
-        None | Some("" | "version") => Ok(Ask::Version),
-        Some("list") => Ok(Ask::List { path: parts.collect() }),
-        Some("search") => Ok(Ask::Search { bean: parts.next().ok_or_else(no_bean)? }),
+    let operation = match parts.next().map(|kind| kind.to_ascii_lowercase()).as_deref() {
+        None | Some("" | "version") => Ok(Operation::Version),
+        Some("list") => Ok(Operation::List { path: parts.collect() }),
+        Some("search") => Ok(Operation::Search { bean: parts.next().ok_or_else(no_bean)? }),
         Some("read") => {
             let bean = parts.next().ok_or_else(no_bean)?;
             let attributes = match parts.next().as_deref() {
@@ -103,15 +103,15 @@ fn of_parts(parts: Vec<String>) -> Result<Ask, Refusal> {
                 }
                 Some(one) => Attributes::One(one.to_owned()),
             };
-            Ok(Ask::Read { bean, attributes, path: parts.collect() })
+            Ok(Operation::Read { bean, attributes, path: parts.collect() })
         }
         Some(other) => Err(unsupported(other)),
     };
-    ask.and_then(Ask::bounded)
+    operation.and_then(Operation::bounded)
 }
 
 /// Reads a body: one request or a list of them.
-pub fn of_body(body: &[u8], query: &str) -> Result<(Vec<Result<Call, Refusal>>, bool), Refusal> {
+pub fn of_body(body: &[u8], query: &str) -> Result<(Vec<Result<Call, RequestError>>, bool), RequestError> {
     let wrong = |why: String| (400, "java.lang.IllegalArgumentException", why);
     let defaults = Options::of(query);
     let call = |request: &Value| {
@@ -119,7 +119,7 @@ pub fn of_body(body: &[u8], query: &str) -> Result<(Vec<Result<Call, Refusal>>, 
         for (name, value) in request["config"].as_object().into_iter().flatten() {
             options.set(name, &value.as_str().map_or_else(|| value.to_string(), str::to_owned));
         }
-        Ok(Call { ask: of_json(request)?, options })
+        Ok(Call { operation: of_json(request)?, options })
     };
     match serde_json::from_slice(body) {
         Ok(Value::Array(all)) if all.len() <= REQUESTS_MAX => Ok((all.iter().map(call).collect(), true)),
@@ -129,14 +129,14 @@ pub fn of_body(body: &[u8], query: &str) -> Result<(Vec<Result<Call, Refusal>>, 
     }
 }
 
-fn of_json(request: &Value) -> Result<Ask, Refusal> {
+fn of_json(request: &Value) -> Result<Operation, RequestError> {
     let text = |key: &str| request[key].as_str().map(str::to_owned);
     let of_type = text("type").unwrap_or_default().to_ascii_lowercase();
     let path = text("path").map_or_else(Vec::new, |path| split(&path));
-    let ask = match of_type.as_str() {
-        "version" => Ok(Ask::Version),
-        "list" => Ok(Ask::List { path }),
-        "search" => Ok(Ask::Search { bean: text("mbean").ok_or_else(no_bean)? }),
+    let operation = match of_type.as_str() {
+        "version" => Ok(Operation::Version),
+        "list" => Ok(Operation::List { path }),
+        "search" => Ok(Operation::Search { bean: text("mbean").ok_or_else(no_bean)? }),
         "read" => {
             let attributes = match &request["attribute"] {
                 Value::String(one) => Attributes::One(one.clone()),
@@ -145,11 +145,11 @@ fn of_json(request: &Value) -> Result<Ask, Refusal> {
                 }
                 _ => Attributes::All,
             };
-            Ok(Ask::Read { bean: text("mbean").ok_or_else(no_bean)?, attributes, path })
+            Ok(Operation::Read { bean: text("mbean").ok_or_else(no_bean)?, attributes, path })
         }
         other => Err(unsupported(other)),
     };
-    ask.and_then(Ask::bounded)
+    operation.and_then(Operation::bounded)
 }
 
 impl Options {
@@ -177,15 +177,15 @@ fn parameters(query: &str) -> impl Iterator<Item = (&str, String)> {
     pairs.map(|(name, value)| (name, percent_decoded(&value.replace('+', " "))))
 }
 
-impl Ask {
+impl Operation {
     /// Rejects a request that would be expensive to match.
-    fn bounded(self) -> Result<Ask, Refusal> {
+    fn bounded(self) -> Result<Operation, RequestError> {
         let (size, count) = match &self {
-            Ask::Version => (0, 0),
-            Ask::List { path } => (listed(path).len(), 0),
-            Ask::Search { bean } => (bean.len(), 0),
-            Ask::Read { bean, attributes: Attributes::Some(some), .. } => (bean.len(), some.len()),
-            Ask::Read { bean, .. } => (bean.len(), 1),
+            Operation::Version => (0, 0),
+            Operation::List { path } => (listed(path).len(), 0),
+            Operation::Search { bean } => (bean.len(), 0),
+            Operation::Read { bean, attributes: Attributes::Some(some), .. } => (bean.len(), some.len()),
+            Operation::Read { bean, .. } => (bean.len(), 1),
         };
         if size > BEAN_SIZE_MAX || count > ATTRIBUTES_MAX {
             let why =
@@ -198,9 +198,9 @@ impl Ask {
     /// The parts of the view that the request needs.
     pub fn parts(&self) -> Parts {
         let bean = match self {
-            Ask::Version => return Parts::default(),
-            Ask::List { path } => &listed(path),
-            Ask::Search { bean } | Ask::Read { bean, .. } => bean,
+            Operation::Version => return Parts::default(),
+            Operation::List { path } => &listed(path),
+            Operation::Search { bean } | Operation::Read { bean, .. } => bean,
         };
         let pattern = Pattern::of(bean);
         let wanted = TABLE.iter().filter(|metric| pattern.may_match(metric));
@@ -210,37 +210,37 @@ impl Ask {
 
 impl Call {
     /// Builds the response.
-    pub fn answer(&self, view: &View, history: &History) -> Value {
+    pub fn response(&self, view: &View, history: &History) -> Value {
         let find = |pattern: &str| beans(pattern, self.options.order, view, history);
-        let result = match &self.ask {
-            Ask::Version => Ok(version()),
-            Ask::List { path } => list(find(&listed(path)), path, self.options.depth_max),
-            Ask::Search { bean } => Ok(find(bean).into_keys().collect()),
-            Ask::Read { bean, attributes, path } => {
+        let result = match &self.operation {
+            Operation::Version => Ok(version()),
+            Operation::List { path } => list(find(&listed(path)), path, self.options.depth_max),
+            Operation::Search { bean } => Ok(find(bean).into_keys().collect()),
+            Operation::Read { bean, attributes, path } => {
                 read(bean, find(bean), attributes, self.options).and_then(|value| select(value, path))
             }
         };
         match result {
             Ok(value) => {
-                let mut answer = json!({ "timestamp": now(), "status": 200 });
-                answer["value"] = value;
-                self.repeat_in(&mut answer);
-                answer
+                let mut response = json!({ "timestamp": now(), "status": 200 });
+                response["value"] = value;
+                self.repeat_in(&mut response);
+                response
             }
-            Err(refusal) => refused(Some(self), &refusal),
+            Err(refusal) => error_response(Some(self), &refusal),
         }
     }
 
-    fn repeat_in(&self, answer: &mut Value) {
+    fn repeat_in(&self, response: &mut Value) {
         if self.options.omits_request {
             return;
         }
         let named = |name: &str| bean::reordered(name, self.options.order);
-        let (mut request, path) = match &self.ask {
-            Ask::Version => (json!({ "type": "version" }), &[][..]),
-            Ask::List { path } => (json!({ "type": "list" }), &path[..]),
-            Ask::Search { bean } => (json!({ "type": "search", "mbean": named(bean) }), &[][..]),
-            Ask::Read { bean, attributes, path } => {
+        let (mut request, path) = match &self.operation {
+            Operation::Version => (json!({ "type": "version" }), &[][..]),
+            Operation::List { path } => (json!({ "type": "list" }), &path[..]),
+            Operation::Search { bean } => (json!({ "type": "search", "mbean": named(bean) }), &[][..]),
+            Operation::Read { bean, attributes, path } => {
                 let mut request = json!({ "type": "read", "mbean": named(bean) });
                 match attributes {
                     Attributes::All => {}
@@ -254,17 +254,17 @@ impl Call {
             let escaped = path.iter().map(|part| part.replace('!', "!!").replace('/', "!/"));
             request["path"] = json!(escaped.collect::<Vec<_>>().join("/"));
         }
-        answer["request"] = request;
+        response["request"] = request;
     }
 }
 
-pub fn refused(call: Option<&Call>, (status, class, why): &Refusal) -> Value {
-    let mut answer = json!({ "status": status, "error_type": class, "error": format!("{class} : {why}") });
-    answer["timestamp"] = json!(now());
+pub fn error_response(call: Option<&Call>, (status, class, why): &RequestError) -> Value {
+    let mut response = json!({ "status": status, "error_type": class, "error": format!("{class} : {why}") });
+    response["timestamp"] = json!(now());
     if let Some(call) = call {
-        call.repeat_in(&mut answer);
+        call.repeat_in(&mut response);
     }
-    answer
+    response
 }
 
 /// Counts the values in a JSON tree.
@@ -294,7 +294,7 @@ fn listed(path: &[String]) -> String {
     format!("{}:{}", part(0), part(1))
 }
 
-fn list(found: Beans, path: &[String], depth_max: usize) -> Result<Value, Refusal> {
+fn list(found: Beans, path: &[String], depth_max: usize) -> Result<Value, RequestError> {
     // The path may have a bean's keys in another order than the response.
     let mut path = path.to_vec();
     if path.len() > 1 && !Pattern::of(&listed(&path)).has_wildcard() {
@@ -334,7 +334,7 @@ fn truncate(value: &mut Value, depth: usize) {
 }
 
 /// Follows an inner path. `*` keeps its level, with the entries in which the rest of the path exists.
-fn select(mut value: Value, path: &[String]) -> Result<Value, Refusal> {
+fn select(mut value: Value, path: &[String]) -> Result<Value, RequestError> {
     let Some((part, rest)) = path.split_first() else { return Ok(value) };
     let missing = || (404, "java.lang.IllegalArgumentException", format!("Invalid path: {part}"));
     match value {
@@ -349,8 +349,8 @@ fn select(mut value: Value, path: &[String]) -> Result<Value, Refusal> {
     }
 }
 
-fn read(bean: &str, found: Beans, attributes: &Attributes, options: Options) -> Result<Value, Refusal> {
-    let of_one = |all: &Map<String, Value>, name: &str| -> Result<Value, Refusal> {
+fn read(bean: &str, found: Beans, attributes: &Attributes, options: Options) -> Result<Value, RequestError> {
+    let of_one = |all: &Map<String, Value>, name: &str| -> Result<Value, RequestError> {
         let missing =
             || (404, "javax.management.AttributeNotFoundException", format!("No such attribute: {name}"));
         all.get(name).cloned().ok_or_else(missing)
@@ -369,7 +369,7 @@ fn read(bean: &str, found: Beans, attributes: &Attributes, options: Options) -> 
                     }
                     value => Ok((one.clone(), value?)),
                 });
-                values.collect::<Result<_, Refusal>>().map(Value::Object)
+                values.collect::<Result<_, RequestError>>().map(Value::Object)
             }
         };
     }
@@ -402,7 +402,7 @@ fn beans(pattern: &str, order: KeyOrder, view: &View, history: &History) -> Bean
         let rates = RATES.iter().filter(|_| is_meter).map(|(minutes, name)| {
             (*name, history.values_before(metric, view, Duration::from_secs(60 * minutes)))
         });
-        let rates: Vec<(&str, Before)> = rates.collect();
+        let rates: Vec<(&str, Baseline)> = rates.collect();
         metric.values(view, &mut |stars, value| {
             let (domain, keys) = parts_of(metric.bean);
             let mut stars_left = stars.iter().copied();
@@ -422,7 +422,7 @@ fn beans(pattern: &str, order: KeyOrder, view: &View, history: &History) -> Bean
                         attributes.insert(name.to_owned(), json!(part));
                     }
                 }
-                (kind, Found::Spread(spread, scale)) => {
+                (kind, Found::Histogram(spread, scale)) => {
                     if let Kind::Timer(unit) = kind {
                         meter(attributes, view, &rates, stars, count_of(value), unit);
                     }
@@ -448,7 +448,7 @@ fn beans(pattern: &str, order: KeyOrder, view: &View, history: &History) -> Bean
 fn meter(
     attributes: &mut Map<String, Value>,
     view: &View,
-    rates: &[(&str, Before)],
+    rates: &[(&str, Baseline)],
     stars: &[&str],
     count: i64,
     unit: &str,
@@ -469,7 +469,7 @@ fn plain(value: Found<'_>) -> Value {
         Found::Float(number) => json!(number),
         Found::Word(word) => json!(word),
         Found::Usage(used) => json!({ "init": 0, "used": used, "committed": used, "max": -1 }),
-        Found::Spread(spread, _) => json!(spread.count()),
+        Found::Histogram(spread, _) => json!(spread.count()),
     }
 }
 
@@ -493,11 +493,11 @@ fn percent_decoded(text: &str) -> String {
     percent_encoding::percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
-fn no_bean() -> Refusal {
+fn no_bean() -> RequestError {
     (400, "java.lang.IllegalArgumentException", "No MBean name given".to_owned())
 }
 
-fn unsupported(what: &str) -> Refusal {
+fn unsupported(what: &str) -> RequestError {
     (400, "java.lang.IllegalArgumentException", format!("No type with name '{what}' exists"))
 }
 
@@ -511,12 +511,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_is_taken_apart_where_it_is_not_escaped() {
+    fn path_is_split_at_unescaped_slashes() {
         let read = |bean: &str, attributes, path: &[&str]| {
             let path = path.iter().map(|part| (*part).to_owned()).collect();
-            Ok(Ask::Read { bean: bean.to_owned(), attributes, path })
+            Ok(Operation::Read { bean: bean.to_owned(), attributes, path })
         };
-        assert_eq!(of_path(""), Ok(Ask::Version));
+        assert_eq!(of_path(""), Ok(Operation::Version));
         assert_eq!(of_path("read/a:b=c"), read("a:b=c", Attributes::All, &[]));
         let one = Attributes::One("HeapMemoryUsage".to_owned());
         assert_eq!(of_path("read/a:b=%63/HeapMemoryUsage/used"), read("a:b=c", one, &["used"]));
@@ -529,13 +529,13 @@ mod tests {
     #[test]
     fn get_requests_may_be_url_encoded_or_in_the_query() {
         let expected = of_path("read/a:dir=!\"!/x!\"/Value");
-        assert!(matches!(&expected, Ok(Ask::Read { bean, .. }) if bean == "a:dir=\"/x\""));
+        assert!(matches!(&expected, Ok(Operation::Read { bean, .. }) if bean == "a:dir=\"/x\""));
         for (path, query) in [
             ("read/a:dir=%21%22%21/x%21%22/Value/", ""),
             ("read/a:dir=%22%2Fx%22/Value", "ignoreErrors=true"),
             ("", "maxDepth=2&p=%2Fread%2Fa%3Adir%3D%22!%2Fx%22%2FValue"),
         ] {
-            assert_eq!(of_get(path, query).map(|call| call.ask), expected, "{path}?{query}");
+            assert_eq!(of_get(path, query).map(|call| call.operation), expected, "{path}?{query}");
         }
     }
 
@@ -553,7 +553,8 @@ mod tests {
             {"type":"read","mbean":"a:name=x,type=T","attribute":["Value","Absent"],"config":{"ignoreErrors":false}}]"#;
         let (calls, _) = of_body(body.as_bytes(), "ignoreErrors=true").expect("valid JSON");
         let result = |index: usize| {
-            let Ok(Call { ask: Ask::Read { bean, attributes, .. }, options }) = &calls[index] else {
+            let Ok(Call { operation: Operation::Read { bean, attributes, .. }, options }) = &calls[index]
+            else {
                 panic!()
             };
             read(bean, example(), attributes, *options)
@@ -581,7 +582,7 @@ mod tests {
 
     /// Matching blocks all other HTTP requests.
     #[test]
-    fn what_would_take_long_to_compare_is_refused() {
+    fn oversized_patterns_and_attribute_lists_are_rejected() {
         let (long, many) = (format!("*:*{}", ",*".repeat(500)), "a,".repeat(101));
         let all: Vec<&str> = many.split(',').collect();
         for request in [

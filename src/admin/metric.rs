@@ -56,7 +56,7 @@ pub enum Value<'a> {
     /// A string. Prometheus gets it as a label of a series with the value 1.
     Word(&'a str),
     /// A histogram, and the factor that converts its samples to the metric's unit.
-    Spread(&'a Histogram, f64),
+    Histogram(&'a Histogram, f64),
 }
 
 impl From<u64> for Value<'_> {
@@ -97,7 +97,7 @@ impl Metric {
         }
     }
 
-    pub fn is_spread(&self) -> bool {
+    pub fn is_histogram(&self) -> bool {
         matches!(self.kind, Kind::Histogram | Kind::Timer(_))
     }
 

@@ -33,7 +33,7 @@ pub use console::url as console_url;
 use crate::log;
 use crate::settings::Settings;
 use listener::{ADMIN, Listener};
-use server::{Endpoint, Plane};
+use server::{Endpoint, Server};
 use shards::Observer;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
@@ -45,11 +45,11 @@ use view::{Facts, State};
 
 /// Shares the node's lifecycle state with the admin server.
 #[derive(Clone)]
-pub struct Life(Arc<AtomicU8>);
+pub struct Lifecycle(Arc<AtomicU8>);
 
-impl Life {
-    fn starting() -> Life {
-        Life(Arc::new(AtomicU8::new(State::Starting as u8)))
+impl Lifecycle {
+    fn starting() -> Lifecycle {
+        Lifecycle(Arc::new(AtomicU8::new(State::Starting as u8)))
     }
 
     /// The node serves clients.
@@ -69,12 +69,12 @@ impl Life {
 
 /// Starts the admin server if a listener is configured. It runs until the process exits. The channel gets the
 /// console's URL once it is served.
-pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, Receiver<String>) {
-    let (life, (url_sender, console_url)) = (Life::starting(), channel());
+pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecycle, Receiver<String>) {
+    let (lifecycle, (url_sender, console_url)) = (Lifecycle::starting(), channel());
     // The metrics listener binds first, so that the console is never served on its address.
     let listeners: Vec<Listener> = settings.metrics.iter().chain(&settings.admin).cloned().collect();
     if listeners.is_empty() {
-        return (life, console_url);
+        return (lifecycle, console_url);
     }
     let node = &settings.config.node;
     let facts = Arc::new(Facts {
@@ -86,14 +86,15 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, R
         started: Instant::now(),
         started_ms: crate::settings::wall_clock().0,
     });
-    let (console, lag_series_max, own_life) =
-        (settings.console.clone(), settings.lag_series_max, life.clone());
+    let (console, lag_series_max, own_lifecycle) =
+        (settings.console.clone(), settings.lag_series_max, lifecycle.clone());
     let is_admin_configured = settings.config.originals().contains_key(ADMIN.address);
     let serve = move || {
         let open = |config: &Listener| -> std::io::Result<_> {
             let (socket, tls) = (listen(config)?, observer.listener_tls(config.keys.name));
-            let new =
-                |config| console::Service::new(config, observer.clone(), facts.clone(), own_life.clone());
+            let new = |config| {
+                console::Service::new(config, observer.clone(), facts.clone(), own_lifecycle.clone())
+            };
             let console = console.clone().filter(|_| *config.keys == ADMIN).map(new).transpose()?;
             if console.is_some() {
                 let url = console::url(socket.local_addr()?, tls.is_some());
@@ -125,7 +126,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, R
             facts.node_id,
             if facts.is_broker { lag_series_max } else { 0 },
         );
-        Plane::new(observer, facts, own_life, lag).run(endpoints)
+        Server::new(observer, facts, own_lifecycle, lag).run(endpoints)
     };
     let failed =
         |error: std::io::Error| log::error("cannot serve metrics and health checks", &[("why", &error)]);
@@ -134,7 +135,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, R
     if let Err(error) = std::thread::Builder::new().name("admin".into()).spawn(work) {
         failed(error);
     }
-    (life, console_url)
+    (lifecycle, console_url)
 }
 
 fn listen(config: &Listener) -> std::io::Result<TcpListener> {

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_metric_stands_in_the_table_once() {
+    fn no_metric_is_defined_twice() {
         let mut all: Vec<_> = TABLE.iter().map(|metric| (metric.bean, metric.attribute)).collect();
         all.sort_unstable();
         let twice = all.windows(2).find(|pair| pair[0] == pair[1]);

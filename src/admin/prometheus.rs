@@ -32,45 +32,46 @@ pub fn text(view: &View, history: &History) -> String {
     let mut families = Families::default();
     for metric in TABLE {
         let (names, labels) = (names::of(metric), names::labels(metric));
-        let totals = names.first().filter(|_| metric.is_spread()).map(|name| format!("{name}_count_total"));
-        let totals = totals.map(|name| families.place(name, "counter", COUNT_HELP));
-        let places: Vec<usize> =
-            names.into_iter().map(|name| families.place(name, kind_of(metric), metric.help)).collect();
+        let totals =
+            names.first().filter(|_| metric.is_histogram()).map(|name| format!("{name}_count_total"));
+        let totals = totals.map(|name| families.index(name, "counter", COUNT_HELP));
+        let indexes: Vec<usize> =
+            names.into_iter().map(|name| families.index(name, kind_of(metric), metric.help)).collect();
         let window = history.window_of(metric, view);
         metric.values(view, &mut |keys, value| {
-            let mut said = String::new();
+            let mut label_text = String::new();
             let all = labels.iter().map(String::as_str).zip(keys.iter().copied()).chain(metric.label);
-            all.for_each(|(name, value)| label(&mut said, name, value));
-            for &place in &places {
-                let Family { name, series, .. } = &mut families.list[place];
+            all.for_each(|(name, value)| label(&mut label_text, name, value));
+            for &index in &indexes {
+                let Family { name, series, .. } = &mut families.list[index];
                 match value {
-                    Value::Spread(spread, unit) => {
+                    Value::Histogram(spread, unit) => {
                         let new = window
                             .as_ref()
                             .map_or_else(|| spread.clone(), |window| window.new_in(keys, spread));
                         for (part, _, quantile) in QUANTILES {
-                            let mut said = said.clone();
-                            label(&mut said, "quantile", quantile);
-                            line(series, name, "", &said, new.quantile(part) * unit);
+                            let mut label_text = label_text.clone();
+                            label(&mut label_text, "quantile", quantile);
+                            line(series, name, "", &label_text, new.quantile(part) * unit);
                         }
                         let count = spread.count() as f64;
-                        line(series, name, "_count", &said, count);
+                        line(series, name, "_count", &label_text, count);
                         if let Some(totals) = totals {
                             let Family { name, series, .. } = &mut families.list[totals];
-                            line(series, name, "", &said, count);
+                            line(series, name, "", &label_text, count);
                         }
                     }
                     Value::Word(word) if metric.kind == Kind::Attribute => {
-                        let mut said = said.clone();
-                        label(&mut said, &metric.attribute.replace('-', "_"), word);
-                        line(series, name, "", &said, 1.0);
+                        let mut label_text = label_text.clone();
+                        label(&mut label_text, &metric.attribute.replace('-', "_"), word);
+                        line(series, name, "", &label_text, 1.0);
                     }
                     // The JMX exporter omits other string values.
                     Value::Word(_) => {}
-                    Value::Int(number) => line(series, name, "", &said, number as f64),
-                    Value::Usage(bytes) => line(series, name, "", &said, bytes as f64),
-                    Value::Scaled(number, unit) => line(series, name, "", &said, number as f64 / unit),
-                    Value::Float(number) => line(series, name, "", &said, number),
+                    Value::Int(number) => line(series, name, "", &label_text, number as f64),
+                    Value::Usage(bytes) => line(series, name, "", &label_text, bytes as f64),
+                    Value::Scaled(number, unit) => line(series, name, "", &label_text, number as f64 / unit),
+                    Value::Float(number) => line(series, name, "", &label_text, number),
                 }
             }
         });
@@ -82,24 +83,24 @@ pub fn text(view: &View, history: &History) -> String {
 #[derive(Default)]
 pub struct Families {
     list: Vec<Family>,
-    places: HashMap<String, usize>,
+    indexes: HashMap<String, usize>,
 }
 
 impl Families {
     /// Returns the index of a family, and creates the family if needed.
-    fn place(&mut self, name: String, kind: &'static str, help: &'static str) -> usize {
+    fn index(&mut self, name: String, kind: &'static str, help: &'static str) -> usize {
         let next = self.list.len();
-        let place = *self.places.entry(name.clone()).or_insert(next);
-        if place == next {
+        let index = *self.indexes.entry(name.clone()).or_insert(next);
+        if index == next {
             self.list.push(Family { name, kind, help, series: String::new() });
         }
-        place
+        index
     }
 
     /// Returns a family, and creates it with this type if needed.
     pub fn at(&mut self, name: String, kind: &'static str, help: &'static str) -> &mut Family {
-        let place = self.place(name, kind, help);
-        &mut self.list[place]
+        let index = self.index(name, kind, help);
+        &mut self.list[index]
     }
 
     fn text(self) -> String {
@@ -124,20 +125,20 @@ pub fn kind_of(metric: &Metric) -> &'static str {
 }
 
 /// Appends a label to a label list.
-pub fn label(said: &mut String, name: &str, value: &str) {
-    if !said.is_empty() {
-        said.push(',');
+pub fn label(label_text: &mut String, name: &str, value: &str) {
+    if !label_text.is_empty() {
+        label_text.push(',');
     }
-    let _ = write!(said, "{name}=\"");
+    let _ = write!(label_text, "{name}=\"");
     for c in value.chars() {
         match c {
-            '\\' => said.push_str("\\\\"),
-            '"' => said.push_str("\\\""),
-            '\n' => said.push_str("\\n"),
-            c => said.push(c),
+            '\\' => label_text.push_str("\\\\"),
+            '"' => label_text.push_str("\\\""),
+            '\n' => label_text.push_str("\\n"),
+            c => label_text.push(c),
         }
     }
-    said.push('"');
+    label_text.push('"');
 }
 
 /// Appends a sample line.

@@ -5,8 +5,8 @@ use crate::admin::console::Service;
 use crate::admin::history::History;
 use crate::admin::listener::Listener;
 use crate::admin::socket::Socket;
-use crate::admin::view::{Facts, Parts, Silent, State, View, all_answer};
-use crate::admin::{Life, jolokia, lag, prometheus};
+use crate::admin::view::{Facts, Parts, State, Unresponsive, View, check_liveness};
+use crate::admin::{Lifecycle, jolokia, lag, prometheus};
 use crate::log;
 use console::{Console, Peer};
 use http_body_util::{BodyExt, Full, Limited};
@@ -29,29 +29,29 @@ use tokio::task::JoinHandle;
 
 pub const CONNECTIONS_MAX: usize = 64;
 /// Bounds the responses in flight whose size grows with the partition count. Further requests wait.
-const LARGE_ANSWERS_MAX: usize = 8;
+const LARGE_RESPONSES_MAX: usize = 8;
 const BODY_SIZE_MAX: usize = 1 << 20;
 /// Once a bulk response has this many values, its remaining requests fail.
-const ANSWERS_SIZE_MAX: usize = 200_000;
+const BULK_VALUES_MAX: usize = 200_000;
 /// Covers a connection's single request and its response.
-const PATIENCE: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a connection may stay without a request while another waits for its slot.
-const SILENCE: Duration = Duration::from_millis(250);
+const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The backoff after a failed accept.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// At most one failed authentication is logged in this time.
 const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(1);
 
 const TEXT: &str = "text/plain; charset=utf-8";
 const JSON: &str = "application/json; charset=utf-8";
 
-type Answer = Response<Full<Bytes>>;
+type HttpResponse = Response<Full<Bytes>>;
 
 /// The state that all connections share.
-pub struct Plane {
+pub struct Server {
     observer: Observer,
     facts: Arc<Facts>,
-    life: Life,
+    lifecycle: Lifecycle,
     lag: lag::Monitor,
     /// Locked while a view is taken, so that each shard has at most one query in flight.
     history: Mutex<History>,
@@ -66,8 +66,8 @@ pub struct Endpoint {
     /// `None` on the metrics listener, and if the console is off.
     console: Option<Service>,
     failure_logged_at: Cell<Option<Instant>>,
-    /// For [`LARGE_ANSWERS_MAX`].
-    room: Arc<Semaphore>,
+    /// For [`LARGE_RESPONSES_MAX`].
+    capacity: Arc<Semaphore>,
 }
 
 /// A large response, which holds its permit until it is sent.
@@ -84,11 +84,11 @@ impl AsRef<[u8]> for Large {
 
 impl Endpoint {
     pub fn new(config: Listener, tls: Option<Arc<ListenerTls>>, console: Option<Service>) -> Self {
-        let room = Arc::new(Semaphore::new(LARGE_ANSWERS_MAX));
-        Self { config, tls, console, failure_logged_at: Cell::new(None), room }
+        let capacity = Arc::new(Semaphore::new(LARGE_RESPONSES_MAX));
+        Self { config, tls, console, failure_logged_at: Cell::new(None), capacity }
     }
 
-    fn deny(&self, denial: &Denial, client: SocketAddr) -> Answer {
+    fn deny(&self, denial: &Denial, client: SocketAddr) -> HttpResponse {
         if *denial == Denial::NeedsTls {
             return text(StatusCode::FORBIDDEN, "use HTTPS: only /live and /ready are served without TLS");
         }
@@ -109,14 +109,21 @@ impl Endpoint {
     }
 
     /// Waits for a permit to build a large response.
-    async fn room(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.room).acquire_owned().await.ok()
+    async fn capacity(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.capacity).acquire_owned().await.ok()
     }
 }
 
-impl Plane {
-    pub fn new(observer: Observer, facts: Arc<Facts>, life: Life, lag: lag::Monitor) -> Plane {
-        Plane { observer, facts, life, lag, history: Mutex::default(), was_replicated: Cell::new(false) }
+impl Server {
+    pub fn new(observer: Observer, facts: Arc<Facts>, lifecycle: Lifecycle, lag: lag::Monitor) -> Server {
+        Server {
+            observer,
+            facts,
+            lifecycle,
+            lag,
+            history: Mutex::default(),
+            was_replicated: Cell::new(false),
+        }
     }
 
     /// Serves until the process ends. Returns only if it cannot start, or has no listener.
@@ -134,30 +141,31 @@ impl Plane {
     }
 
     async fn accept(self: Rc<Self>, listener: tokio::net::TcpListener, endpoint: Rc<Endpoint>) {
-        let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+        let capacity = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         let mut silent: Vec<(JoinHandle<()>, Rc<Cell<bool>>)> = Vec::new();
         loop {
             let Ok((socket, client)) = listener.accept().await else {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
                 continue;
             };
             // Idle connections are closed in favour of a new one, which may be a liveness probe.
-            let permit = tokio::time::timeout(SILENCE, room.clone().acquire_owned()).await;
-            silent.retain(|(task, has_asked)| !task.is_finished() && !has_asked.get());
+            let permit = tokio::time::timeout(IDLE_TIMEOUT, capacity.clone().acquire_owned()).await;
+            silent.retain(|(task, has_request)| !task.is_finished() && !has_request.get());
             let permit = match permit {
                 Ok(permit) => permit,
                 Err(_) => {
                     silent.drain(..).for_each(|(task, _)| task.abort());
-                    room.clone().acquire_owned().await
+                    capacity.clone().acquire_owned().await
                 }
             };
-            let has_asked = Rc::new(Cell::new(false));
-            let (plane, endpoint, asks) = (self.clone(), endpoint.clone(), has_asked.clone());
+            let has_request = Rc::new(Cell::new(false));
+            let (plane, endpoint, calls) = (self.clone(), endpoint.clone(), has_request.clone());
             let task = tokio::task::spawn_local(async move {
-                let _ = tokio::time::timeout(PATIENCE, plane.serve(&endpoint, socket, client, &asks)).await;
+                let _ = tokio::time::timeout(REQUEST_TIMEOUT, plane.serve(&endpoint, socket, client, &calls))
+                    .await;
                 drop(permit);
             });
-            silent.push((task, has_asked));
+            silent.push((task, has_request));
         }
     }
 
@@ -166,13 +174,13 @@ impl Plane {
         endpoint: &Endpoint,
         stream: tokio::net::TcpStream,
         client: SocketAddr,
-        has_asked: &Cell<bool>,
+        has_request: &Cell<bool>,
     ) {
         let Ok(socket) = Socket::accept(stream, endpoint.tls.as_deref()).await else { return };
         let peer = Peer { address: client, has_tls: socket.has_tls() };
         let lacks_tls = endpoint.tls.is_some() && !peer.has_tls;
         let service = service_fn(|request: Request<Incoming>| async move {
-            has_asked.set(true);
+            has_request.set(true);
             let path = request.uri().path();
             let console = endpoint.console.as_ref().filter(|_| Console::serves(path));
             let access =
@@ -184,7 +192,7 @@ impl Plane {
                         let user = authorization.and_then(|header| endpoint.config.users.find(header));
                         console.serve(request, peer, user).await.map(Full::new)
                     }
-                    (Ok(()), None) => self.answer(endpoint, request).await,
+                    (Ok(()), None) => self.response(endpoint, request).await,
                     (Err(denial), _) => endpoint.deny(&denial, client),
                 },
             )
@@ -196,16 +204,16 @@ impl Plane {
         let _ = http.serve_connection(TokioIo::new(socket), service).await;
     }
 
-    async fn answer(&self, endpoint: &Endpoint, request: Request<Incoming>) -> Answer {
+    async fn response(&self, endpoint: &Endpoint, request: Request<Incoming>) -> HttpResponse {
         let path = request.uri().path().to_owned();
         let is_get = matches!(*request.method(), Method::GET | Method::HEAD);
         match path.trim_end_matches('/') {
             "/metrics" if is_get => self.metrics(endpoint).await,
-            "/live" if is_get => match all_answer(&self.observer).await {
+            "/live" if is_get => match check_liveness(&self.observer).await {
                 Ok(()) => text(StatusCode::OK, "live"),
-                Err(silent) => not_answered(&silent),
+                Err(silent) => unresponsive_error(&silent),
             },
-            "/ready" if is_get => match self.life.state() {
+            "/ready" if is_get => match self.lifecycle.state() {
                 State::Ready if request.uri().query() == Some("replicated") => self.replicated().await,
                 State::Ready => text(StatusCode::OK, "ready"),
                 State::Starting => text(StatusCode::SERVICE_UNAVAILABLE, "starting"),
@@ -219,8 +227,8 @@ impl Plane {
                     }
                     Some(rest) if is_get => {
                         let call = jolokia::of_get(rest, request.uri().query().unwrap_or_default());
-                        let room = endpoint.room().await;
-                        json(&self.jolokia(vec![call]).await[0], room)
+                        let capacity = endpoint.capacity().await;
+                        json(&self.jolokia(vec![call]).await[0], capacity)
                     }
                     _ => text(StatusCode::NOT_FOUND, "there are /metrics, /live, /ready and /jolokia/"),
                 }
@@ -230,11 +238,11 @@ impl Plane {
 
     /// Paces a rolling restart. After its first success it stays ready, so that one broker's failure does not
     /// make all unready.
-    async fn replicated(&self) -> Answer {
+    async fn replicated(&self) -> HttpResponse {
         if !self.was_replicated.get() {
-            let view = match self.look(&*self.history.lock().await, Parts::default()).await {
+            let view = match self.take_view(&*self.history.lock().await, Parts::default()).await {
                 Ok(view) => view,
-                Err(silent) => return not_answered(&silent),
+                Err(silent) => return unresponsive_error(&silent),
             };
             // As in Kafka's metric, a replica that a reassignment is adding does not count.
             let lagging =
@@ -250,76 +258,80 @@ impl Plane {
         text(StatusCode::OK, "ready")
     }
 
-    async fn metrics(&self, endpoint: &Endpoint) -> Answer {
-        let room = endpoint.room().await;
+    async fn metrics(&self, endpoint: &Endpoint) -> HttpResponse {
+        let capacity = endpoint.capacity().await;
         let lag = self.lag(Parts::ALL).await;
         let mut history = self.history.lock().await;
-        match self.look(&history, Parts::ALL).await {
+        match self.take_view(&history, Parts::ALL).await {
             Ok(view) => {
                 let view = View { lag, ..view };
-                let said = prometheus::text(&view, &history);
+                let label_text = prometheus::text(&view, &history);
                 history.keep(view);
-                respond(StatusCode::OK, prometheus::CONTENT_TYPE, said, room)
+                respond(StatusCode::OK, prometheus::CONTENT_TYPE, label_text, capacity)
             }
-            Err(silent) => not_answered(&silent),
+            Err(silent) => unresponsive_error(&silent),
         }
     }
 
     /// Called without the lock of the history, so that a slow broker delays no probe.
     async fn lag(&self, parts: Parts) -> Arc<lag::Lags> {
-        if parts.lag && self.life.state() == State::Ready { self.lag.read().await } else { Arc::default() }
+        if parts.lag && self.lifecycle.state() == State::Ready {
+            self.lag.read().await
+        } else {
+            Arc::default()
+        }
     }
 
-    async fn look(&self, history: &History, parts: Parts) -> Result<View, Silent> {
-        View::take(&self.observer, &self.facts, self.life.state(), parts, history.last()).await
+    async fn take_view(&self, history: &History, parts: Parts) -> Result<View, Unresponsive> {
+        View::take(&self.observer, &self.facts, self.lifecycle.state(), parts, history.last()).await
     }
 
-    async fn jolokia_body(&self, endpoint: &Endpoint, request: Request<Incoming>) -> Answer {
+    async fn jolokia_body(&self, endpoint: &Endpoint, request: Request<Incoming>) -> HttpResponse {
         let query = request.uri().query().unwrap_or_default().to_owned();
         let Ok(body) = Limited::new(request.into_body(), BODY_SIZE_MAX).collect().await else {
             return text(StatusCode::PAYLOAD_TOO_LARGE, "a body of at most a mebibyte");
         };
-        let room = endpoint.room().await;
+        let capacity = endpoint.capacity().await;
         match jolokia::of_body(&body.to_bytes(), &query) {
-            Ok((asks, true)) => json(&Value::Array(self.jolokia(asks).await), room),
-            Ok((asks, false)) => json(&self.jolokia(asks).await[0], room),
-            Err(refusal) => json(&jolokia::refused(None, &refusal), room),
+            Ok((calls, true)) => json(&Value::Array(self.jolokia(calls).await), capacity),
+            Ok((calls, false)) => json(&self.jolokia(calls).await[0], capacity),
+            Err(refusal) => json(&jolokia::error_response(None, &refusal), capacity),
         }
     }
 
     /// Serves all requests from one view.
-    async fn jolokia(&self, asks: Vec<Result<jolokia::Call, jolokia::Refusal>>) -> Vec<Value> {
+    async fn jolokia(&self, calls: Vec<Result<jolokia::Call, jolokia::RequestError>>) -> Vec<Value> {
         // The stored view is also the baseline for topic rates.
         let first = Parts { topics: true, ..Parts::default() };
-        let parts = asks.iter().flatten().fold(first, |parts, call| parts.and(call.ask.parts()));
+        let parts = calls.iter().flatten().fold(first, |parts, call| parts.and(call.operation.parts()));
         let lag = self.lag(parts).await;
         let mut history = self.history.lock().await;
-        let view = self.look(&history, parts).await.map(|view| View { lag, ..view });
-        let (mut answers, mut size) = (Vec::new(), 0);
-        for ask in asks {
-            let refuse = |ask, class, why| jolokia::refused(ask, &(500, class, why));
-            let answer = match (&view, ask) {
-                (_, Err(refusal)) => jolokia::refused(None, &refusal),
-                (Ok(_), Ok(ask)) if size > ANSWERS_SIZE_MAX => refuse(
-                    Some(&ask),
+        let view = self.take_view(&history, parts).await.map(|view| View { lag, ..view });
+        let (mut responses, mut size) = (Vec::new(), 0);
+        for operation in calls {
+            let refuse = |operation, class, why| jolokia::error_response(operation, &(500, class, why));
+            let response = match (&view, operation) {
+                (_, Err(refusal)) => jolokia::error_response(None, &refusal),
+                (Ok(_), Ok(operation)) if size > BULK_VALUES_MAX => refuse(
+                    Some(&operation),
                     "java.lang.IllegalStateException",
                     "too much asked for at once".to_owned(),
                 ),
-                (Ok(view), Ok(ask)) => ask.answer(view, &history),
-                (Err(Silent(core)), Ok(ask)) => {
+                (Ok(view), Ok(operation)) => operation.response(view, &history),
+                (Err(Unresponsive(core)), Ok(operation)) => {
                     let why = format!("core {core} does not answer");
-                    refuse(Some(&ask), "java.util.concurrent.TimeoutException", why)
+                    refuse(Some(&operation), "java.util.concurrent.TimeoutException", why)
                 }
             };
-            size += jolokia::size_of(&answer);
-            answers.push(answer);
+            size += jolokia::size_of(&response);
+            responses.push(response);
             // Lets liveness probes run in between.
             tokio::task::yield_now().await;
         }
         if let Ok(view) = view {
             history.keep(view);
         }
-        answers
+        responses
     }
 }
 
@@ -327,22 +339,22 @@ fn respond(
     status: StatusCode,
     kind: &'static str,
     text: String,
-    room: Option<OwnedSemaphorePermit>,
-) -> Answer {
-    let mut answer = Response::new(Full::new(Bytes::from_owner(Large { text, _room: room })));
-    *answer.status_mut() = status;
-    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
-    answer
+    capacity: Option<OwnedSemaphorePermit>,
+) -> HttpResponse {
+    let mut response = Response::new(Full::new(Bytes::from_owner(Large { text, _room: capacity })));
+    *response.status_mut() = status;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+    response
 }
 
-fn text(status: StatusCode, line: &str) -> Answer {
+fn text(status: StatusCode, line: &str) -> HttpResponse {
     respond(status, TEXT, format!("{line}\n"), None)
 }
 
-fn json(value: &Value, room: Option<OwnedSemaphorePermit>) -> Answer {
-    respond(StatusCode::OK, JSON, value.to_string(), room)
+fn json(value: &Value, capacity: Option<OwnedSemaphorePermit>) -> HttpResponse {
+    respond(StatusCode::OK, JSON, value.to_string(), capacity)
 }
 
-fn not_answered(Silent(core): &Silent) -> Answer {
+fn unresponsive_error(Unresponsive(core): &Unresponsive) -> HttpResponse {
     text(StatusCode::SERVICE_UNAVAILABLE, &format!("core {core} does not answer"))
 }

@@ -164,7 +164,7 @@ pub static TABLE: &[Metric] = table! {
     histogram("kafka.server:type=ShareGroupMetrics,name=PartitionLoadTimeMs", |v, out| {
         let mut all = Histogram::default();
         v.cores.iter().for_each(|core| all.add(&core.report.share_loads));
-        out(&[], Value::Spread(&all, 1.0));
+        out(&[], Value::Histogram(&all, 1.0));
     });
     /// Open share sessions.
     gauge("kafka.server:type=ShareSessionCache,name=ShareSessionsCount", |v, out| one(out, of_shards(v, |s| s.share.sessions)));
@@ -315,7 +315,7 @@ pub static TABLE: &[Metric] = table! {
     timer("kafka.log:type=LogFlushStats,name=LogFlushRateAndTimeMs", "calls", |v, out| {
         let mut all = Histogram::default();
         v.cores.iter().for_each(|core| all.add(&core.report.syncs));
-        out(&[], Value::Spread(&all, MICROSECONDS));
+        out(&[], Value::Histogram(&all, MICROSECONDS));
     });
     /// Log directories that have failed.
     gauge("kafka.log:type=LogManager,name=OfflineLogDirectoryCount", |v, out| one(out, v.cores[0].report.failed_dirs.len()));

@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 /// Turns are short, and a hung event loop must not block the health check that detects it.
-const PATIENCE: Duration = Duration::from_secs(10);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Properties that are constant while the node runs.
 pub struct Facts {
@@ -133,7 +133,7 @@ pub struct View {
 
 /// The index of an event loop that did not respond.
 #[derive(Debug)]
-pub struct Silent(pub usize);
+pub struct Unresponsive(pub usize);
 
 impl View {
     /// Queries all event loops.
@@ -143,13 +143,13 @@ impl View {
         state: State,
         parts: Parts,
         before: Option<&View>,
-    ) -> Result<View, Silent> {
+    ) -> Result<View, Unresponsive> {
         let (at, process) = (Instant::now(), Process::read());
         let seen =
-            ask_all(observer, (0..observer.cores_count()).map(|core| (core, ReportRequest::Core))).await?;
+            query_all(observer, (0..observer.cores_count()).map(|core| (core, ReportRequest::Core))).await?;
         let mut cores = Vec::new();
         for ((number, seen), loop_) in seen.into_iter().zip(observer.stats()) {
-            let Report::Core(report) = seen.report else { return Err(Silent(number)) };
+            let Report::Core(report) = seen.report else { return Err(Unresponsive(number)) };
             let busy = process.busy_of(number, observer.cores_count());
             let (since, had) =
                 before.map_or((facts.started, Duration::ZERO), |view| (view.at, view.cores[number].busy));
@@ -235,7 +235,7 @@ impl View {
         &mut self,
         observer: &Observer,
         mut open: Vec<(usize, ReportRequest)>,
-    ) -> Result<(), Silent> {
+    ) -> Result<(), Unresponsive> {
         while !open.is_empty() {
             let mut round: Vec<(usize, ReportRequest)> = Vec::new();
             open.retain(|(core, question)| {
@@ -245,7 +245,7 @@ impl View {
                 }
                 !is_free
             });
-            for (core, seen) in ask_all(observer, round.into_iter()).await? {
+            for (core, seen) in query_all(observer, round.into_iter()).await? {
                 if let Some(next) = self.add(seen.report) {
                     open.push((core, next));
                 }
@@ -307,24 +307,24 @@ impl View {
 }
 
 /// Queries several loops concurrently. The results are ordered by loop.
-async fn ask_all(
+async fn query_all(
     observer: &Observer,
     questions: impl Iterator<Item = (usize, ReportRequest)>,
-) -> Result<Vec<(usize, Observation)>, Silent> {
-    let mut asked = JoinSet::new();
+) -> Result<Vec<(usize, Observation)>, Unresponsive> {
+    let mut in_flight = JoinSet::new();
     for (core, question) in questions {
-        let (tell, told) = oneshot::channel();
+        let (sender, told) = oneshot::channel();
         // The requester may have timed out.
-        observer.ask(core, question, move |seen| drop(tell.send(seen)));
-        asked.spawn(async move {
-            match tokio::time::timeout(PATIENCE, told).await {
+        observer.ask(core, question, move |seen| drop(sender.send(seen)));
+        in_flight.spawn(async move {
+            match tokio::time::timeout(QUERY_TIMEOUT, told).await {
                 Ok(Ok(seen)) => Ok((core, seen)),
-                _ => Err(Silent(core)),
+                _ => Err(Unresponsive(core)),
             }
         });
     }
     let mut all = Vec::new();
-    while let Some(answer) = asked.join_next().await {
+    while let Some(answer) = in_flight.join_next().await {
         all.push(answer.expect("it does not panic, and is not cancelled")?);
     }
     all.sort_by_key(|(core, _)| *core);
@@ -332,8 +332,8 @@ async fn ask_all(
 }
 
 /// Checks that every event loop responds.
-pub async fn all_answer(observer: &Observer) -> Result<(), Silent> {
-    ask_all(observer, (0..observer.cores_count()).map(|core| (core, ReportRequest::Alive))).await.map(drop)
+pub async fn check_liveness(observer: &Observer) -> Result<(), Unresponsive> {
+    query_all(observer, (0..observer.cores_count()).map(|core| (core, ReportRequest::Alive))).await.map(drop)
 }
 
 fn days_until(time_s: i64) -> f64 {

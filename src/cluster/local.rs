@@ -8,7 +8,7 @@
 use super::secure::{self, CLIENT_FILE, Secrets};
 use crate::cli::FormatArgs;
 use crate::format::Plan;
-use crate::{admin, output, os, settings, signal};
+use crate::{admin, os, output, settings, signal};
 use client::{Connection, Security};
 use protocol::Uuid;
 use std::fmt::Write as _;
@@ -28,7 +28,7 @@ const LOG: &str = "server.log";
 
 /// The options of `cluster start`.
 #[derive(Debug, PartialEq)]
-pub struct Shape {
+pub struct ClusterOptions {
     pub count: Option<u16>,
     pub dir: String,
     pub port: Option<u16>,
@@ -46,7 +46,7 @@ struct Node {
 }
 
 /// Runs until a signal arrives or all nodes have exited. Returns the exit code.
-pub fn run(shape: &Shape) -> Result<u8, String> {
+pub fn run(shape: &ClusterOptions) -> Result<u8, String> {
     signal::block();
     let (signal, signals) = channel();
     std::thread::spawn(move || signal.send(os::wait_for_end_signal()));
@@ -76,7 +76,7 @@ pub fn run(shape: &Shape) -> Result<u8, String> {
 }
 
 /// Returns the nodes' folders, which are created and formatted if missing.
-fn prepare(shape: &Shape) -> Result<Vec<PathBuf>, String> {
+fn prepare(shape: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
     let failed = |error: std::io::Error| format!("{}: {error}", shape.dir);
     let dir = std::path::absolute(&shape.dir).map_err(failed)?;
     let folders = |count: u16| (1..=count).map(|id| dir.join(format!("node-{id}")));
@@ -185,7 +185,7 @@ pub(super) fn escaped(path: &Path) -> String {
 }
 
 impl Node {
-    fn start(folder: PathBuf, shape: &Shape) -> Result<Self, String> {
+    fn start(folder: PathBuf, shape: &ClusterOptions) -> Result<Self, String> {
         let settings = settings::load(&folder.join(FILE).to_string_lossy(), &shape.overrides)?;
         let listener =
             settings.config.node.advertised_broker.first().ok_or("a node has no listener for clients")?;
@@ -268,7 +268,8 @@ mod tests {
     fn a_dir_with_a_comma_is_rejected_before_anything_is_created() {
         let top = std::env::temp_dir().join(format!("corelog-comma-{}", std::process::id()));
         let dir = format!("{0}/a,{0}/b", top.display());
-        let shape = Shape { count: Some(1), dir, port: None, is_secure: false, overrides: Vec::new() };
+        let shape =
+            ClusterOptions { count: Some(1), dir, port: None, is_secure: false, overrides: Vec::new() };
         assert!(prepare(&shape).unwrap_err().contains("has a comma"));
         assert!(!top.exists());
     }

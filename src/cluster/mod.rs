@@ -8,11 +8,11 @@ mod recover;
 mod secure;
 
 use crate::cli::{self, Args, StartOptions, start_option};
-use crate::{output, help};
+use crate::{help, output};
 
 #[derive(Debug, PartialEq)]
 pub enum Command {
-    Start(local::Shape),
+    Start(local::ClusterOptions),
     Recover { file: String, is_forced: bool },
 }
 
@@ -70,7 +70,7 @@ pub fn run(command: &Command) -> u8 {
 }
 
 fn start(mut args: Args) -> Result<Command, String> {
-    let mut shape = local::Shape {
+    let mut shape = local::ClusterOptions {
         count: None,
         dir: "cluster".into(),
         port: None,
@@ -97,7 +97,7 @@ fn start(mut args: Args) -> Result<Command, String> {
             _ => return Err(help::unexpected("cluster start", &arg)),
         }
     }
-    Ok(Command::Start(local::Shape { overrides: options.overrides, ..shape }))
+    Ok(Command::Start(local::ClusterOptions { overrides: options.overrides, ..shape }))
 }
 
 fn recover(args: Vec<String>) -> Result<Command, String> {

@@ -5,8 +5,8 @@
 
 use super::Draft;
 use crate::log::Level;
-use storage::meta_properties;
 use std::path::Path;
+use storage::meta_properties;
 
 pub const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 pub const VOTERS: &str = "controller.quorum.voters";

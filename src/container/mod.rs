@@ -19,7 +19,7 @@ mod zookeeper;
 use crate::cli::{self, Command, StartOptions};
 use crate::log::{self, Level};
 use crate::settings::{self, Settings};
-use crate::{output, help};
+use crate::{help, output};
 use metadata::config::{Props, properties};
 use std::collections::BTreeMap;
 use std::io::Write;

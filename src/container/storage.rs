@@ -7,7 +7,6 @@ use super::{Draft, files};
 use crate::cli::{FormatArgs, InitialVoters};
 use crate::format::Plan;
 use crate::log::Level;
-use storage::meta_properties::{FILE, MetaProperties};
 use crate::settings::{self, Settings};
 use crate::{add_scram, bootstrap, development, os};
 use metadata::config::relations::NodeConfig;
@@ -16,6 +15,7 @@ use std::io::ErrorKind;
 use std::net::{ToSocketAddrs, UdpSocket};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use storage::meta_properties::{FILE, MetaProperties};
 
 /// The default of Apache's image. Compose files of several nodes rely on all getting the same one.
 const CLUSTER_ID_DEFAULT: &str = "5L6g3nShT-eMCtK--X86sw";
@@ -167,7 +167,7 @@ fn holds_partitions(dir: &Path) -> bool {
 /// disk was lost.
 fn initial_voters(draft: &mut Draft, node: &NodeConfig) -> Result<InitialVoters, String> {
     if !node.is_controller || !node.voters.is_empty() {
-        return Ok(InitialVoters::Unsaid);
+        return Ok(InitialVoters::Unspecified);
     }
     if let Some(voters) = &draft.format.initial_controllers {
         let is_listed = voters.split(',').any(|voter| voter.trim().starts_with(&format!("{}@", node.id)));

@@ -14,7 +14,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use crate::{cli, output, help, os, settings};
+use crate::{cli, help, os, output, settings};
 use host::Host;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};

@@ -118,7 +118,7 @@ fn a_host_with_the_recommended_values_passes_and_every_row_is_checked() {
 }
 
 #[test]
-fn an_untuned_host_is_told_what_to_change_and_why() {
+fn untuned_host_gets_advice_with_reasons() {
     let mut fake = Fake::new("untuned");
     (fake.host.ring, fake.host.is_clock_synchronised) = (Err(RingUnavailable::BySysctl(2)), Some(false));
     fake.limits("1024 4096", "65536 65536", "100 96000");

@@ -6,7 +6,7 @@
 mod completions;
 mod man;
 
-use crate::{cli, output, help};
+use crate::{cli, help, output};
 use std::path::Path;
 
 pub const HELP: &str = "\

@@ -10,8 +10,7 @@ pub mod remote;
 mod takeover;
 
 use crate::log_dirs::LogDirs;
-use storage::meta_properties::MetaProperties;
-use crate::{output, log, settings};
+use crate::{log, output, settings};
 use metadata::image::Image;
 use metadata::records::ResourceKind;
 use overlay::Overlay;
@@ -24,6 +23,7 @@ use storage::jobs::dir::{LogDir, PartitionDir, open_log_dir};
 use storage::jobs::disk::StdDisk;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
 use storage::log::Loaded;
+use storage::meta_properties::MetaProperties;
 use storage::names::{self, DirKind, DirName};
 use storage::{Disk, LogConfig};
 
@@ -61,9 +61,9 @@ fn report(dir: &Path) -> io::Result<(String, u8)> {
     let is_damaged = if is_partition {
         let partition = found.partitions.iter().find(|partition| partition.path == dir);
         let partition = partition.ok_or(io::ErrorKind::NotFound)?;
-        let look = Look::at(partition, &found, &image)?;
-        out += &describe_partition(partition, &found, &look);
-        !look.faults().is_empty()
+        let scan = LogScan::at(partition, &found, &image)?;
+        out += &describe_partition(partition, &found, &scan);
+        !scan.faults().is_empty()
     } else {
         describe_log_dir(&dir, &found, &image, &mut out)
     };
@@ -71,7 +71,7 @@ fn report(dir: &Path) -> io::Result<(String, u8)> {
 }
 
 /// The result of a full scan of one log.
-struct Look {
+struct LogScan {
     loaded: Loaded,
     /// Faults outside the segments that a start after a clean shutdown would find. Empty after an unclean
     /// shutdown, which rebuilds the indexes.
@@ -81,7 +81,7 @@ struct Look {
     of_quorum: Vec<String>,
 }
 
-impl Look {
+impl LogScan {
     fn at(partition: &PartitionDir, found: &LogDir, image: &Image) -> io::Result<Self> {
         let rules = |clean| OpenRules {
             config: LogConfig {
@@ -209,14 +209,14 @@ fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String)
     );
     for partition in &found.partitions {
         let name = name_of(partition);
-        match Look::at(partition, found, image) {
-            Ok(look) => {
-                let Loaded { log_start, end, segments, .. } = &look.loaded;
+        match LogScan::at(partition, found, image) {
+            Ok(scan) => {
+                let Loaded { log_start, end, segments, .. } = &scan.loaded;
                 let bytes: u64 = segments.iter().map(|segment| u64::from(segment.tip.size)).sum();
                 let (start, end) = (log_start.to_string(), end.to_string());
                 let _ =
                     writeln!(out, "{name:width$} {start:>12} {end:>12} {:>8} {bytes:>14}", segments.len());
-                for fault in look.faults() {
+                for fault in scan.faults() {
                     let _ = writeln!(out, "  {fault}");
                     is_damaged = true;
                 }
@@ -230,8 +230,8 @@ fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String)
     is_damaged
 }
 
-fn describe_partition(partition: &PartitionDir, found: &LogDir, look: &Look) -> String {
-    let (loaded, mut out) = (&look.loaded, String::new());
+fn describe_partition(partition: &PartitionDir, found: &LogDir, scan: &LogScan) -> String {
+    let (loaded, mut out) = (&scan.loaded, String::new());
     let id = partition.topic_id.map_or("that cannot be read".to_owned(), |id| id.to_string());
     let _ = writeln!(out, "{}: topic id {id}", partition.path.display());
     let _ = writeln!(
@@ -280,7 +280,7 @@ fn describe_partition(partition: &PartitionDir, found: &LogDir, look: &Look) -> 
             segment.aborted.len()
         );
     }
-    for fault in look.faults() {
+    for fault in scan.faults() {
         let _ = writeln!(out, "{fault}");
     }
     out
@@ -293,7 +293,7 @@ mod tests {
     use protocol::{PartitionIndex, Uuid};
 
     #[test]
-    fn a_log_may_have_gaps_where_its_policy_says_so_or_the_cleaner_has_been() {
+    fn compact_policy_or_cleaner_checkpoint_allows_offset_gaps() {
         let mut image = Image::empty();
         let set = |resource, key: &str, value: &str| Record::Config {
             resource,

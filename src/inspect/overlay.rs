@@ -85,7 +85,7 @@ impl Overlay {
             let change = match (before, content) {
                 (None, None) => return None,
                 (Some(_), None) => Change::Removed,
-                (None, Some(_)) => Change::Made,
+                (None, Some(_)) => Change::Created,
                 (Some(before), Some(content)) => match &*lock(content) {
                     Content::Below(_, len) if *len == before => return None,
                     Content::Below(_, len) => Change::Cut(before - len),
@@ -101,7 +101,7 @@ impl Overlay {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Change {
-    Made,
+    Created,
     Written,
     /// The number of bytes removed.
     Cut(u64),
@@ -273,7 +273,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_back_and_changes_no_file() {
+    fn overlay_writes_are_readable_and_change_no_file() {
         let dir = std::env::temp_dir().join(format!("corelog-overlay-{}", std::process::id()));
         std::fs::create_dir_all(&dir).unwrap();
         let path = |name: &str| dir.join(name);
@@ -298,8 +298,8 @@ mod tests {
             disk.changes().into_iter().map(|(path, change)| (path.file_name().unwrap().to_owned(), change));
         let expected = [
             ("cut", Change::Cut(6)),
-            ("made", Change::Made),
-            ("moved", Change::Made),
+            ("made", Change::Created),
+            ("moved", Change::Created),
             ("removed", Change::Removed),
             ("renamed", Change::Removed),
             ("written", Change::Written),
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_too_large_to_copy_may_be_written_over_with_what_it_holds() {
+    fn identical_overwrite_succeeds_above_the_copy_limit() {
         let path = std::env::temp_dir().join(format!("corelog-overlay-large-{}", std::process::id()));
         std::fs::File::create(&path).unwrap().set_len(COPY_BYTES_MAX + 1).unwrap();
         let disk = Overlay::default();

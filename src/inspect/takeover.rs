@@ -7,7 +7,6 @@
 use super::overlay::{Change, Overlay};
 use super::{may_have_gaps, of, quorum_faults};
 use crate::log_dirs::LogDirs;
-use storage::meta_properties::MetaProperties;
 use crate::settings;
 use metadata::config::Props;
 use metadata::config::static_config::StaticConfig;
@@ -20,6 +19,7 @@ use storage::jobs::disk::StdDisk;
 use storage::jobs::log_start;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
 use storage::log::Loaded;
+use storage::meta_properties::MetaProperties;
 use storage::names::{self, DirKind, DirName};
 use storage::{Disk, LogConfig};
 
@@ -37,7 +37,7 @@ struct Findings {
 /// The report, and the exit code.
 pub fn report(dirs: &[&Path]) -> (String, u8) {
     let mut found = Findings::default();
-    if let Err(why) = look(dirs, &mut found) {
+    if let Err(why) = scan(dirs, &mut found) {
         found.refusals.push(why);
     }
     let mut text = String::new();
@@ -61,7 +61,7 @@ pub fn report(dirs: &[&Path]) -> (String, u8) {
     (text + end, u8::from(!found.refusals.is_empty()))
 }
 
-fn look(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
+fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
     let absolute = |dir: &&Path| dir.canonicalize().map_err(|error| format!("{}: {error}", dir.display()));
     let dirs = dirs.iter().map(absolute).collect::<Result<Vec<PathBuf>, String>>()?;
     let mut held: Vec<LockedDir> = Vec::new();
@@ -181,7 +181,7 @@ fn missing(image: &Image, node_id: i32, dirs: &[LogDir], found: &mut Findings) {
 
 /// Reports the changes that a start would make to a directory's logs.
 fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
-    let mut say = |partition: &PartitionDir, what: String| {
+    let mut add_line = |partition: &PartitionDir, what: String| {
         let name = partition.path.file_name().unwrap_or_default().to_string_lossy();
         out.changes.push(format!("{name}: {what}"));
     };
@@ -189,11 +189,11 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
     for partition in &found.partitions {
         let name = &partition.name;
         for fault in quorum_faults(partition) {
-            say(partition, fault + "; a start does without it");
+            add_line(partition, fault + "; a start does without it");
         }
         match name.kind {
             DirKind::Delete => {
-                say(partition, "deleted already, is removed".to_owned());
+                add_line(partition, "deleted already, is removed".to_owned());
                 continue;
             }
             DirKind::Current if name.topic != names::METADATA_TOPIC => {}
@@ -207,7 +207,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
             image.topic_named(&name.topic).filter(|topic| topic.partitions.get(&name.partition).is_some());
         let is_placed = topic.is_some_and(|topic| partition.topic_id.is_none_or(|id| id == topic.id));
         if !is_placed {
-            say(
+            add_line(
                 partition,
                 "the metadata places no such partition here: set aside as a stray, its records are kept"
                     .to_owned(),
@@ -237,7 +237,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
                 };
                 leftovers += ends.iter().filter(is_leftover).count();
                 for hole in &loaded.holes {
-                    say(
+                    add_line(
                         partition,
                         format!(
                             "offsets {} to {} cannot be read; the others are served",
@@ -249,7 +249,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
                 let harmless = OpenReport { recovered: Vec::new(), producers_from: None, ..report.clone() };
                 match harmless == OpenReport::default() {
                     true => whole += 1,
-                    false => say(partition, harmless.to_string()),
+                    false => add_line(partition, harmless.to_string()),
                 }
             }
             Err(error) => out.refusals.push(format!("{}: {error}", partition.path.display())),
@@ -334,7 +334,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_dir_of_the_metadata_log_alone_is_no_log_dir_unless_there_is_no_other() {
+    fn metadata_only_dir_is_in_log_dirs_only_if_it_is_the_sole_dir() {
         let root = std::env::temp_dir().join(format!("corelog-takeover-{}", std::process::id()));
         let dirs = ["metadata", "data"].map(|name| root.join(name));
         std::fs::create_dir_all(dirs[0].join(METADATA_DIR)).unwrap();

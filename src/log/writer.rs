@@ -82,7 +82,7 @@ impl Writer {
 }
 
 fn write(mut out: impl Write, notice: &dyn Fn(u64) -> String, entries: &Receiver<Entry>, counts: &Counts) {
-    let tell = |out: &mut dyn Write, dropped: u64| {
+    let report_drops = |out: &mut dyn Write, dropped: u64| {
         if dropped > 0 {
             write_whole(out, notice(dropped).as_bytes());
         }
@@ -91,19 +91,19 @@ fn write(mut out: impl Write, notice: &dyn Fn(u64) -> String, entries: &Receiver
         let entry = match entries.try_recv() {
             Err(TryRecvError::Empty) => {
                 // Reports drops now, because the next message may be hours away.
-                tell(&mut out, counts.dropped.swap(0, Ordering::Relaxed));
+                report_drops(&mut out, counts.dropped.swap(0, Ordering::Relaxed));
                 entries.recv().ok()
             }
             entry => entry.ok(),
         };
         match entry {
             Some(Entry::Line { text, dropped }) => {
-                tell(&mut out, dropped);
+                report_drops(&mut out, dropped);
                 write_whole(&mut out, text.as_bytes());
                 counts.waiting_bytes.fetch_sub(text.len() + LINE_BYTES, Ordering::Relaxed);
             }
             Some(Entry::Flush(done)) => {
-                tell(&mut out, counts.dropped.swap(0, Ordering::Relaxed));
+                report_drops(&mut out, counts.dropped.swap(0, Ordering::Relaxed));
                 let _ = done.send(());
             }
             None => return,
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stalled_reader_costs_lines_that_are_counted_and_nobody_waits() {
+    fn stalled_reader_causes_counted_drops_without_blocking() {
         let reader = Stalled::default();
         let writer = Writer::start(reader.clone(), |count| format!("{count} missing\n")).expect("a thread");
         let line = |number: usize| format!("{number:0width$}\n", width = (1 << 10) - LINE_BYTES - 1);

@@ -67,7 +67,8 @@ impl MetaProperties {
             java_date(now),
             self.node_id,
             properties::line("cluster.id", &self.cluster_id)
-        ).into_bytes()
+        )
+        .into_bytes()
     }
 
     /// The text that `kafka-storage.sh info` prints.
@@ -128,7 +129,8 @@ mod tests {
 
     #[test]
     fn java_escapes_and_separators_round_trip() {
-        let meta = MetaProperties::decode(b"! note\n version : 1\nnode.id 7 \ncluster.id=a\\=b\\n\\u00e9\n").unwrap();
+        let meta = MetaProperties::decode(b"! note\n version : 1\nnode.id 7 \ncluster.id=a\\=b\\n\\u00e9\n")
+            .unwrap();
         assert_eq!((meta.node_id, meta.cluster_id.as_str()), (7, "a=b\n\u{e9}"));
         assert_eq!(MetaProperties::decode(&meta.encode(Timestamp(0))), Ok(meta));
     }

@@ -5,7 +5,7 @@
 
 use super::alerts::{Alerts, Sample};
 use super::readings::{Counters, Interval, Replica, Replicas, ShardCounters, image, query, round, silent};
-use crate::admin::Life;
+use crate::admin::Lifecycle;
 use crate::admin::view::{Facts, Parts, State, View};
 use crate::log;
 use console::call::{Call, Failure, Kind};
@@ -29,7 +29,7 @@ const PROBLEMS_AGE_MAX: Duration = Duration::from_secs(2);
 pub struct Figures {
     observer: Observer,
     facts: Arc<Facts>,
-    life: Life,
+    lifecycle: Lifecycle,
     readings: Mutex<Readings>,
     /// Not released with the readings, so that the next visit does not report the same events again.
     problems: Mutex<Problems>,
@@ -67,7 +67,7 @@ impl console::Node for Figures {
         last.take_if(|(at, _)| at.elapsed() > PROBLEMS_AGE_MAX);
         let (_, problems) = last.get_or_insert_with(|| {
             let parts = Parts { partitions: true, ..Parts::default() };
-            let view = View::take(&self.observer, &self.facts, self.life.state(), parts, None);
+            let view = View::take(&self.observer, &self.facts, self.lifecycle.state(), parts, None);
             // This is a blocking thread of the admin server's runtime.
             let view = tokio::runtime::Handle::current().block_on(view).map_err(|core| silent(core.0));
             (Instant::now(), view.map(|view| alerts.problems(self.facts.node_id, Sample::of(&view))))
@@ -89,8 +89,8 @@ impl console::Node for Figures {
 }
 
 impl Figures {
-    pub fn new(observer: Observer, facts: Arc<Facts>, life: Life) -> Self {
-        Self { observer, facts, life, readings: Mutex::default(), problems: Mutex::default() }
+    pub fn new(observer: Observer, facts: Arc<Facts>, lifecycle: Lifecycle) -> Self {
+        Self { observer, facts, lifecycle, readings: Mutex::default(), problems: Mutex::default() }
     }
 
     fn overview(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
@@ -110,7 +110,7 @@ impl Figures {
             })
         });
         let roles = [("broker", self.facts.is_broker), ("controller", self.facts.is_controller)];
-        let state = match self.life.state() {
+        let state = match self.lifecycle.state() {
             State::Starting => "starting",
             State::Ready => "ready",
             State::Stopping => "stopping",

@@ -10,7 +10,7 @@ mod alerts;
 mod figures;
 mod readings;
 
-use crate::admin::Life;
+use crate::admin::Lifecycle;
 use crate::admin::view::Facts;
 use console::call::{Failure, Kind};
 use console::config::Config;
@@ -60,13 +60,18 @@ impl AsRef<[u8]> for Counted {
 }
 
 impl Service {
-    pub fn new(config: Config, observer: Observer, facts: Arc<Facts>, life: Life) -> std::io::Result<Self> {
+    pub fn new(
+        config: Config,
+        observer: Observer,
+        facts: Arc<Facts>,
+        lifecycle: Lifecycle,
+    ) -> std::io::Result<Self> {
         let cluster_id = facts.cluster.clone();
         Ok(Self {
             console: Arc::new(Console::new(
                 config,
                 &cluster_id,
-                Box::new(Figures::new(observer, facts, life)),
+                Box::new(Figures::new(observer, facts, lifecycle)),
             )?),
             requests: Arc::new(Semaphore::new(REQUESTS_COUNT_MAX)),
             cluster_threads: Arc::new(Semaphore::new(CLUSTER_THREADS_COUNT_MAX)),

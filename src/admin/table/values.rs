@@ -202,7 +202,7 @@ pub fn errors(view: &View, out: &mut Out<'_>) {
 }
 
 pub fn times(view: &View, out: &mut Out<'_>, of: fn(&ApiCounts) -> Histogram, unit: f64) {
-    apis(view, |name, api| out(&[name], Value::Spread(&of(api), unit)));
+    apis(view, |name, api| out(&[name], Value::Histogram(&of(api), unit)));
 }
 
 pub fn zeros(api: &ApiCounts) -> Histogram {

@@ -12,9 +12,9 @@ impl MetaProperties {
     pub fn read(dir: &Path) -> Result<Option<MetaProperties>, String> {
         let file = dir.join(FILE);
         match std::fs::read(&file) {
-            Ok(text) => {
-                Self::decode(&text).map(Some).map_err(|why| format!("Error loading {}: {why}", file.display()))
-            }
+            Ok(text) => Self::decode(&text)
+                .map(Some)
+                .map_err(|why| format!("Error loading {}: {why}", file.display())),
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(None),
             Err(e) => Err(format!("Error loading {}: {e}", file.display())),
         }

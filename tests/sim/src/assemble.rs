@@ -178,10 +178,8 @@ impl Shape {
                 let name = raft::snapshot::file_name(SnapshotId::BOOTSTRAP);
                 disk.write_atomic(&folder.join(name), &self.bootstrap(id, now))?;
             }
-            let meta = MetaProperties {
-                cluster_id: CLUSTER.to_owned(), node_id: node.id,
-                directory_id: Some(id),
-            };
+            let meta =
+                MetaProperties { cluster_id: CLUSTER.to_owned(), node_id: node.id, directory_id: Some(id) };
             dir::write_meta_properties(disk, &path, &meta, now.wall)?;
         }
         disk.sync_dir(Path::new("/"))
