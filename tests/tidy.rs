@@ -15,6 +15,8 @@ mod format;
 mod keys;
 #[path = "tidy/notices.rs"]
 mod notices;
+#[path = "tidy/wording.rs"]
+mod wording;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
