@@ -61,7 +61,6 @@ fn text(kind: ResourceKind, key: &Key) -> String {
     match key.class {
         Class::Honoured => {}
         Class::Tuning => text.push_str(" It has no effect in this broker."),
-        Class::Unbuilt => text.push_str(" What it is for is not built into this broker yet."),
         Class::Refused { why, .. } => {
             put(&mut text, format_args!(" Other values are refused by this broker: {why}."));
         }
