@@ -18,8 +18,10 @@ fn find_lines(matches: fn(&str) -> bool) -> Vec<String> {
     found
 }
 
+/// String literals are exempt, because released log messages and command output must not change.
 fn is_vague(line: &str) -> bool {
-    let words = line.to_ascii_lowercase().replace('_', " ");
+    let unquoted = line.split('"').step_by(2).collect::<Vec<_>>().join(" ");
+    let words = unquoted.to_ascii_lowercase().replace('_', " ");
     VAGUE.iter().any(|phrase| words.contains(phrase) && has_word(&words, phrase))
 }
 
@@ -30,7 +32,7 @@ fn comments_fit_the_line_width() {
 }
 
 #[test]
-fn names_comments_and_texts_have_no_vague_words() {
+fn names_and_comments_have_no_vague_words() {
     assert!(is_vague("// Nobody waits.") && is_vague("fn is_under_way()") && !is_vague("a_new_leader"));
     report("name the subject, or use Kafka's term", find_lines(is_vague));
 }
