@@ -33,7 +33,9 @@ const AUTHORIZER: &str =
     "kafka.server:type=plugins,config=authorizer.class.name,class=StandardAuthorizer,role=*";
 
 macro_rules! table {
-    ($($(#[doc = $help:literal])+ $metric:expr;)*) => { &[$($metric.described(concat!($($help),+)),)*] };
+    ($($(#[doc = $help:literal])+ $kind:ident $args:tt $(.$method:ident $method_args:tt)*;)*) => {
+        &[$($kind $args $(.$method $method_args)*.described(concat!($($help),+)),)*]
+    };
 }
 
 pub static TABLE: &[Metric] = table! {
