@@ -3,7 +3,7 @@
 //! Invariants: directories are locked before they are read, and released after all writers have stopped. The
 //! exit code is 0 only after a controlled shutdown.
 
-use crate::admin::{self, Life};
+use crate::admin::{self, Lifecycle};
 use crate::log_dirs::LogDirs;
 use crate::settings::{self, Settings};
 use crate::{config_warnings, development, environment, log, os, output, signal, start_script, systemd};
@@ -62,11 +62,11 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;
-    let (life, console_url) = admin::start(settings, &dirs.cluster_id, observer);
+    let (lifecycle, console_url) = admin::start(settings, &dirs.cluster_id, observer);
     if let Some(why) = running.fallback() {
         log::warn("io_uring is refused; falling back to epoll", &[("why", &why)]);
     }
-    let result = serve(settings, &mut running, &seen, &life, &console_url, is_script);
+    let result = serve(settings, &mut running, &seen, &lifecycle, &console_url, is_script);
     drop(running);
     if result.is_ok() {
         dirs.release(if node.is_broker { &node.log_dirs } else { &[] });
@@ -86,14 +86,14 @@ fn serve(
     settings: &Settings,
     running: &mut Running,
     seen: &Receiver<NodeEvent>,
-    life: &Life,
+    lifecycle: &Lifecycle,
     console_url: &Receiver<String>,
     is_script: bool,
 ) -> Result<(), String> {
     loop {
         match seen.recv() {
             Ok(NodeEvent::Ready) => {
-                life.ready();
+                lifecycle.ready();
                 greet(settings, running, console_url);
                 if is_script || settings.container_notes.is_some() {
                     start_script::announce(settings);
@@ -105,7 +105,7 @@ fn serve(
         }
     }
     systemd::stopping();
-    life.stopping();
+    lifecycle.stopping();
     running.stopper().request();
     loop {
         if running.wait(Duration::from_millis(200)).is_ok() {
