@@ -33,7 +33,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("Repeated partitions in an OffsetFetch", "shards/broker/src/api/groups/offset_fetch.rs", "PARTITIONS_REPEATED_MAX"),
         ("Partitions in one share session", "shards/broker/src/share/sessions.rs", "SESSION_PARTITIONS_COUNT_MAX"),
         ("Partitions in all share sessions of a broker", "shards/broker/src/share/sessions.rs", "ALL_PARTITIONS_COUNT_MAX"),
-        ("Errors, acknowledged and new partitions with which a ShareFetch waits for records", "shards/broker/src/api/share/mod.rs", "WAITING_ROWS_COUNT_MAX"),
+        ("Errors, acknowledged and new partitions with which a ShareFetch waits for records", "shards/broker/src/messages/share.rs", "WAITING_ROWS_COUNT_MAX"),
         ("Share-partitions in the memory of one shard", "shards/broker/src/share/mod.rs", "PARTITIONS_COUNT_MAX"),
         ("Offsets of one batch that are acquired beyond `share.partition.max.record.locks`", "shards/broker/src/share/window.rs", "OVERSHOOT_COUNT_MAX"),
         ("State batches of one share-partition", "shards/coordinator/src/share_state/mod.rs", "BATCHES_COUNT_MAX"),
@@ -55,7 +55,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("`transaction-request`: markers or partitions for another broker", "shards/broker/src/coordinators/remote.rs", "QUEUED_COUNT_MAX"),
         ("`share-state-request`: pending requests to share coordinators", "shards/broker/src/coordinators/persister/mod.rs", "PENDING_COUNT_MAX"),
         ("`listing`: ListGroups and ListTransactions queries", "shards/broker/src/coordinators/listing.rs", "WAITING_COUNT_MAX"),
-        ("`topic-creation`: topics being auto-created", "shards/broker/src/life/auto_create.rs", "ASKED_MAX"),
+        ("`topic-creation`: topics being auto-created", "shards/broker/src/broker_lifecycle/auto_create.rs", "ASKED_MAX"),
     ]),
     ("Node and storage", &[
         ("Shards", "shards/src/cpus.rs", "SHARDS_MAX"),
