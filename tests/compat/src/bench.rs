@@ -25,7 +25,7 @@ const PRODUCER_CONFIGS: [&str; 4] =
 /// Returns how many checks failed.
 pub fn run(is_full: bool) -> u32 {
     let mut report = Report::new("bench");
-    let mut host = Host::format(Broker::Kafka, "bench", &[]);
+    let mut host = Host::format(Broker::KAFKA, "bench", &[]);
     if report.check("Apache Kafka starts", || host.start().map(|()| String::new())) {
         report.check("groups, transactions and compression lose nothing", || {
             let options = "--rate 200 --duration 3s --warmup 0 --set consumerPerSubscription=2 --transaction-ms 100 \

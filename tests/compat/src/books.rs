@@ -89,14 +89,10 @@ fn client(node: &Node) -> Result<client::Connection, client::Error> {
 }
 
 fn wait_for_leaders(node: &Node) {
-    for partition in 0..PARTITIONS {
-        for _ in 0..400 {
-            if probe::end_offset_of(node.address(), "t", partition).is_some() {
-                break;
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-    }
+    // The caller's next request reports a missing leader. A panic here would leave Kafka running.
+    it::cluster::poll(Duration::from_secs(120), || {
+        probe::has_leaders(node.address(), "t", PARTITIONS).then_some(())
+    });
 }
 
 /// Writes for two seconds and ends the broker: cleanly behind the last answer, or in the middle of it.

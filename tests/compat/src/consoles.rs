@@ -11,7 +11,7 @@ const CONSOLES: [&str; 2] = ["kafbat", "redpanda"];
 pub fn run(words: &[&str]) -> u32 {
     let mut report = Report::new("consoles");
     let (broker, only) = match words {
-        ["record", only @ ..] => (Broker::Kafka, only),
+        ["record", only @ ..] => (Broker::KAFKA, only),
         only => (Broker::Corelog, only),
     };
     let program = here().join("clients/run").display().to_string();
@@ -23,8 +23,8 @@ pub fn run(words: &[&str]) -> u32 {
             let runner = Runner { program: &["timeout", "600", &program], folder, words: &words, plain };
             let file = here().join(format!("consoles/{name}.txt"));
             match broker {
-                Broker::Kafka => script::record(&file, &runner),
-                Broker::Corelog => script::compare(&file, &runner).map_or(Ok(()), Err)?,
+                Broker::Kafka(_) => script::record(&file, &runner),
+                Broker::Corelog | Broker::Earlier => script::compare(&file, &runner).map_or(Ok(()), Err)?,
             }
             Ok(String::new())
         });

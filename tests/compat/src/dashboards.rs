@@ -67,7 +67,7 @@ fn scraped() -> Result<(Prometheus, Vec<(Host, Connection)>), String> {
     let rules = here().join("../it/dashboards/rules.yml");
     let agent = format!("-javaagent:{}={kafkas}:{}", jar.lines().next().unwrap_or_default(), rules.display());
     let mut hosts = Vec::new();
-    for broker in [Broker::Corelog, Broker::Kafka] {
+    for broker in [Broker::Corelog, Broker::KAFKA] {
         let mut host = Host::format(broker, "dashboards", &[("corelog.admin.listener", &ours.to_string())]);
         host.jvm_options = Some(agent.clone());
         host.start()?;

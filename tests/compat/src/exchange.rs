@@ -108,13 +108,7 @@ fn read(node: &Node, word: &str, time: i64) -> Result<String, String> {
 
 /// The end of a topic, once it has a leader again.
 fn settled_end(node: &Node, topic: &str) -> Option<i64> {
-    let patience = Instant::now() + Duration::from_secs(20);
-    loop {
-        match probe::end_offset(node.address(), topic) {
-            None if Instant::now() < patience => std::thread::sleep(Duration::from_millis(50)),
-            end => return end,
-        }
-    }
+    it::cluster::poll(Duration::from_secs(20), || probe::end_offset(node.address(), topic))
 }
 
 pub fn kafka(words: &[&str], node: &Node) -> Result<String, String> {

@@ -9,11 +9,44 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-/// Which broker runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The implementation that a node runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Broker {
     Corelog,
-    Kafka,
+    /// The binary that `CORELOG_EARLIER` names, or else the binary under test.
+    Earlier,
+    /// Apache Kafka of this version.
+    Kafka(&'static str),
+}
+
+impl Broker {
+    /// The Kafka version that Corelog is compared with.
+    pub const KAFKA: Self = Self::Kafka("4.4.0");
+
+    /// Starts the node's process without waiting for it. `Node::stop` and `Node::kill` end it.
+    pub fn start(self, node: &mut Node) {
+        let mut command;
+        match (self, std::env::var_os("CORELOG_EARLIER")) {
+            (Self::Kafka(version), _) => {
+                command = kafka_tool(version);
+                command.args(["run-class", "kafka.Kafka"]).env("LEVEL", "INFO");
+            }
+            (Self::Earlier, Some(binary)) => {
+                command = Command::new(binary);
+                command.arg("start");
+            }
+            _ => return node.start(),
+        }
+        command.arg(node.properties());
+        node.start_program(command, |_| {});
+    }
+}
+
+/// Returns the command that runs a tool of this Kafka version.
+pub fn kafka_tool(version: &str) -> Command {
+    let mut command = Command::new(here().join("peer/kafka"));
+    command.arg("tool").env("KAFKA_VERSION", version).env("TOOL_HEAP", "384m");
+    command
 }
 
 /// One node, gone with its value.
@@ -51,11 +84,11 @@ impl Host {
 
     pub fn start(&mut self) -> Result<(), String> {
         match self.broker {
-            Broker::Corelog => {
-                self.node.start();
+            Broker::Corelog | Broker::Earlier => {
+                self.broker.start(&mut self.node);
                 self.node.wait_until_it_serves();
             }
-            Broker::Kafka => {
+            Broker::Kafka(_) => {
                 let mut command = Command::new(here().join("peer/kafka"));
                 command.envs(self.jvm_options.iter().map(|options| ("JVM_OPTS", options)));
                 said(command.arg("start").arg(self.node.properties()).output().map_err(|e| e.to_string())?)?;
@@ -69,8 +102,8 @@ impl Host {
     pub fn kill(&mut self) -> Result<(), String> {
         self.is_up = false;
         match self.broker {
-            Broker::Corelog => self.node.kill(),
-            Broker::Kafka => drop(kafka(&["stop", "--kill"], &self.node)?),
+            Broker::Corelog | Broker::Earlier => self.node.kill(),
+            Broker::Kafka(_) => drop(kafka(&["stop", "--kill"], &self.node)?),
         }
         Ok(())
     }
@@ -88,14 +121,9 @@ impl Host {
         let connection = client::Connection::connect(self.address(), "make", Duration::from_secs(20));
         let made = connection.and_then(|mut connection| connection.create_topic(topic, partitions, 1, &[]));
         made.map_err(|e| e.to_string())?;
-        let end = Instant::now() + Duration::from_secs(30);
-        while (0..partitions).any(|nth| probe::end_offset_of(self.address(), topic, nth).is_none()) {
-            if Instant::now() > end {
-                return Err(format!("{topic} has no leaders after 30 s"));
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        Ok(())
+        let is_led = || probe::has_leaders(self.address(), topic, partitions).then_some(());
+        it::cluster::poll(Duration::from_secs(30), is_led)
+            .ok_or_else(|| format!("{topic} has no leaders after 30 s"))
     }
 }
 

@@ -132,7 +132,7 @@ const OTHER: &str = "OTHER";
 pub fn run(words: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("programs");
     let (broker, only) = match words {
-        ["kafka", only @ ..] => (Broker::Kafka, only),
+        ["kafka", only @ ..] => (Broker::KAFKA, only),
         only => (Broker::Corelog, only),
     };
     for program in PROGRAMS.iter().filter(|program| only.is_empty() || only.contains(&program.name)) {
@@ -155,7 +155,7 @@ impl Program {
         let settings = if self.more.contains(&"streams") { SHORT_STREAMS_SESSIONS } else { &[] };
         let mut host = Host::up(broker, self.name, settings)?;
         let other =
-            if self.more.contains(&OTHER) { Some(Host::up(Broker::Kafka, "other", &[])?) } else { None };
+            if self.more.contains(&OTHER) { Some(Host::up(Broker::KAFKA, "other", &[])?) } else { None };
         let mut words = vec![host.address().to_string()];
         for word in self.more {
             let other = other.as_ref().filter(|_| *word == OTHER);

@@ -102,7 +102,7 @@ fn side_by_side(samples: &str) -> Result<[Seen; 2], String> {
         let host = Host::up(broker, "quotas", &settings)?;
         host.make_topic(TOPIC, SHARDS).map(|()| host)
     };
-    let hosts = [up(Broker::Corelog)?, up(Broker::Kafka)?];
+    let hosts = [up(Broker::Corelog)?, up(Broker::KAFKA)?];
     let [ours, kafkas] = thread::scope(|scope| {
         let loads = hosts.each_ref().map(|host| scope.spawn(|| load(host).map_err(|e| e.to_string())));
         loads.map(|load| load.join().expect("a load does not panic"))

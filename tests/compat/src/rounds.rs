@@ -16,9 +16,11 @@ mod traffic;
 mod workload;
 
 use crate::exchange::{Tail, dump_dirs};
+use crate::host::Broker;
 use crate::report::Report;
 use client::Connection;
-use hands::{Hand, Side};
+use hands::Hand;
+use it::cluster::wait_until;
 use it::node::Node;
 use protocol::client::describe_groups::DescribeGroupsRequest;
 use protocol::client::describe_transactions::DescribeTransactionsRequest;
@@ -76,11 +78,11 @@ const PLANS: [(&str, &str, End, u64, u32); 8] = [
 ];
 
 /// A broker of either kind.
-pub struct Broker(Connection);
+pub struct Client(Connection);
 
-impl Broker {
-    fn at(node: &Node) -> Broker {
-        Broker(Connection::connect(node.address(), "rounds", Duration::from_secs(60)).expect("it serves"))
+impl Client {
+    fn at(node: &Node) -> Client {
+        Client(Connection::connect(node.address(), "rounds", Duration::from_secs(60)).expect("it serves"))
     }
 
     fn partitions(&mut self) -> Vec<(String, i32)> {
@@ -104,11 +106,11 @@ impl Broker {
     /// Waits until all partitions lead and all coordinators are loaded.
     fn wait_until_loaded(&mut self) {
         for (topic, index) in self.partitions() {
-            eventually(&format!("{topic}-{index} leads"), || self.offset(&topic, index, -1).is_some());
+            wait_until(&format!("{topic}-{index} leads"), || self.offset(&topic, index, -1).is_some());
         }
         // One name for each partition of a coordinator's topic.
         let names = || vec!["a".into(), "b".into()];
-        eventually("coordinators are loaded", || {
+        wait_until("coordinators are loaded", || {
             let groups =
                 self.question(5, &DescribeGroupsRequest { groups: names(), ..Default::default() }).groups;
             let ids = self.question(0, &DescribeTransactionsRequest { transactional_ids: names() });
@@ -119,14 +121,14 @@ impl Broker {
 
     /// Kafka answers EndTxn before they are written.
     fn wait_for_markers(&mut self) {
-        eventually("all markers are written", || {
+        wait_until("all markers are written", || {
             let all = self.question(0, &ListTransactionsRequest::default());
             all.transaction_states.iter().all(|id| !id.transaction_state.starts_with("Prepare"))
         });
     }
 }
 
-impl Peer for Broker {
+impl Peer for Client {
     fn question<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
         let version = self.0.version(Q::KEY, version).expect("an older Kafka knows it too");
         let mut frame = Vec::new();
@@ -138,14 +140,6 @@ impl Peer for Broker {
         let mut reader = Reader::new(answer);
         read_response_header(&mut reader, Q::KEY, version).expect("a header");
         Q::Response::decode(&mut reader, version).expect("an answer of that version")
-    }
-}
-
-fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < Duration::from_secs(60), "never saw that {what}");
-        sleep(Duration::from_millis(30));
     }
 }
 
@@ -216,7 +210,7 @@ impl Directory {
     fn turns(mut self, turns: u32) -> Result<String, String> {
         let began = Instant::now();
         for (number, side) in
-            (0..=2 * turns).zip([Side::Kafka(self.version), Side::Corelog].into_iter().cycle())
+            (0..=2 * turns).zip([Broker::Kafka(self.version), Broker::Corelog].into_iter().cycle())
         {
             self.hand_to(side, number).map_err(|why| format!("start {number}, of {side:?}: {why}"))?;
         }
@@ -234,21 +228,22 @@ impl Directory {
     }
 
     /// One life of a broker.
-    fn hand_to(&mut self, side: Side, number: u32) -> Result<(), String> {
-        let (which, since) = (usize::from(side == Side::Corelog), SystemTime::now());
-        if self.end == End::Kill && number > 0 && self.rng.one_in(if side == Side::Corelog { 2 } else { 8 }) {
+    fn hand_to(&mut self, side: Broker, number: u32) -> Result<(), String> {
+        let (which, since) = (usize::from(side == Broker::Corelog), SystemTime::now());
+        if self.end == End::Kill && number > 0 && self.rng.one_in(if side == Broker::Corelog { 2 } else { 8 })
+        {
             let _killed = Hand::start(side, &self.node, &format!("{number}-killed.log"));
             sleep(self.starts[which] * self.rng.below(100) as u32 / 100);
         }
         let mut hand = Hand::start(side, &self.node, &format!("{number}.log"));
         self.starts[which] = hand.wait_until_it_serves(&self.node);
-        let broker = &mut Broker::at(&self.node);
+        let broker = &mut Client::at(&self.node);
         let traffic = self.traffic.get_or_insert_with(|| {
             Workload::make_topics(broker);
             Traffic::new(Rng::new(self.rng.next_u64()), broker, self.version >= "4")
         });
         broker.wait_until_loaded();
-        if side == Side::Corelog && self.end == End::Kill && self.rng.one_in(3) {
+        if side == Broker::Corelog && self.end == End::Kill && self.rng.one_in(3) {
             // Kafka has to read a metadata log in which a topic id comes twice. Not between clean stops: what is undeleted is recovered.
             broker.0.delete_topic("small").expect("it is there");
             broker
@@ -270,7 +265,7 @@ impl Directory {
         }
 
         // Kafka writes log starts down once a minute, and at a stop.
-        let keeps_log_starts = side == Side::Corelog || self.end == End::Stop;
+        let keeps_log_starts = side == Broker::Corelog || self.end == End::Stop;
         self.workload.run(broker, !keeps_log_starts);
         broker.wait_for_markers();
         let everything = everything(broker);
@@ -285,7 +280,7 @@ impl Directory {
         if self.end == End::Stop && !(recoveries.is_empty() && data.join(".kafka_cleanshutdown").exists()) {
             return Err(format!("its start or its stop was not clean: {recoveries:#?}"));
         }
-        if side == Side::Corelog {
+        if side == Broker::Corelog {
             let copy = self.node.folder().join(&number.to_string());
             hands::copy_written(&data, since, &copy);
             self.copies.push(copy);
@@ -295,7 +290,7 @@ impl Directory {
     }
 }
 
-fn end_under_traffic(hand: &mut Hand, end: End, traffic: &mut Traffic, broker: &mut Broker, rng: &mut Rng) {
+fn end_under_traffic(hand: &mut Hand, end: End, traffic: &mut Traffic, broker: &mut Client, rng: &mut Rng) {
     for _ in 0..20 + rng.below(60) {
         traffic.step_patiently(broker);
         // Segments are compacted and deleted by the clock.
@@ -322,7 +317,7 @@ fn end_under_traffic(hand: &mut Hand, end: End, traffic: &mut Traffic, broker: &
 }
 
 /// What to look at: every partition that the traffic leaves alone, and those of coordinators as far as they reach now.
-fn everything(broker: &mut Broker) -> Tables {
+fn everything(broker: &mut Client) -> Tables {
     let mut all = Tables::default();
     for (name, index) in
         broker.partitions().into_iter().filter(|(name, _)| !name.starts_with(traffic::PREFIX))

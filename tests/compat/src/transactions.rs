@@ -13,7 +13,7 @@ use std::time::Duration;
 /// Returns how many failed.
 pub fn run(words: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("transactions");
-    let broker = if words == ["kafka"] { Broker::Kafka } else { Broker::Corelog };
+    let broker = if words == ["kafka"] { Broker::KAFKA } else { Broker::Corelog };
     let transactions = if is_full { 10_000 } else { 400 };
     for (program, may_be_late, title) in [
         ("history", true, "a history that kafka-clients tells"),

@@ -219,16 +219,26 @@ pub fn corelog(line: &str) -> Result<String, String> {
     if done.status.success() { Ok(out) } else { Err(out + &String::from_utf8_lossy(&done.stderr)) }
 }
 
-/// Tries until there is something, a minute at most.
-pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let end = Instant::now() + Duration::from_secs(60);
+/// Retries `attempt` until it returns a value. Returns `None` after the timeout.
+pub fn poll<T>(timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
+    let deadline = Instant::now() + timeout;
     loop {
-        if let Some(found) = look() {
-            return found;
+        let result = attempt();
+        if result.is_some() || Instant::now() >= deadline {
+            return result;
         }
-        assert!(Instant::now() < end, "never saw that {what}");
         std::thread::sleep(Duration::from_millis(20));
     }
+}
+
+/// Polls for a value, and panics after a minute.
+pub fn eventually<T>(what: &str, attempt: impl FnMut() -> Option<T>) -> T {
+    poll(Duration::from_secs(60), attempt).unwrap_or_else(|| panic!("never saw that {what}"))
+}
+
+/// Polls for a condition, and panics after a minute.
+pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
+    eventually(what, || holds().then_some(()));
 }
 
 /// Loads the lines of a client's properties file.

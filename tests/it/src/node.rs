@@ -168,6 +168,14 @@ impl Node {
         self.wait_until("it serves", |node| probe::serves(node.address()));
     }
 
+    /// Waits until the node serves clients and leads the first `count` partitions of the topic.
+    pub fn wait_for_leaders(&mut self, topic: &str, count: i32) {
+        self.wait_until_it_serves();
+        self.wait_until("the partitions have leaders", |node| {
+            probe::has_leaders(node.address(), topic, count)
+        });
+    }
+
     /// Waits until something holds; ends the test with the log's end when the process dies or 30 seconds pass.
     pub fn wait_until(&mut self, what: &str, holds: impl Fn(&Node) -> bool) {
         let end = Instant::now() + Duration::from_secs(30);

@@ -52,6 +52,11 @@ pub fn end_offset(address: SocketAddr, topic: &str) -> Option<i64> {
     end_offset_of(address, topic, 0)
 }
 
+/// Whether the broker leads the first `count` partitions of the topic.
+pub fn has_leaders(address: SocketAddr, topic: &str, count: i32) -> bool {
+    (0..count).all(|partition| end_offset_of(address, topic, partition).is_some())
+}
+
 /// The same of any partition.
 pub fn end_offset_of(address: SocketAddr, topic: &str, partition: i32) -> Option<i64> {
     let mut request = b"\0\x02\0\x01\0\0\0\x01\0\x01p\xff\xff\xff\xff\0\0\0\x01".to_vec();

@@ -74,11 +74,8 @@ impl SeaweedFs {
 
 /// A bucket is a folder of the filer.
 fn create_bucket(filer_port: u16) -> std::io::Result<String> {
-    let (mut socket, mut response) = (TcpStream::connect(("127.0.0.1", filer_port))?, String::new());
-    socket.set_read_timeout(Some(Duration::from_secs(30)))?;
-    socket.write_all(b"POST /buckets/bucket/ HTTP/1.0\r\nContent-Length: 0\r\n\r\n")?;
-    socket.read_to_string(&mut response)?;
-    Ok(response)
+    let request = "POST /buckets/bucket/ HTTP/1.0\r\nContent-Length: 0\r\n\r\n";
+    Ok(crate::http::send(([127, 0, 0, 1], filer_port).into(), request, Duration::from_secs(30))?.head)
 }
 
 impl Drop for SeaweedFs {

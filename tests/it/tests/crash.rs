@@ -26,13 +26,6 @@ fn node(runtime: &str, shards: &str) -> Node {
     )
 }
 
-fn wait_for_leaders(node: &mut Node) {
-    node.wait_until_it_serves();
-    node.wait_until("there are leaders", |node| {
-        (0..PARTITIONS).all(|partition| probe::end_offset_of(node.address(), "t", partition).is_some())
-    });
-}
-
 fn leader_epochs(node: &Node) -> Vec<i32> {
     let mut connection =
         Connection::connect(node.address(), "epochs", Duration::from_secs(10)).expect("it serves");
@@ -53,7 +46,7 @@ fn crash_again_and_again(runtime: &str, shards: &str) {
         Connection::connect(node.address(), "make", Duration::from_secs(10)).expect("it serves");
     connection.create_topic("t", PARTITIONS, 1, &[]).expect("it is made");
     drop(connection);
-    wait_for_leaders(&mut node);
+    node.wait_for_leaders("t", PARTITIONS);
     let mut books: Vec<Book> = (0..PARTITIONS)
         .map(|partition| {
             let acks = if partition % 2 == 0 { 1 } else { -1 };
@@ -71,7 +64,7 @@ fn crash_again_and_again(runtime: &str, shards: &str) {
             node.kill();
         });
         node.start();
-        wait_for_leaders(&mut node);
+        node.wait_for_leaders("t", PARTITIONS);
         for book in &mut books {
             book.settle(address, Memory::Whole);
             book.check(address, false);
@@ -88,7 +81,7 @@ fn crash_again_and_again(runtime: &str, shards: &str) {
     let crashed = log.len();
     for _ in 0..3 {
         node.start();
-        wait_for_leaders(&mut node);
+        node.wait_for_leaders("t", PARTITIONS);
         let after = leader_epochs(&node);
         assert!(
             before.iter().zip(&after).all(|(before, after)| before + 2 == *after),

@@ -18,13 +18,6 @@ fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "damage", Duration::from_secs(20)).expect("it serves")
 }
 
-fn wait_for_leaders(node: &mut Node) {
-    node.wait_until_it_serves();
-    node.wait_until("there are leaders", |node| {
-        (0..PARTITIONS).all(|partition| probe::end_offset_of(node.address(), "t", partition).is_some())
-    });
-}
-
 /// One record; all batches of a partition have the same size.
 fn produce(connection: &mut Connection, partition: i32) -> Result<i64, Error> {
     let mut batch = BatchBuilder::new(Offset(0));
@@ -41,7 +34,7 @@ fn with_topic(settings: &[(&str, &str)]) -> Node {
     ];
     let mut node = Node::up("damage", &[settings, &own].concat());
     connect(&node).create_topic("t", PARTITIONS, 1, &[]).expect("it is made");
-    wait_for_leaders(&mut node);
+    node.wait_for_leaders("t", PARTITIONS);
     node
 }
 
@@ -68,7 +61,7 @@ fn damage_is_measured_and_the_rest_served(runtime: &str) {
         std::fs::write(&path, bytes).expect("it is ours");
     }
     node.start();
-    wait_for_leaders(&mut node);
+    node.wait_for_leaders("t", PARTITIONS);
     // Two connections, which two cores may have.
     let mut connections = [connect(&node), connect(&node)];
     let options = FetchOptions::default();
@@ -90,7 +83,7 @@ fn damage_is_measured_and_the_rest_served(runtime: &str) {
     // No checkpoint speaks of the holes yet, and they are no torn tails all the same.
     node.kill();
     node.start();
-    wait_for_leaders(&mut node);
+    node.wait_for_leaders("t", PARTITIONS);
     let mut connection = connect(&node);
     for partition in 0..PARTITIONS {
         refused(connection.fetch("t", partition, Offset(7), &options));
@@ -126,7 +119,7 @@ fn a_hole_and_a_torn_tail_are_told_by_log_and_metrics() {
     bytes[1500] ^= 4;
     std::fs::write(&path, &bytes[..bytes.len() - 37]).expect("it is ours");
     node.start();
-    wait_for_leaders(&mut node);
+    node.wait_for_leaders("t", PARTITIONS);
     assert_eq!(counts(), [1.0; 3]);
     for words in ["found corrupt batches; fetches of these offsets fail", "tail truncated at offset 39"] {
         node.wait_until(words, |node| node.times_logged(words) == 1);
@@ -200,7 +193,7 @@ fn a_failed_dir_takes_its_own_partitions_with_it_and_the_last_one_the_node() {
         std::fs::remove_dir(dir.join("recovery-point-offset-checkpoint.tmp")).expect("it was made");
     }
     node.start();
-    wait_for_leaders(&mut node);
+    node.wait_for_leaders("t", PARTITIONS);
     let mut connection = connect(&node);
     for partition in 0..PARTITIONS {
         let end = connection.list_offset("t", partition, Timestamp(-1)).expect("it is there").0;
@@ -231,7 +224,7 @@ fn a_directory_whose_topic_cannot_be_read_is_served_and_one_of_another_topic_is_
     std::fs::write(file(&node, 3), "version: 0\ntopic_id: f7P468NkQLqYTyf90EZUtg")
         .expect("it can be written");
     node.start();
-    wait_for_leaders(&mut node);
+    node.wait_for_leaders("t", PARTITIONS);
     let mut connection = connect(&node);
     for partition in 0..PARTITIONS {
         let end = connection.list_offset("t", partition, Timestamp(-1)).expect("it is there").0;

@@ -39,11 +39,7 @@ fn is_answered(stream: &mut TcpStream) -> bool {
 
 /// Waits until something holds, at most as long as a test is patient.
 fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let end = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < end, "never saw that {what}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    assert!(it::cluster::poll(PATIENCE, || holds().then_some(())).is_some(), "never saw that {what}");
 }
 
 /// How many descriptors the process has open.

@@ -30,7 +30,7 @@ impl Dirs {
         node.wait_until_it_serves();
         connect(&node).create_topic("t", PARTITIONS, 1, &[]).expect("it is made");
         let mut dirs = Dirs { folder, node };
-        dirs.wait_for_leaders();
+        dirs.node.wait_for_leaders("t", PARTITIONS);
         for partition in 0..PARTITIONS {
             dirs.produce(partition);
         }
@@ -96,17 +96,10 @@ impl Dirs {
         files
     }
 
-    fn wait_for_leaders(&mut self) {
-        self.node.wait_until_it_serves();
-        self.node.wait_until("there are leaders", |node| {
-            (0..PARTITIONS).all(|partition| probe::end_offset_of(node.address(), "t", partition).is_some())
-        });
-    }
-
     /// Starts, says where each partition of `t` ends, and stops.
     fn ends(&mut self) -> Vec<i64> {
         self.node.start();
-        self.wait_for_leaders();
+        self.node.wait_for_leaders("t", PARTITIONS);
         let end = |partition| probe::end_offset_of(self.node.address(), "t", partition).expect("it leads");
         let ends = (0..PARTITIONS).map(end).collect();
         assert!(self.node.stop().success());
@@ -247,10 +240,10 @@ fn a_topic_made_again_while_a_log_dir_was_left_out_keeps_its_own_records() {
     let in_b: Vec<i32> = (0..PARTITIONS).filter(|partition| dirs.lies_in("b", *partition)).collect();
     dirs.set(&["a"], None);
     dirs.node.start();
-    dirs.wait_for_leaders();
+    dirs.node.wait_for_leaders("t", PARTITIONS);
     connect(&dirs.node).delete_topic("t").expect("it is there");
     connect(&dirs.node).create_topic("t", PARTITIONS, 1, &[]).expect("the name is free");
-    dirs.wait_for_leaders();
+    dirs.node.wait_for_leaders("t", PARTITIONS);
     for partition in 0..PARTITIONS {
         dirs.produce(partition);
         dirs.produce(partition);
@@ -284,7 +277,7 @@ fn damage_in_a_metadata_log_outside_of_the_log_dirs_refuses_the_start_too() {
 fn a_deleted_topic_is_brought_back_by_the_tool() {
     let mut dirs = Dirs::new();
     dirs.node.start();
-    dirs.wait_for_leaders();
+    dirs.node.wait_for_leaders("t", PARTITIONS);
     connect(&dirs.node).delete_topic("t").expect("it is there");
     let undelete = || {
         let mut tool = Command::new(binary());

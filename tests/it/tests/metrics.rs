@@ -24,8 +24,7 @@ fn connect(node: &Node) -> Connection {
 /// A new topic whose partitions can be written to.
 fn make(node: &mut Node, topic: &str, partitions: i32) {
     connect(node).create_topic(topic, partitions, 1, &[]).expect("a new name");
-    let leads = |node: &Node, partition| probe::end_offset_of(node.address(), topic, partition).is_some();
-    node.wait_until("it leads", |node| (0..partitions).all(|partition| leads(node, partition)));
+    node.wait_for_leaders(topic, partitions);
 }
 
 /// So many records with a value of 100 bytes.

@@ -22,9 +22,7 @@ fn no_history_has_a_violation(protocol: Protocol, runtime: &str, shards: &str) {
         Connection::connect(node.address(), "make", Duration::from_secs(10)).expect("it serves");
     connection.create_topic("t", PARTITIONS, 1, &[]).expect("it is made");
     drop(connection);
-    node.wait_until("there are leaders", |node| {
-        (0..PARTITIONS).all(|partition| probe::end_offset_of(node.address(), "t", partition).is_some())
-    });
+    node.wait_for_leaders("t", PARTITIONS);
     let plan =
         Plan { protocol, topic: "t", partitions: PARTITIONS, producers: 4, transactions: 100, seed: 1 };
     let (mut born, mut kills) = (Instant::now(), 0);

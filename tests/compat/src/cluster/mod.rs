@@ -9,19 +9,18 @@ mod security;
 pub mod soak;
 mod stage;
 
+use crate::host::Broker::{self, Corelog, Earlier, Kafka};
 use crate::report::Report;
 use it::cluster::{BOTH, BROKER, CONTROLLER, Voters};
 use protocol::Rng;
-use stage::Program::{self, Corelog, Earlier, Kafka};
-pub use stage::kafka_tool;
 use stage::{End, Stage};
 
-const KAFKA: Program = Kafka("4.4.0");
+const KAFKA: Broker = Broker::KAFKA;
 
 struct Scenario {
     name: &'static str,
     title: &'static str,
-    nodes: &'static [(&'static str, Program)],
+    nodes: &'static [(&'static str, Broker)],
     voters: Voters,
     /// With the TLS, SCRAM and ACLs of `security.rs`.
     is_secured: bool,

@@ -6,6 +6,7 @@
 use super::denied::DeniedClients;
 use super::evidence::Evidence;
 use super::security;
+use crate::host::{Broker, kafka_tool};
 use crate::programs::Playing;
 use crate::{here, told};
 use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, eventually};
@@ -30,16 +31,6 @@ pub const SETTINGS: [(&str, &str); 12] = [
     ("auto.create.topics.enable", "false"),
 ];
 
-/// What runs as a node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Program {
-    Corelog,
-    /// The binary that `CORELOG_EARLIER` names; without that the tested one.
-    Earlier,
-    /// In this version.
-    Kafka(&'static str),
-}
-
 #[derive(Clone, Copy, Debug)]
 pub enum End {
     Stop,
@@ -54,14 +45,14 @@ pub struct Stage {
     /// Dropped before the cluster, whose files it copies.
     evidence: Evidence,
     cluster: Cluster,
-    nodes: Vec<(&'static str, Program)>,
+    nodes: Vec<(&'static str, Broker)>,
     pub kills_count: u32,
 }
 
 impl Stage {
     pub fn up(
         word: &str,
-        nodes: &[(&'static str, Program)],
+        nodes: &[(&'static str, Broker)],
         voters: Voters,
         is_secured: bool,
     ) -> Result<Self, String> {
@@ -107,7 +98,7 @@ impl Stage {
         self.cluster.quorum().leader
     }
 
-    pub fn program(&self, id: i32) -> Program {
+    pub fn program(&self, id: i32) -> Broker {
         self.nodes[id as usize - 1].1
     }
 
@@ -116,7 +107,7 @@ impl Stage {
     }
 
     /// A node ends, clients go on without it, and a program is started on its directory.
-    pub fn replace(&mut self, id: i32, end: End, program: Program) {
+    pub fn replace(&mut self, id: i32, end: End, program: Broker) {
         self.end(id, end);
         self.await_commits();
         self.nodes[id as usize - 1].1 = program;
@@ -172,7 +163,7 @@ impl Stage {
             let text = std::fs::read_to_string(node.properties()).expect("it was written");
             node.folder().file("server.properties", &(text + "controller.quorum.auto.join.enable=true\n"));
         }
-        if let (Program::Kafka(version), Voters::Static) = (self.program(id), voters) {
+        if let (Broker::Kafka(version), Voters::Static) = (self.program(id), voters) {
             std::fs::remove_dir_all(node.data()).expect("it was formatted");
             let mut format = kafka_tool(version);
             format.args(["storage", "format", "-t", it::node::CLUSTER_ID, "-c"]).arg(node.properties());
@@ -183,15 +174,7 @@ impl Stage {
 
     fn start(&mut self, id: i32) {
         self.evidence.note(&format!("node {id} starts as {:?}", self.program(id)));
-        if let (Program::Earlier, Some(binary)) = (self.program(id), std::env::var_os("CORELOG_EARLIER")) {
-            let mut command = Command::new(binary);
-            command.arg("start").arg(self.cluster[id].properties());
-            return self.cluster[id].start_program(command, |_| {});
-        }
-        let Program::Kafka(version) = self.program(id) else { return self.cluster[id].start() };
-        let mut command = kafka_tool(version);
-        command.args(["run-class", "kafka.Kafka"]).arg(self.cluster[id].properties()).env("LEVEL", "INFO");
-        self.cluster[id].start_program(command, |_| {});
+        self.program(id).start(&mut self.cluster[id]);
     }
 
     fn end(&mut self, id: i32, end: End) {
@@ -200,7 +183,7 @@ impl Stage {
             End::Stop => {
                 let status = self.cluster[id].stop();
                 assert!(
-                    status.success() || matches!(self.program(id), Program::Kafka(_)),
+                    status.success() || matches!(self.program(id), Broker::Kafka(_)),
                     "node {id}: {status}"
                 );
             }
@@ -254,13 +237,6 @@ pub fn await_commits(clients: &[Playing]) {
     for (index, (client, target)) in clients.iter().zip(targets).enumerate() {
         eventually(&format!("client {index} commits"), || (client.commits() >= target).then_some(()));
     }
-}
-
-/// Runs one of the tools of this version of Apache Kafka.
-pub fn kafka_tool(version: &str) -> Command {
-    let mut command = Command::new(here().join("peer/kafka"));
-    command.arg("tool").env("KAFKA_VERSION", version).env("TOOL_HEAP", "384m");
-    command
 }
 
 /// The batches of each partition in a log dir. Where a segment ends is every replica's own affair.

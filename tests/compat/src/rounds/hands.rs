@@ -2,6 +2,7 @@
 //! script. Also what is asked of the log and of the files that either leaves.
 
 use crate::here;
+use crate::host::Broker;
 use it::node::Node;
 use it::process::Process;
 use it::{lacks, probe};
@@ -12,16 +13,9 @@ use std::time::{Duration, Instant, SystemTime};
 
 const PATIENCE: Duration = Duration::from_secs(600);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
-    /// Of this version.
-    Kafka(&'static str),
-    Corelog,
-}
-
 /// A broker that runs.
 pub struct Hand {
-    side: Side,
+    side: Broker,
     process: Process,
     log: PathBuf,
 }
@@ -51,14 +45,16 @@ pub fn format(version: &str, settings: &[(&str, &str)], is_standalone: bool) -> 
 }
 
 impl Hand {
-    pub fn start(side: Side, node: &Node, log_name: &str) -> Hand {
+    pub fn start(side: Broker, node: &Node, log_name: &str) -> Hand {
         let mut command = match side {
-            Side::Kafka(version) => {
+            Broker::Kafka(version) => {
                 let mut command = kafka_tool(version);
                 command.env("LEVEL", "INFO").args(["run-class", "kafka.Kafka"]);
                 command
             }
-            Side::Corelog => Command::new(node.folder().join("bin/kafka-server-start.sh")),
+            Broker::Corelog | Broker::Earlier => {
+                Command::new(node.folder().join("bin/kafka-server-start.sh"))
+            }
         };
         let log = node.folder().join(log_name);
         let file = File::create(&log).expect("a writable folder");
@@ -126,14 +122,14 @@ impl Hand {
     pub fn recoveries(&self) -> Vec<String> {
         let log = self.log();
         let words = match self.side {
-            Side::Kafka(_) => {
+            Broker::Kafka(_) => {
                 vec![
                     "Recovering unflushed segment",
                     "rebuilding index files",
                     "no clean shutdown file was found",
                 ]
             }
-            Side::Corelog => {
+            Broker::Corelog | Broker::Earlier => {
                 let words = ["repaired log", "recovered log"];
                 words.into_iter().filter(|words| !lacks(&log, words)).collect()
             }

@@ -4,7 +4,7 @@
 //! One step is under way at a time. The one that the broker's end cuts off is taken again at the next broker, and an open transaction
 //! goes on there; behind that nothing is in doubt. All names begin with [`PREFIX`].
 
-use super::Broker;
+use super::Client;
 use super::seen::Peer;
 use super::workload::{self, CODECS, Producer, now};
 use client::{Connection, Error, FetchOptions, FetchedRecord, ProduceOptions};
@@ -81,7 +81,7 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    pub fn new(rng: Rng, broker: &mut Broker, is_version_2: bool) -> Traffic {
+    pub fn new(rng: Rng, broker: &mut Client, is_version_2: bool) -> Traffic {
         let retention = RETENTION_BYTES.to_string();
         for topic in TOPICS {
             let mut configs =
@@ -115,7 +115,7 @@ impl Traffic {
     }
 
     /// Takes the step that has failed again, or a new one.
-    pub fn step(&mut self, broker: &mut Broker) -> Result<(), Error> {
+    pub fn step(&mut self, broker: &mut Client) -> Result<(), Error> {
         let step = self.pending.take().unwrap_or_else(|| self.choose());
         self.take(&mut broker.0, step.clone()).inspect_err(|_| self.pending = Some(step))?;
         self.steps += 1;
@@ -123,7 +123,7 @@ impl Traffic {
     }
 
     /// Retries the step until a running broker acknowledges it.
-    pub fn step_patiently(&mut self, broker: &mut Broker) {
+    pub fn step_patiently(&mut self, broker: &mut Client) {
         let code = workload::patiently(|| match self.step(broker) {
             Ok(()) => 0,
             // NOT_LEADER_OR_FOLLOWER: after a start, a partition rejects the producer of an open transaction until
@@ -281,7 +281,7 @@ impl Traffic {
     }
 
     /// Ends what the last broker has left in doubt or open, and holds this one to the book.
-    pub fn check(&mut self, broker: &mut Broker) {
+    pub fn check(&mut self, broker: &mut Client) {
         if self.pending.is_some() {
             self.step_patiently(broker);
         }
@@ -300,7 +300,7 @@ impl Traffic {
             assert_eq!(seen, self.committed.get(group).copied(), "the offset of group {group}");
         }
         // Kafka's broker hears of a change a moment after its controller has acknowledged it.
-        super::eventually("the topics and the config are as acknowledged", || {
+        it::cluster::wait_until("the topics and the config are as acknowledged", || {
             let configuration_keys = Some(vec![CONFIG.into()]);
             let resources = vec![DescribeConfigsResource {
                 resource_type: 2,
@@ -315,7 +315,7 @@ impl Traffic {
         });
     }
 
-    fn check_records(&mut self, broker: &mut Broker, topic: &str) {
+    fn check_records(&mut self, broker: &mut Client, topic: &str) {
         let (start, read) = read(broker, topic);
         let book = &self.records[topic];
         for record in &read {
@@ -372,7 +372,7 @@ fn or_done_before(result: Result<(), Error>, code: i16) -> Result<(), Error> {
 }
 
 /// The log start, and all that a committed reader sees from there.
-fn read(broker: &mut Broker, topic: &str) -> (i64, Vec<FetchedRecord>) {
+fn read(broker: &mut Client, topic: &str) -> (i64, Vec<FetchedRecord>) {
     const OFFSET_OUT_OF_RANGE: i16 = 1;
     let start = broker.offset(topic, 0, -2).expect("it leads");
     let options = FetchOptions { max_wait_ms: 0, read_committed: true, ..FetchOptions::default() };

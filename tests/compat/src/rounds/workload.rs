@@ -1,7 +1,7 @@
 //! What clients do between two stops, by chance: producers of all kinds that go on where they were, transactions that are committed,
 //! aborted and left open for the next broker, groups of both protocols, deleted records, changed configs.
 
-use super::Broker;
+use super::Client;
 use super::seen::Peer;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
 use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
@@ -53,7 +53,7 @@ impl Workload {
         Workload { rng, producers: Vec::new(), last: None, open: None, has_consumer_groups, turn: 0 }
     }
 
-    pub fn make_topics(broker: &mut Broker) {
+    pub fn make_topics(broker: &mut Client) {
         for (topic, partitions) in TOPICS {
             let configs: &[(&str, &str)] =
                 if topic == "small" { &[("segment.index.bytes", "48")] } else { &[] };
@@ -83,7 +83,7 @@ impl Workload {
     /// A turn's work. A Kafka that is going to be killed is spared two things: it would forget what DeleteRecords has removed, and after a
     /// restart it may put more into a segment of `small` than its own recovery can index (`docs/differences.md`). In its first life it
     /// does write there, so that Corelog recovers a tiny index of Kafka's.
-    pub fn run(&mut self, broker: &mut Broker, is_doomed_kafka: bool) {
+    pub fn run(&mut self, broker: &mut Client, is_doomed_kafka: bool) {
         self.turn += 1;
         // First of all: Kafka's broker shows a config a moment after it was acknowledged.
         let value = 86_400_000 + self.rng.below(1_000_000) as i64;
@@ -154,7 +154,7 @@ impl Workload {
     }
 
     /// One that is committed, aborted or, of an id of its own, left open.
-    fn transaction(&mut self, broker: &mut Broker, number: u32) {
+    fn transaction(&mut self, broker: &mut Client, number: u32) {
         let stays_open = number == 3;
         let id = if stays_open { format!("open-{}", self.turn) } else { format!("x-{number}") };
         let begun = producer(broker, Some(&id));
@@ -180,7 +180,7 @@ impl Workload {
         }
     }
 
-    fn groups(&mut self, broker: &mut Broker) {
+    fn groups(&mut self, broker: &mut Client) {
         let turn = self.turn;
         self.commit(broker, "simple", -1, "");
         let name = format!("classic-{turn}");
@@ -241,7 +241,7 @@ impl Workload {
         self.commit(broker, &name, epoch, &member);
     }
 
-    fn commit(&mut self, broker: &mut Broker, group: &str, generation: i32, member: &str) {
+    fn commit(&mut self, broker: &mut Client, group: &str, generation: i32, member: &str) {
         let request = OffsetCommitRequest {
             generation_id_or_member_epoch: generation,
             member_id: member.into(),
@@ -325,7 +325,7 @@ pub fn patiently(mut ask: impl FnMut() -> i16) -> i16 {
 }
 
 /// Takes an id. What was open under a transactional one is aborted first.
-pub fn producer(broker: &mut Broker, id: Option<&str>) -> Producer {
+pub fn producer(broker: &mut Client, id: Option<&str>) -> Producer {
     let mut given = None;
     let code = patiently(|| {
         let request = InitProducerIdRequest {
@@ -345,7 +345,7 @@ pub fn producer(broker: &mut Broker, id: Option<&str>) -> Producer {
 }
 
 /// Appends a batch; its offset.
-fn produce(broker: &mut Broker, id: Option<&str>, place: (&'static str, i32), batch: Vec<u8>) -> i64 {
+fn produce(broker: &mut Client, id: Option<&str>, place: (&'static str, i32), batch: Vec<u8>) -> i64 {
     let partition_data = vec![PartitionProduceData { index: place.1, records: Some(batch.into()) }];
     let topic_data = vec![TopicProduceData { name: place.0.into(), partition_data, ..Default::default() }];
     let transactional_id = id.map(|id| id.to_owned().into());

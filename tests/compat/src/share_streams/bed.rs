@@ -9,7 +9,6 @@ use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp, Uuid};
 
 use crate::clients::now_ms;
-use crate::cluster::kafka_tool;
 use crate::host::Broker;
 
 pub const TOPIC: &str = "input";
@@ -72,17 +71,7 @@ impl Bed {
 
     /// Starts a node, and waits until every partition has a leader.
     pub fn start(&mut self, id: i32, broker: Broker) {
-        match broker {
-            Broker::Corelog => self.cluster[id].start(),
-            Broker::Kafka => {
-                let mut command = kafka_tool("4.4.0");
-                command
-                    .args(["run-class", "kafka.Kafka"])
-                    .arg(self.cluster[id].properties())
-                    .env("LEVEL", "INFO");
-                self.cluster[id].start_program(command, |_| {});
-            }
-        }
+        broker.start(&mut self.cluster[id]);
         eventually("the node serves", || {
             let mut connection = self.connect(id)?;
             let metadata = connection.metadata(None).ok()?;

@@ -13,7 +13,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use it::cluster::{BOTH, BROKER};
 
-use crate::host::Broker::{Corelog, Kafka};
+use crate::host::Broker::{self, Corelog};
 use crate::report::Report;
 use bed::{Bed, GROUP};
 use share::ShareGroup;
@@ -38,10 +38,10 @@ pub fn run(only: &[&str]) -> u32 {
 }
 
 fn handover() {
-    let mut bed = Bed::up("handover", &[(BOTH, Kafka)]);
+    let mut bed = Bed::up("handover", &[(BOTH, Broker::KAFKA)]);
     let mut share = ShareGroup::join(&bed, "queue");
     let mut streams = StreamsGroup::join(&bed, "application");
-    for next in [Corelog, Kafka] {
+    for next in [Corelog, Broker::KAFKA] {
         // The second broker to load the state finds a pruned log.
         for _ in 0..2 {
             bed.produce();
@@ -70,7 +70,7 @@ fn handover() {
 }
 
 fn mixed() {
-    let mut bed = Bed::up("mixed", &[(BOTH, Kafka), (BROKER, Corelog)]);
+    let mut bed = Bed::up("mixed", &[(BOTH, Broker::KAFKA), (BROKER, Corelog)]);
     let (mut placements, mut shares) = (BTreeSet::new(), Vec::new());
     for name in (0..200).map(|number| format!("queue-{number}")) {
         let coordinator = bed.coordinator(GROUP, &name);
@@ -92,7 +92,7 @@ fn mixed() {
             &names.find(|name| bed.coordinator(GROUP, name) == broker).expect("it coordinates some"),
         )
     });
-    for restarted in [Some((2, Corelog)), Some((1, Kafka)), None] {
+    for restarted in [Some((2, Corelog)), Some((1, Broker::KAFKA)), None] {
         bed.produce();
         shares.iter_mut().for_each(|group| group.consume(&bed));
         for group in &mut streams {

@@ -13,9 +13,8 @@ use it::cluster::{BOTH, BROKER, eventually};
 use it::tiered::{EARLIEST_LOCAL, LATEST_TIERED, METADATA_TOPIC, TOPIC, Tiered};
 use protocol::Offset;
 
-use crate::cluster::kafka_tool;
 use crate::here;
-use crate::host::Broker::{self, Corelog, Kafka};
+use crate::host::Broker::{self, Corelog};
 use crate::report::Report;
 use responses::Responses;
 
@@ -46,13 +45,15 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
 
 /// The full run goes there and back once more, with kills and remote retention.
 fn handover(tiered: &mut Tiered, is_full: bool) {
-    start(tiered, 1, Kafka);
+    start(tiered, 1, Broker::KAFKA);
     tiered.create_topic();
     let (batch, offset) = tiered.write_idempotently();
     tiered.write_and_tier();
     let mut log_start = Offset::ZERO;
-    for (round, broker) in
-        [Corelog, Kafka, Corelog, Kafka].into_iter().take(if is_full { 4 } else { 2 }).enumerate()
+    for (round, broker) in [Corelog, Broker::KAFKA, Corelog, Broker::KAFKA]
+        .into_iter()
+        .take(if is_full { 4 } else { 2 })
+        .enumerate()
     {
         let responses = Responses::record(tiered);
         if round < 2 {
@@ -77,7 +78,7 @@ fn handover(tiered: &mut Tiered, is_full: bool) {
 }
 
 fn mixed(tiered: &mut Tiered) {
-    start(tiered, KAFKA, Kafka);
+    start(tiered, KAFKA, Broker::KAFKA);
     tiered.create_topic();
     start(tiered, CORELOG, Corelog);
     for (metadata_leader, starts_at_last_tiered) in [(KAFKA, false), (CORELOG, true)] {
@@ -132,9 +133,7 @@ fn start(tiered: &mut Tiered, id: i32, broker: Broker) {
     if broker == Corelog {
         return cluster.start([id]);
     }
-    let mut command = kafka_tool("4.4.0");
-    command.args(["run-class", "kafka.Kafka"]).arg(cluster[id].properties()).env("LEVEL", "INFO");
-    cluster[id].start_program(command, |_| {});
+    broker.start(&mut cluster[id]);
     eventually("Kafka serves", || {
         let mut connection = cluster.connect(cluster[id].address())?;
         connection.metadata(None).ok()?.brokers.iter().any(|broker| broker.node_id == id).then_some(())

@@ -2,7 +2,6 @@
 
 use it::cluster::eventually;
 use serde_json::{Value, json};
-use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
@@ -62,27 +61,24 @@ impl Api {
     }
 
     fn send(&self, method: &str, path: &str, body: &str) -> (String, Response) {
-        let mut stream = TcpStream::connect(self.address).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-        let request = format!(
-            "{method} /console/api/{path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncookie: {}\r\nx-csrf-token: {}\r\n\
-             content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
-            self.cookie,
-            self.token,
-            body.len()
-        );
-        stream.write_all(request.as_bytes()).unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        let body: Value = serde_json::from_str(body).unwrap_or_else(|_| panic!("{head}\n{body}"));
+        let headers = [
+            ("host", "localhost"),
+            ("connection", "close"),
+            ("cookie", &self.cookie),
+            ("x-csrf-token", &self.token),
+            ("content-type", "application/json"),
+        ];
+        let request = it::http::encode(method, &format!("/console/api/{path}"), &headers, body);
+        let it::http::Response { head, body, .. } =
+            it::http::send(self.address, &request, Duration::from_secs(60)).unwrap();
+        let body: Value = serde_json::from_str(&body).unwrap_or_else(|_| panic!("{head}\n{body}"));
         let result = match body.get("error") {
             Some(error) => {
                 Err(format!("{}: {}", error["code"].as_str().unwrap(), error["message"].as_str().unwrap()))
             }
             None => Ok(body),
         };
-        (head.to_owned(), result)
+        (head, result)
     }
 }
 

@@ -44,10 +44,7 @@ impl Browser {
     }
 
     fn send(&self, method: &str, path: &str, body: &str) -> Response {
-        let headers: String =
-            self.headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
-        let request =
-            format!("{method} {path} HTTP/1.1\r\n{headers}content-length: {}\r\n\r\n{body}", body.len());
+        let request = it::http::encode(method, path, &self.headers, body);
         let (mut socket, mut bytes) = (TcpStream::connect(self.address).unwrap(), Vec::new());
         socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         if let Some(trusted) = self.trusted.as_deref() {
@@ -63,8 +60,9 @@ impl Browser {
             socket.write_all(request.as_bytes()).unwrap();
             socket.read_to_end(&mut bytes).unwrap();
         }
-        let (head, body) = str::from_utf8(&bytes).unwrap().split_once("\r\n\r\n").unwrap();
-        Response { status: head[9..12].parse().unwrap(), head: head.to_owned(), body: body.to_owned() }
+        let it::http::Response { status, head, body } =
+            it::http::decode(str::from_utf8(&bytes).unwrap()).unwrap();
+        Response { status, head, body }
     }
 
     fn get(&self, route: &str) -> Response {

@@ -248,15 +248,9 @@ fn succeeds(process: &mut Process, what: &str, file: &Path) -> String {
     read(file)
 }
 
-fn poll<T>(what: &str, file: &Path, mut result: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    loop {
-        if let Some(result) = result() {
-            return result;
-        }
-        assert!(Instant::now() < deadline, "timed out waiting for {what}:\n{}", read(file));
-        std::thread::sleep(Duration::from_millis(10));
-    }
+fn poll<T>(what: &str, file: &Path, result: impl FnMut() -> Option<T>) -> T {
+    it::cluster::poll(Duration::from_secs(60), result)
+        .unwrap_or_else(|| panic!("timed out waiting for {what}:\n{}", read(file)))
 }
 
 fn read(file: &Path) -> String {
