@@ -67,7 +67,7 @@ pub fn run(words: &[&str]) -> u32 {
     let mut report = Report::new("answers");
     let (named, words): (Vec<&str>, Vec<&str>) = words.iter().partition(|word| LISTS.contains(word));
     let lists = if named.is_empty() { LISTS.to_vec() } else { named };
-    let ask = |node: &Node, list: &str, more: &[&str]| -> Result<String, String> {
+    let call = |node: &Node, list: &str, more: &[&str]| -> Result<String, String> {
         let mut command = Command::new(python()?);
         command.arg(here().join("answers/run")).arg(node.address().to_string());
         command.args(["--controller", &node.controller().port().to_string()]);
@@ -83,7 +83,7 @@ pub fn run(words: &[&str]) -> u32 {
             with_settings(list, &[], |settings| {
                 peer::with_kafka(&mut report, settings, |report, node| {
                     report.check(&format!("the answers to {list} are recorded"), || {
-                        ask(node, list, &["--record"])
+                        call(node, list, &["--record"])
                     });
                 })
             });
@@ -100,7 +100,7 @@ pub fn run(words: &[&str]) -> u32 {
         let only = words.first().map(|w| vec!["--only", *w]).unwrap_or_default();
         for list in &lists {
             let node = with_settings(list, &settings, |settings| Node::up("answers", settings));
-            report.check(&format!("{list}, {shards} shards {backend}"), || ask(&node, list, &only));
+            report.check(&format!("{list}, {shards} shards {backend}"), || call(&node, list, &only));
         }
     }
     report.close()

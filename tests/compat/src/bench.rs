@@ -5,7 +5,7 @@
 //! append. They run at the same time, since a disk's speed varies by more than 5 % from one minute to the next.
 //! `BENCH_SECONDS` shortens the rounds.
 
-use crate::exchange::said;
+use crate::exchange::output_text;
 use crate::here;
 use crate::host::{Broker, Host};
 use crate::report::Report;
@@ -97,7 +97,7 @@ fn bench(host: &Host, options: &str) -> Result<String, String> {
     let mut command = Command::new(it::binary());
     command.args(["bench", "smoke", "--bootstrap-server", &host.address().to_string(), "--output"]);
     command.arg(host.node().folder().join("run")).args(options.split_whitespace());
-    said(command.output().map_err(|error| error.to_string())?)
+    output_text(command.output().map_err(|error| error.to_string())?)
 }
 
 /// One row of the summary.

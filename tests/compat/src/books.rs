@@ -3,7 +3,7 @@
 
 use crate::exchange::{Tail, dump, kafka};
 use crate::report::Report;
-use it::book::{Book, Memory};
+use it::ledger::{Ledger, ProducerState};
 use it::node::Node;
 use it::{lacks, probe};
 use std::time::Duration;
@@ -40,7 +40,7 @@ pub fn run() -> u32 {
             kafka(&["start"], &node).map(|_| String::new())
         });
         report.check(&format!("{how}: Kafka serves what was written here"), || {
-            read(&mut books, &node, Memory::SinceTheSnapshot)
+            read(&mut books, &node, ProducerState::SinceTheSnapshot)
         });
         report.check(&format!("{how}: written by Kafka"), || {
             write(&mut books, &mut node, is_clean, |node, is_clean| {
@@ -50,7 +50,9 @@ pub fn run() -> u32 {
         });
         node.start();
         node.wait_until_it_serves();
-        report.check(&format!("{how}: serves what Kafka wrote"), || read(&mut books, &node, Memory::Whole));
+        report.check(&format!("{how}: serves what Kafka wrote"), || {
+            read(&mut books, &node, ProducerState::AllInFlight)
+        });
         report.check(&format!("{how}: goes on writing"), || {
             write(&mut books, &mut node, true, |node, _| {
                 node.stop();
@@ -72,14 +74,14 @@ pub fn run() -> u32 {
     report.close()
 }
 
-fn open(node: &Node) -> Vec<Book> {
+fn open(node: &Node) -> Vec<Ledger> {
     let made = client(node).and_then(|mut c| c.create_topic("t", PARTITIONS, 1, &[]));
     made.expect("a topic can be made");
     wait_for_leaders(node);
     (0..PARTITIONS)
         .map(|partition| {
             let acks = if partition % 2 == 0 { 1 } else { -1 };
-            Book::open(node.address(), "t", partition, acks, partition >= 2, 7)
+            Ledger::open(node.address(), "t", partition, acks, partition >= 2, 7)
         })
         .collect()
 }
@@ -97,23 +99,23 @@ fn wait_for_leaders(node: &Node) {
 
 /// Writes for two seconds and ends the broker: cleanly behind the last answer, or in the middle of it.
 fn write(
-    books: &mut [Book],
+    books: &mut [Ledger],
     node: &mut Node,
     is_clean: bool,
     end: impl Fn(&mut Node, bool) -> Result<(), String>,
 ) -> Result<String, String> {
     wait_for_leaders(node);
     let (address, how_long) = (node.address(), Duration::from_secs(2));
-    let before: usize = books.iter().map(|book| book.acknowledged).sum();
+    let before: usize = books.iter().map(|ledger| ledger.acknowledged).sum();
     let ended = std::thread::scope(|scope| {
         let writers: Vec<_> = books
             .iter_mut()
-            .map(|book| {
+            .map(|ledger| {
                 scope.spawn(move || {
                     if is_clean {
-                        book.write_for(address, how_long)
+                        ledger.write_for(address, how_long)
                     } else {
-                        book.write_until_it_is_gone(address)
+                        ledger.write_until_disconnected(address)
                     }
                 })
             })
@@ -122,32 +124,32 @@ fn write(
             std::thread::sleep(how_long);
             end(node, is_clean)?;
         }
-        let fell = writers.into_iter().map(|writer| writer.join()).filter(Result::is_err).count();
-        match fell {
+        let failed = writers.into_iter().map(|writer| writer.join()).filter(Result::is_err).count();
+        match failed {
             0 if is_clean => end(node, is_clean),
             0 => Ok(()),
-            fell => Err(format!("{fell} writers failed")),
+            failed => Err(format!("{failed} writers failed")),
         }
     });
-    let after: usize = books.iter().map(|book| book.acknowledged).sum();
+    let after: usize = books.iter().map(|ledger| ledger.acknowledged).sum();
     ended.map(|()| format!("{} batches", after - before))
 }
 
 /// Sends again what was not answered and holds what is there against the books.
-fn read(books: &mut [Book], node: &Node, memory: Memory) -> Result<String, String> {
+fn read(books: &mut [Ledger], node: &Node, memory: ProducerState) -> Result<String, String> {
     wait_for_leaders(node);
     let address = node.address();
-    let fell = std::thread::scope(|scope| {
+    let failed = std::thread::scope(|scope| {
         let readers: Vec<_> = books
             .iter_mut()
-            .map(|book| {
+            .map(|ledger| {
                 scope.spawn(move || {
-                    book.settle(address, memory);
-                    book.check(address, memory == Memory::Whole);
+                    ledger.resend_pending(address, memory);
+                    ledger.check(address, memory == ProducerState::AllInFlight);
                 })
             })
             .collect();
         readers.into_iter().map(|reader| reader.join()).filter(Result::is_err).count()
     });
-    if fell == 0 { Ok(String::new()) } else { Err(format!("{fell} books do not fit")) }
+    if failed == 0 { Ok(String::new()) } else { Err(format!("{failed} books do not fit")) }
 }

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 /// Number of shards and backend.
-const WAYS: [(&str, &str); 4] = [("1", "ring"), ("4", "epoll"), ("4", "ring"), ("1", "epoll")];
+const RUNTIMES: [(&str, &str); 4] = [("1", "ring"), ("4", "epoll"), ("4", "ring"), ("1", "epoll")];
 
 /// One client library.
 struct Client {
@@ -42,7 +42,7 @@ const CLIENTS: [Client; 7] = [
 pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("clients");
     let (codecs, names): (Vec<&str>, Vec<&str>) = only.iter().partition(|word| CODECS.contains(word));
-    let is_asked = |codec: &str| codecs.is_empty() || codecs.contains(&codec);
+    let is_selected = |codec: &str| codecs.is_empty() || codecs.contains(&codec);
     let chosen: Vec<&Client> =
         CLIENTS.iter().filter(|c| names.is_empty() || names.contains(&c.name)).collect();
     let mut needed: Vec<&str> = chosen.iter().flat_map(|c| [c.name, c.reader]).collect();
@@ -51,11 +51,11 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     if !report.check("programs are built", || build(&needed)) {
         return report.close();
     }
-    for (way, (shards, backend)) in WAYS.iter().enumerate() {
+    for (way, (shards, backend)) in RUNTIMES.iter().enumerate() {
         let mut node = up(shards, backend);
         for (at, client) in chosen.iter().enumerate() {
             for (nth, codec) in CODECS.iter().enumerate() {
-                if !is_asked(codec) || (!is_full && (at + nth) % WAYS.len() != way) {
+                if !is_selected(codec) || (!is_full && (at + nth) % RUNTIMES.len() != way) {
                     continue;
                 }
                 let title = format!("{} {codec} {shards} shards {backend}", client.name);
@@ -66,7 +66,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
                 let count = if is_full { 20_000 } else { 3_000 };
                 report.check(&title, || plain(&node, client, codec, count));
             }
-            if !is_full && at % WAYS.len() == way {
+            if !is_full && at % RUNTIMES.len() == way {
                 let title = format!("{} kill -9 {shards} shards {backend}", client.name);
                 report.check(&title, || killed(&mut node, client, "lz4", 100_000_000, 20_000, Some(7)));
             }
@@ -74,8 +74,8 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     }
     if is_full {
         for client in chosen.iter().filter(|c| c.is_of_language) {
-            for (nth, codec) in CODECS.iter().enumerate().filter(|(_, codec)| is_asked(codec)) {
-                let (shards, backend) = WAYS[nth % WAYS.len()];
+            for (nth, codec) in CODECS.iter().enumerate().filter(|(_, codec)| is_selected(codec)) {
+                let (shards, backend) = RUNTIMES[nth % RUNTIMES.len()];
                 let mut node = up(shards, backend);
                 let title =
                     format!("{} {codec} 1,000,000 records, kill -9 {shards} shards {backend}", client.name);
@@ -104,9 +104,9 @@ pub fn build(names: &[&str]) -> Result<String, String> {
 }
 
 fn node_has_zstd() -> bool {
-    let asked =
+    let requested =
         Command::new("node").args(["-e", "process.exit(require('zlib').zstdCompress ? 0 : 1)"]).status();
-    asked.is_ok_and(|status| status.success())
+    requested.is_ok_and(|status| status.success())
 }
 
 /// Every record once, dense and in order.
@@ -142,8 +142,8 @@ fn killed(
     let end = Instant::now() + Duration::from_secs(600);
     while probe::end_offset(node.address(), &topic).unwrap_or(0) < kill_at {
         if let Ok(Some(status)) = producer.try_wait() {
-            let said = finish(producer).unwrap_or_else(|why| why);
-            return Err(format!("the producer ended before the kill: {status} {said}"));
+            let printed = finish(producer).unwrap_or_else(|why| why);
+            return Err(format!("the producer ended before the kill: {status} {printed}"));
         }
         if Instant::now() > end {
             let _ = producer.kill();

@@ -7,7 +7,7 @@ use crate::host::{Broker, Host};
 use crate::report::Report;
 use client::{Connection, FetchOptions, ProduceOptions};
 use it::node::free_ports;
-use it::prometheus::{Prometheus, asked_for};
+use it::prometheus::{Prometheus, dashboard_series};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 const TOPIC: &str = "shown";
-const PATIENCE: Duration = Duration::from_secs(120);
+const WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// What cannot be equal, by a part of its name.
 const RANGES: [(&str, RangeInclusive<f64>); 7] = [
@@ -39,7 +39,7 @@ pub fn run() -> u32 {
         Ok(String::new())
     });
     let Some((prometheus, _hosts)) = running else { return report.close() };
-    for (name, labels) in asked_for().collect::<BTreeMap<_, _>>() {
+    for (name, labels) in dashboard_series().collect::<BTreeMap<_, _>>() {
         report.check(name, || {
             let ours = prometheus.sum("corelog", name, &labels).ok_or("no series")?;
             let kafkas = match name {
@@ -63,7 +63,7 @@ pub fn run() -> u32 {
 fn scraped() -> Result<(Prometheus, Vec<(Host, Connection)>), String> {
     let [ours, kafkas] = free_ports::<2>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let fetched = Command::new(here().join("peer/clients")).arg("exporter").output();
-    let jar = crate::exchange::said(fetched.map_err(|e| e.to_string())?)?;
+    let jar = crate::exchange::output_text(fetched.map_err(|e| e.to_string())?)?;
     let rules = here().join("../it/dashboards/rules.yml");
     let agent = format!("-javaagent:{}={kafkas}:{}", jar.lines().next().unwrap_or_default(), rules.display());
     let mut hosts = Vec::new();
@@ -71,14 +71,14 @@ fn scraped() -> Result<(Prometheus, Vec<(Host, Connection)>), String> {
         let mut host = Host::format(broker, "dashboards", &[("corelog.admin.listener", &ours.to_string())]);
         host.jvm_options = Some(agent.clone());
         host.start()?;
-        host.make_topic(TOPIC, 3)?;
+        host.create_topic(TOPIC, 3)?;
         let connection = write_and_read(&host).map_err(|e| e.to_string())?;
         hosts.push((host, connection));
     }
     let jobs = [("corelog", ours), ("kafka", kafkas)];
     let (prometheus, began) = (Prometheus::start("prometheus", &jobs), Instant::now());
     while let Some((job, _)) = jobs.iter().find(|(job, _)| prometheus.sum(job, "up", &[]) != Some(1.0)) {
-        if began.elapsed() > PATIENCE {
+        if began.elapsed() > WAIT_MAX {
             return Err(format!("{job} is not scraped"));
         }
         std::thread::sleep(Duration::from_millis(200));
@@ -87,7 +87,7 @@ fn scraped() -> Result<(Prometheus, Vec<(Host, Connection)>), String> {
 }
 
 fn write_and_read(host: &Host) -> Result<Connection, client::Error> {
-    let mut connection = Connection::connect(host.address(), "dashboards", PATIENCE)?;
+    let mut connection = Connection::connect(host.address(), "dashboards", WAIT_MAX)?;
     for (partition, count) in [(0, 1), (1, 5), (2, 7), (0, 2)] {
         let mut batch = BatchBuilder::new(Offset(0));
         (0..count).for_each(|_| batch.append(Timestamp::NONE, None, Some(&[7; 100]), []));

@@ -14,7 +14,7 @@ const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 const COUNT: u32 = 2_000;
 
 /// What the dump says of a file that does not hold together.
-const COMPLAINTS: [&str; 8] = [
+const DUMP_ERRORS: [&str; 8] = [
     "isvalid: false",
     "mismatch",
     "Mismatch",
@@ -55,7 +55,7 @@ pub fn run() -> u32 {
         });
         report.check(&format!("{how}: written by Kafka"), || write(&node, "there", time));
         report.check(&format!("{how}: refuses a directory Kafka has"), || {
-            refused(&node, Command::new(it::binary()).arg("start"))
+            check_lock_error(&node, Command::new(it::binary()).arg("start"))
         });
         let stop: &[&str] = if is_clean { &["stop"] } else { &["stop", "--kill"] };
         report.check(&format!("{how}: Kafka ends"), || kafka(stop, &node).map(|_| String::new()));
@@ -74,7 +74,10 @@ pub fn run() -> u32 {
     let node = Node::up("exchange", &[]);
     report.check("Kafka refuses a directory in use", || {
         let peer = here().join("peer/kafka");
-        refused(&node, Command::new("timeout").arg("60").arg(peer).args(["tool", "run-class", "kafka.Kafka"]))
+        check_lock_error(
+            &node,
+            Command::new("timeout").arg("60").arg(peer).args(["tool", "run-class", "kafka.Kafka"]),
+        )
     });
     report.close()
 }
@@ -114,24 +117,24 @@ fn settled_end(node: &Node, topic: &str) -> Option<i64> {
 pub fn kafka(words: &[&str], node: &Node) -> Result<String, String> {
     let mut command = Command::new(here().join("peer/kafka"));
     command.arg(words[0]).arg(node.properties()).args(&words[1..]);
-    said(command.output().map_err(|e| e.to_string())?)
+    output_text(command.output().map_err(|e| e.to_string())?)
 }
 
 /// All that a program has printed, as an error where it has failed.
-pub fn said(output: Output) -> Result<String, String> {
+pub fn output_text(output: Output) -> Result<String, String> {
     let text =
         format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     if output.status.success() { Ok(text) } else { Err(text) }
 }
 
 /// Starts a second broker on the same file, on ports of its own, so that nothing but the lock is in its way.
-fn refused(node: &Node, broker: &mut Command) -> Result<String, String> {
+fn check_lock_error(node: &Node, broker: &mut Command) -> Result<String, String> {
     let [client, external, controller] = free_ports::<3>();
     let clients = format!("PLAINTEXT://127.0.0.1:{client},EXTERNAL://127.0.0.1:{external}");
     broker.arg(node.properties());
     broker.args(["--override", &format!("listeners={clients},CONTROLLER://127.0.0.1:{controller}")]);
     broker.args(["--override", &format!("advertised.listeners={clients}")]);
-    match said(broker.output().map_err(|e| e.to_string())?) {
+    match output_text(broker.output().map_err(|e| e.to_string())?) {
         Err(text) if text.contains("Failed to acquire lock on file .lock") => Ok(String::new()),
         // Kafka opens the metadata log before it takes the lock, and where the machine is slow it stumbles there.
         Err(text) if text.contains("Encountered fatal fault") => Ok("over the metadata log".to_string()),
@@ -167,12 +170,12 @@ pub fn dump_dirs(dirs: &[PathBuf], tail: Tail, compacted: &[&str]) -> Result<Str
     let (mut files, mut metadata, mut newest) = (Vec::new(), Vec::new(), Vec::new());
     for folder in dirs.iter().flat_map(entries).filter(|folder| folder.is_dir()) {
         let is_metadata = folder.ends_with("__cluster_metadata-0");
-        let mut asked: Vec<PathBuf> =
-            entries(&folder).filter(|p| if is_metadata { of_metadata(p) } else { is_asked(p) }).collect();
-        asked.sort();
-        let logs = asked.iter().filter_map(|p| p.file_name()?.to_str()).filter(|n| n.ends_with(".log"));
+        let mut requested: Vec<PathBuf> =
+            entries(&folder).filter(|p| if is_metadata { of_metadata(p) } else { is_selected(p) }).collect();
+        requested.sort();
+        let logs = requested.iter().filter_map(|p| p.file_name()?.to_str()).filter(|n| n.ends_with(".log"));
         newest.extend(logs.max().map(str::to_owned));
-        if is_metadata { &mut metadata } else { &mut files }.extend(asked);
+        if is_metadata { &mut metadata } else { &mut files }.extend(requested);
     }
     let dump = |more: &[&str], files: &[PathBuf]| -> Result<String, String> {
         let list: Vec<String> = files.iter().map(|p| p.display().to_string()).collect();
@@ -183,7 +186,7 @@ pub fn dump_dirs(dirs: &[PathBuf], tail: Tail, compacted: &[&str]) -> Result<Str
                 .args(["tool", "dump-log", "--deep-iteration"])
                 .args(more)
                 .args(["--files", &list.join(",")]);
-            said(command.output().map_err(|e| e.to_string())?)
+            output_text(command.output().map_err(|e| e.to_string())?)
         });
         texts.collect()
     };
@@ -202,15 +205,15 @@ pub fn dump_dirs(dirs: &[PathBuf], tail: Tail, compacted: &[&str]) -> Result<Str
         let of = line.split_once(" invalid bytes at the end of ").map(|(_, name)| name.trim());
         tail == Tail::MayBeTorn && of.is_some_and(|of| newest.iter().any(|name| name == of))
     };
-    let mut said =
+    let mut printed =
         (0..lines.len()).filter(|at| !is_own(*at)).map(|at| lines[at]).filter(|line| !is_torn(line));
-    match said.find(|line| COMPLAINTS.iter().any(|word| line.contains(word))) {
+    match printed.find(|line| DUMP_ERRORS.iter().any(|word| line.contains(word))) {
         Some(line) => Err(line.to_string()),
         None => Ok(format!("{} files, {} lines", files.len() + metadata.len(), text.lines().count())),
     }
 }
 
-fn is_asked(path: &Path) -> bool {
+fn is_selected(path: &Path) -> bool {
     let name = path.file_name().and_then(|n| n.to_str()).unwrap_or_default();
     is_filled(path)
         && [".log", ".index", ".timeindex", ".txnindex", ".snapshot"].iter().any(|e| name.ends_with(e))

@@ -1,7 +1,7 @@
 //! A node of the tested binary or of Apache Kafka, which can be killed and started again: what a test shows of one can be
 //! tried on the other.
 
-use crate::exchange::{kafka, said};
+use crate::exchange::{kafka, output_text};
 use crate::here;
 use it::node::Node;
 use it::probe;
@@ -91,7 +91,9 @@ impl Host {
             Broker::Kafka(_) => {
                 let mut command = Command::new(here().join("peer/kafka"));
                 command.envs(self.jvm_options.iter().map(|options| ("JVM_OPTS", options)));
-                said(command.arg("start").arg(self.node.properties()).output().map_err(|e| e.to_string())?)?;
+                output_text(
+                    command.arg("start").arg(self.node.properties()).output().map_err(|e| e.to_string())?,
+                )?;
             }
         }
         self.is_up = true;
@@ -117,7 +119,7 @@ impl Host {
     }
 
     /// Makes a topic and waits until it can be written to.
-    pub fn make_topic(&self, topic: &str, partitions: i32) -> Result<(), String> {
+    pub fn create_topic(&self, topic: &str, partitions: i32) -> Result<(), String> {
         let connection = client::Connection::connect(self.address(), "make", Duration::from_secs(20));
         let made = connection.and_then(|mut connection| connection.create_topic(topic, partitions, 1, &[]));
         made.map_err(|e| e.to_string())?;
@@ -131,23 +133,23 @@ impl Host {
 /// end it has acknowledged, and everybody waits for ever.
 pub struct Kills {
     /// How long the node lives between two.
-    life: Duration,
-    born: Option<Instant>,
+    uptime: Duration,
+    started: Option<Instant>,
     pub count: u32,
 }
 
 impl Kills {
-    pub fn new(broker: Broker, life: Duration) -> Kills {
-        Kills { life, born: (broker == Broker::Corelog).then(Instant::now), count: 0 }
+    pub fn new(broker: Broker, uptime: Duration) -> Kills {
+        Kills { uptime, started: (broker == Broker::Corelog).then(Instant::now), count: 0 }
     }
 
     /// Kills the node if it has lived long enough, and starts it again.
     pub fn maybe_kill(&mut self, host: &mut Host) -> Result<(), String> {
-        if self.born.is_some_and(|born| born.elapsed() > self.life) {
+        if self.started.is_some_and(|started| started.elapsed() > self.uptime) {
             host.kill()?;
             host.start()?;
             self.count += 1;
-            self.born = Some(Instant::now());
+            self.started = Some(Instant::now());
         }
         Ok(())
     }

@@ -103,7 +103,7 @@ pub fn run(only: &[&str]) -> u32 {
         let known = known()?;
         let unknown: Vec<_> = fresh
             .iter()
-            .filter(|(place, outcome)| outcome.word == "FAIL" && reason(&known, place).is_none())
+            .filter(|(key, outcome)| outcome.word == "FAIL" && reason(&known, key).is_none())
             .map(|((_, class, test), outcome)| format!("{class}#{test} {}", outcome.reason))
             .collect();
         let passed = fresh.values().filter(|outcome| outcome.word == "PASS").count();
@@ -181,8 +181,8 @@ fn known() -> Result<Vec<(String, String)>, String> {
     Ok(rows.map(|(name, reason)| (name.to_owned(), reason.trim().to_owned())).collect())
 }
 
-fn reason<'a>(known: &'a [(String, String)], place: &(String, String, String)) -> Option<&'a str> {
-    let (_, class, test) = place;
+fn reason<'a>(known: &'a [(String, String)], key: &(String, String, String)) -> Option<&'a str> {
+    let (_, class, test) = key;
     let name = format!("{}#{test}", short(class));
     known.iter().find(|(begin, _)| name.starts_with(begin.as_str())).map(|(_, reason)| reason.as_str())
 }
@@ -232,8 +232,8 @@ fn list(results: &Results) -> String {
 fn count<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> [usize; 4] {
     let mut counts = [0; 4];
     for outcome in outcomes {
-        let place = ["PASS", "FAIL", "INSIDE", "SKIP"].iter().position(|word| *word == outcome.word);
-        counts[place.expect("there are four outcomes")] += 1;
+        let key = ["PASS", "FAIL", "INSIDE", "SKIP"].iter().position(|word| *word == outcome.word);
+        counts[key.expect("there are four outcomes")] += 1;
     }
     counts
 }
@@ -266,9 +266,9 @@ fn totals(groups: &BTreeMap<String, String>, known: &[(String, String)]) -> Stri
     }
     let mut failures: BTreeMap<String, [usize; 2]> = BTreeMap::new();
     for (column, shape) in [None, SHAPES.first()].into_iter().enumerate() {
-        for (place, outcome) in saved(shape, groups).iter().filter(|(_, outcome)| outcome.word == "FAIL") {
-            failures.entry(reason(known, place).unwrap_or(&outcome.reason).to_owned()).or_default()
-                [column] += 1;
+        for (key, outcome) in saved(shape, groups).iter().filter(|(_, outcome)| outcome.word == "FAIL") {
+            failures.entry(reason(known, key).unwrap_or(&outcome.reason).to_owned()).or_default()[column] +=
+                1;
         }
     }
     let mut failures: Vec<_> = failures.into_iter().collect();
@@ -299,10 +299,8 @@ fn cluster_page(groups: &BTreeMap<String, String>, known: &[(String, String)]) -
             text += &format!("| {group} | {run} of {all} | {passed} | {failed} | {inside} | {skipped} |\n");
         }
         let mut failures: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-        for (place, outcome) in results.iter().filter(|(_, outcome)| outcome.word == "FAIL") {
-            *failures
-                .entry((short(&place.1), reason(known, place).unwrap_or(&outcome.reason)))
-                .or_default() += 1;
+        for (key, outcome) in results.iter().filter(|(_, outcome)| outcome.word == "FAIL") {
+            *failures.entry((short(&key.1), reason(known, key).unwrap_or(&outcome.reason))).or_default() += 1;
         }
         text += "\n";
         text.extend(failures.iter().map(|((class, why), count)| format!("- {count} of `{class}`: {why}\n")));
@@ -347,9 +345,9 @@ fn page(results: &Results, known: &[(String, String)]) -> String {
                 put(format!("Passes: {}.\n", passed.join(", ")));
             }
             for (test, outcome) in tests.iter().filter(|(_, outcome)| outcome.word != "PASS") {
-                let place = ((*group).to_owned(), (*class).to_owned(), (*test).to_owned());
+                let key = ((*group).to_owned(), (*class).to_owned(), (*test).to_owned());
                 let (what, why) = match outcome.word.as_str() {
-                    "FAIL" => ("fails", reason(known, &place).unwrap_or(&outcome.reason)),
+                    "FAIL" => ("fails", reason(known, &key).unwrap_or(&outcome.reason)),
                     "INSIDE" => ("looks inside", outcome.reason.as_str()),
                     _ => ("left out", outcome.reason.as_str()),
                 };

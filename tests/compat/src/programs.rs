@@ -17,7 +17,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// How long a program may take in all.
-const PATIENCE: Duration = Duration::from_secs(1200);
+const WAIT_MAX: Duration = Duration::from_secs(1200);
 
 /// A program: its name for `programs/run`, what it is, and what it is told.
 struct Program {
@@ -30,7 +30,7 @@ struct Program {
     more: &'static [&'static str],
     /// The node is killed whenever it has lived for so many seconds: longer than a member's session, since a member that
     /// left while there was no node holds the group up until then.
-    life_s: Option<u64>,
+    uptime_s: Option<u64>,
 }
 
 const PROGRAMS: [Program; 10] = [
@@ -40,7 +40,7 @@ const PROGRAMS: [Program; 10] = [
         short: Some(["6000", "10"]),
         full: ["200000", "120"],
         more: &["classic"],
-        life_s: Some(9),
+        uptime_s: Some(9),
     },
     Program {
         name: "pipeline",
@@ -48,7 +48,7 @@ const PROGRAMS: [Program; 10] = [
         short: Some(["6000", "10"]),
         full: ["200000", "120"],
         more: &["consumer"],
-        life_s: Some(9),
+        uptime_s: Some(9),
     },
     Program {
         name: "streams",
@@ -56,7 +56,7 @@ const PROGRAMS: [Program; 10] = [
         short: None,
         full: ["20000", "60"],
         more: &["classic"],
-        life_s: Some(15),
+        uptime_s: Some(15),
     },
     Program {
         name: "streams",
@@ -64,7 +64,7 @@ const PROGRAMS: [Program; 10] = [
         short: None,
         full: ["20000", "60"],
         more: &["streams"],
-        life_s: Some(25),
+        uptime_s: Some(25),
     },
     Program {
         name: "connect",
@@ -72,7 +72,7 @@ const PROGRAMS: [Program; 10] = [
         short: None,
         full: ["5000", "20"],
         more: &[],
-        life_s: None,
+        uptime_s: None,
     },
     Program {
         name: "spring",
@@ -80,7 +80,7 @@ const PROGRAMS: [Program; 10] = [
         short: None,
         full: ["3000", "20"],
         more: &[],
-        life_s: Some(9),
+        uptime_s: Some(9),
     },
     Program {
         name: "flink",
@@ -88,7 +88,7 @@ const PROGRAMS: [Program; 10] = [
         short: None,
         full: ["5000", "20"],
         more: &[],
-        life_s: None,
+        uptime_s: None,
     },
     Program {
         name: "spark",
@@ -96,7 +96,7 @@ const PROGRAMS: [Program; 10] = [
         short: None,
         full: ["5000", "20"],
         more: &[],
-        life_s: None,
+        uptime_s: None,
     },
     Program {
         name: "debezium",
@@ -104,7 +104,7 @@ const PROGRAMS: [Program; 10] = [
         short: None,
         full: ["2000", "20"],
         more: &[],
-        life_s: None,
+        uptime_s: None,
     },
     Program {
         name: "mirror",
@@ -112,7 +112,7 @@ const PROGRAMS: [Program; 10] = [
         short: None,
         full: ["12000", "10"],
         more: &[OTHER],
-        life_s: None,
+        uptime_s: None,
     },
 ];
 
@@ -138,13 +138,13 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
     for program in PROGRAMS.iter().filter(|program| only.is_empty() || only.contains(&program.name)) {
         let inputs = if is_full { Some(program.full) } else { program.short };
         let Some(inputs) = inputs else { continue };
-        let mut said = Err(String::new());
+        let mut printed = Err(String::new());
         report.check(program.title, || {
-            said = program.run(broker, inputs);
-            said.clone()
+            printed = program.run(broker, inputs);
+            printed.clone()
         });
         if is_full && broker == Broker::Corelog {
-            note(program.title, &said);
+            note(program.title, &printed);
         }
     }
     report.close()
@@ -162,37 +162,37 @@ impl Program {
             words.push(other.map_or((*word).to_owned(), |other| other.address().to_string()));
         }
         words.extend(inputs.map(str::to_owned));
-        let kills = self.life_s.map(|seconds| Kills::new(broker, Duration::from_secs(seconds)));
-        let Played { is_well, said, kills } = play(self.name, &words, &mut host, kills)?;
+        let kills = self.uptime_s.map(|seconds| Kills::new(broker, Duration::from_secs(seconds)));
+        let ProgramResult { has_passed, printed, kills } = run_program(self.name, &words, &mut host, kills)?;
         let kills = if kills > 0 { format!(", {kills} kills") } else { String::new() };
-        let line = format!("{}{kills}", said.trim());
-        if is_well { Ok(line) } else { Err(line) }
+        let line = format!("{}{kills}", printed.trim());
+        if has_passed { Ok(line) } else { Err(line) }
     }
 }
 
 /// How a program went.
-pub struct Played {
+pub struct ProgramResult {
     /// Whether it says that everything came out as it should.
-    pub is_well: bool,
+    pub has_passed: bool,
     /// What it printed behind `ready`.
-    pub said: String,
+    pub printed: String,
     pub kills: u32,
 }
 
 /// Runs a program of `programs/` to its end, while the node dies as `kills` says.
-pub fn play(
+pub fn run_program(
     name: &str,
     words: &[String],
     host: &mut Host,
     mut kills: Option<Kills>,
-) -> Result<Played, String> {
-    let playing = Playing::start(name, words, &[])?;
-    let played = playing.finish(|| kills.as_mut().map_or(Ok(()), |kills| kills.maybe_kill(host)))?;
-    Ok(Played { kills: kills.map_or(0, |kills| kills.count), ..played })
+) -> Result<ProgramResult, String> {
+    let running = RunningProgram::start(name, words, &[])?;
+    let finished = running.finish(|| kills.as_mut().map_or(Ok(()), |kills| kills.maybe_kill(host)))?;
+    Ok(ProgramResult { kills: kills.map_or(0, |kills| kills.count), ..finished })
 }
 
 /// A program of `programs/` that has made its topics.
-pub struct Playing {
+pub struct RunningProgram {
     child: Process,
     /// Reads while it runs: a program that says much would wait for that.
     rest: JoinHandle<std::io::Result<String>>,
@@ -201,8 +201,8 @@ pub struct Playing {
     pub errors: Arc<Mutex<Vec<String>>>,
 }
 
-impl Playing {
-    pub fn start(name: &str, words: &[String], env: &[(&str, String)]) -> Result<Playing, String> {
+impl RunningProgram {
+    pub fn start(name: &str, words: &[String], env: &[(&str, String)]) -> Result<RunningProgram, String> {
         let mut command = Command::new(here().join("programs/run"));
         command.envs(env.iter().cloned());
         command.arg(name).args(words).stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -232,7 +232,7 @@ impl Playing {
                 Ok(rest + &line + "\n")
             })
         });
-        Ok(Playing { child, rest, commits, errors })
+        Ok(RunningProgram { child, rest, commits, errors })
     }
 
     /// Transactions committed so far by a history, or batches acknowledged by the queue.
@@ -241,26 +241,29 @@ impl Playing {
     }
 
     /// One that is endless comes to its end.
-    pub fn tell_to_end(&mut self) {
+    pub fn request_stop(&mut self) {
         self.child.stdin = None;
     }
 
     /// Waits for its end.
-    pub fn finish(mut self, mut meanwhile: impl FnMut() -> Result<(), String>) -> Result<Played, String> {
-        self.tell_to_end();
-        let end = Instant::now() + PATIENCE;
+    pub fn finish(
+        mut self,
+        mut meanwhile: impl FnMut() -> Result<(), String>,
+    ) -> Result<ProgramResult, String> {
+        self.request_stop();
+        let end = Instant::now() + WAIT_MAX;
         let status = loop {
             if let Some(status) = self.child.try_wait().map_err(|e| e.to_string())? {
                 break status;
             }
             if Instant::now() > end {
-                return Err(format!("no end after {PATIENCE:?}"));
+                return Err(format!("no end after {WAIT_MAX:?}"));
             }
             std::thread::sleep(Duration::from_millis(20));
             meanwhile()?;
         };
-        let said = self.rest.join().expect("it only reads").map_err(|e| e.to_string())?;
-        Ok(Played { is_well: status.success(), said, kills: 0 })
+        let printed = self.rest.join().expect("it only reads").map_err(|e| e.to_string())?;
+        Ok(ProgramResult { has_passed: status.success(), printed, kills: 0 })
     }
 }
 
@@ -269,8 +272,8 @@ fn notes() -> PathBuf {
 }
 
 /// Puts down how a program went, in place of how it went before.
-fn note(title: &str, said: &Result<String, String>) {
-    let (word, text) = match said {
+fn note(title: &str, printed: &Result<String, String>) {
+    let (word, text) = match printed {
         Ok(text) => ("passes", text),
         Err(text) => ("fails", text),
     };

@@ -14,21 +14,21 @@ use std::time::Duration;
 const END_TXN: i16 = 26;
 const FRAME_BYTES_MAX: usize = 128 << 20;
 /// How many kinds of trouble there are, the two of requests that come late last; a third of all requests has one.
-const TROUBLES: u64 = 4;
+const FAULT_KINDS: u64 = 4;
 const HELD_BACK: Duration = Duration::from_millis(20);
 /// No request has this correlation id.
 const NONE: i64 = i64::MIN;
 
 pub struct Proxy {
     address: SocketAddr,
-    way: Arc<Way>,
+    relay: Arc<Relay>,
 }
 
-struct Way {
+struct Relay {
     node: SocketAddr,
     /// Whether requests may come late. Before KIP-890 a transaction has no epoch of its own, and a late request ends the next one.
     may_be_late: bool,
-    troubles: AtomicU32,
+    faults: AtomicU32,
     is_over: AtomicBool,
 }
 
@@ -36,57 +36,57 @@ impl Proxy {
     pub fn start(port: u16, node: SocketAddr, may_be_late: bool) -> Result<Proxy> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         let address = listener.local_addr()?;
-        let (troubles, is_over) = (AtomicU32::new(0), AtomicBool::new(false));
-        let way = Arc::new(Way { node, may_be_late, troubles, is_over });
-        let theirs = Arc::clone(&way);
+        let (faults, is_over) = (AtomicU32::new(0), AtomicBool::new(false));
+        let relay = Arc::new(Relay { node, may_be_late, faults, is_over });
+        let theirs = Arc::clone(&relay);
         thread::spawn(move || {
             for (nth, client) in listener.incoming().enumerate() {
                 if theirs.is_over.load(Ordering::Relaxed) {
                     return;
                 }
-                let way = Arc::clone(&theirs);
+                let relay = Arc::clone(&theirs);
                 // Whatever ends a connection, its client sees it end.
-                thread::spawn(move || client.and_then(|client| way.carry(client, Rng::new(nth as u64))));
+                thread::spawn(move || client.and_then(|client| relay.carry(client, Rng::new(nth as u64))));
             }
         });
-        Ok(Proxy { address, way })
+        Ok(Proxy { address, relay })
     }
 
     /// How many requests were not just handed on.
-    pub fn troubles(&self) -> u32 {
-        self.way.troubles.load(Ordering::Relaxed)
+    pub fn faults(&self) -> u32 {
+        self.relay.faults.load(Ordering::Relaxed)
     }
 }
 
 impl Drop for Proxy {
     fn drop(&mut self) {
-        self.way.is_over.store(true, Ordering::Relaxed);
+        self.relay.is_over.store(true, Ordering::Relaxed);
         // Wakes who waits for clients.
         let _ = TcpStream::connect(self.address);
     }
 }
 
-impl Way {
+impl Relay {
     /// Hands on what a client asks and what it is answered until one side is gone.
     fn carry(&self, mut client: TcpStream, mut rng: Rng) -> Result<()> {
         let mut node = TcpStream::connect(self.node)?;
         client.set_nodelay(true)?;
         node.set_nodelay(true)?;
-        let (mut answers, mut back) = (node.try_clone()?, client.try_clone()?);
+        let (mut responses, mut back) = (node.try_clone()?, client.try_clone()?);
         let lost = Arc::new(AtomicI64::new(NONE));
         let is_lost = Arc::clone(&lost);
-        let answering = thread::spawn(move || {
-            let _ = carry_answers(&mut answers, &mut back, &is_lost);
-            end(&answers, &back);
+        let responder = thread::spawn(move || {
+            let _ = relay_responses(&mut responses, &mut back, &is_lost);
+            end(&responses, &back);
         });
-        let _ = self.carry_requests(&mut client, &mut node, &lost, &mut rng);
+        let _ = self.relay_requests(&mut client, &mut node, &lost, &mut rng);
         end(&client, &node);
         // It does not fall, and there is nothing to tell.
-        let _ = answering.join();
+        let _ = responder.join();
         Ok(())
     }
 
-    fn carry_requests(
+    fn relay_requests(
         &self,
         client: &mut TcpStream,
         node: &mut TcpStream,
@@ -96,14 +96,14 @@ impl Way {
         loop {
             let request = frame(client)?;
             if request.get(4..6) == Some(&END_TXN.to_be_bytes()) {
-                let trouble = rng.below(TROUBLES * 3);
-                let is_trouble = trouble < if self.may_be_late { TROUBLES } else { 2 };
-                self.troubles.fetch_add(u32::from(is_trouble), Ordering::Relaxed);
-                match trouble {
+                let fault = rng.below(FAULT_KINDS * 3);
+                let is_fault = fault < if self.may_be_late { FAULT_KINDS } else { 2 };
+                self.faults.fetch_add(u32::from(is_fault), Ordering::Relaxed);
+                match fault {
                     0 => thread::sleep(HELD_BACK),
                     1 => lost.store(correlation(request.get(8..12)), Ordering::Relaxed),
-                    2 if is_trouble => arrive_late(self.node, request.clone()),
-                    3 if is_trouble => {
+                    2 if is_fault => arrive_late(self.node, request.clone()),
+                    3 if is_fault => {
                         arrive_late(self.node, request);
                         return Ok(());
                     }
@@ -116,13 +116,13 @@ impl Way {
 }
 
 /// Hands on answers up to the one that is to be lost.
-fn carry_answers(node: &mut TcpStream, client: &mut TcpStream, lost: &AtomicI64) -> Result<()> {
+fn relay_responses(node: &mut TcpStream, client: &mut TcpStream, lost: &AtomicI64) -> Result<()> {
     loop {
-        let answer = frame(node)?;
-        if correlation(answer.get(4..8)) == lost.load(Ordering::Relaxed) {
+        let response = frame(node)?;
+        if correlation(response.get(4..8)) == lost.load(Ordering::Relaxed) {
             return Ok(());
         }
-        client.write_all(&answer)?;
+        client.write_all(&response)?;
     }
 }
 

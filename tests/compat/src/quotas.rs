@@ -34,7 +34,7 @@ const BEGINS_MS: Range<u64> = 12_000..24_000;
 const PACE: Duration = Duration::from_millis(32);
 
 /// One answer.
-struct Answered {
+struct Sample {
     at_ms: u64,
     size: usize,
     throttle_ms: i32,
@@ -42,10 +42,10 @@ struct Answered {
 }
 
 /// What the clients of one broker have seen.
-struct Seen {
-    produced: Vec<Answered>,
-    fetched: Vec<Answered>,
-    other: Vec<Answered>,
+struct ClientSamples {
+    produced: Vec<Sample>,
+    fetched: Vec<Sample>,
+    other: Vec<Sample>,
 }
 
 /// Sends a request about a partition; the bytes that have passed, and the throttle time.
@@ -81,9 +81,10 @@ pub fn run(only: &[&str]) -> u32 {
             });
         }
         report.check(&format!("{samples} samples: another client does not notice"), || {
-            let shown = |answers: &[Answered]| {
-                let [_, median, _] = spread(answers.iter().map(|answer| answer.took)).unwrap_or_default();
-                format!("{:.2} MB/s, median {median:.1?}", rates(answers)[1])
+            let shown = |samples_of_client: &[Sample]| {
+                let [_, median, _] =
+                    spread(samples_of_client.iter().map(|response| response.took)).unwrap_or_default();
+                format!("{:.2} MB/s, median {median:.1?}", rates(samples_of_client)[1])
             };
             let is_free = throttle_times(&ours.other).is_err() && rates(&ours.other)[0] > *HELD.end();
             verdict(is_free, format!("{}, Kafka {}", shown(&ours.other), shown(&kafkas.other)))
@@ -96,11 +97,11 @@ fn verdict(holds: bool, text: String) -> Result<String, String> {
     if holds { Ok(text) } else { Err(text) }
 }
 
-fn side_by_side(samples: &str) -> Result<[Seen; 2], String> {
+fn side_by_side(samples: &str) -> Result<[ClientSamples; 2], String> {
     let settings = [("corelog.shards", &*SHARDS.to_string()), ("quota.window.num", samples)];
     let up = |broker| {
         let host = Host::up(broker, "quotas", &settings)?;
-        host.make_topic(TOPIC, SHARDS).map(|()| host)
+        host.create_topic(TOPIC, SHARDS).map(|()| host)
     };
     let hosts = [up(Broker::Corelog)?, up(Broker::KAFKA)?];
     let [ours, kafkas] = thread::scope(|scope| {
@@ -110,7 +111,7 @@ fn side_by_side(samples: &str) -> Result<[Seen; 2], String> {
     Ok([ours?, kafkas?])
 }
 
-fn load(host: &Host) -> Result<Seen, Error> {
+fn load(host: &Host) -> Result<ClientSamples, Error> {
     let mut batch = BatchBuilder::new(Offset(0));
     // No time, so that retention goes by the file's.
     batch.append(Timestamp::NONE, None, Some(&[b'v'; BATCH_SIZE]), []);
@@ -129,15 +130,15 @@ fn load(host: &Host) -> Result<Seen, Error> {
     }
     let began = Instant::now();
     let work = |mut connection: Connection, partition, call: Call| {
-        let mut answers = Vec::new();
+        let mut samples_of_client = Vec::new();
         while began.elapsed() < Duration::from_millis(BEGINS_MS.end + STRETCH_MS) {
             let sent = Instant::now();
             let (size, throttle_ms) = call(&mut connection, partition, batch)?;
             let at_ms = began.elapsed().as_millis() as u64;
-            answers.push(Answered { at_ms, size, throttle_ms, took: sent.elapsed() });
+            samples_of_client.push(Sample { at_ms, size, throttle_ms, took: sent.elapsed() });
             thread::sleep(PACE.saturating_sub(sent.elapsed()));
         }
-        Ok::<_, Error>(answers)
+        Ok::<_, Error>(samples_of_client)
     };
     let clients: [(_, Call); 3] = [(producers, produce), (consumers, fetch), (others, produce)];
     let [produced, fetched, other] = thread::scope(|scope| {
@@ -153,7 +154,7 @@ fn load(host: &Host) -> Result<Seen, Error> {
             Ok::<_, Error>(all)
         })
     });
-    Ok(Seen { produced: produced?, fetched: fetched?, other: other? })
+    Ok(ClientSamples { produced: produced?, fetched: fetched?, other: other? })
 }
 
 fn set_quotas(connection: &mut Connection) -> Result<(), Error> {
@@ -161,17 +162,17 @@ fn set_quotas(connection: &mut Connection) -> Result<(), Error> {
     let ops = vec![set("producer_byte_rate"), set("consumer_byte_rate")];
     let entity = vec![EntityData { entity_type: "client-id".into(), entity_name: Some(LIMITED.into()) }];
     let entries = vec![RequestEntryData { entity, ops }];
-    let answer = connection.call_highest(&AlterClientQuotasRequest { entries, validate_only: false })?;
-    checked(answer.entries[0].error_code)
+    let response = connection.call_highest(&AlterClientQuotasRequest { entries, validate_only: false })?;
+    checked(response.entries[0].error_code)
 }
 
 fn produce(connection: &mut Connection, index: i32, batch: &[u8]) -> Result<(usize, i32), Error> {
     let partition_data = vec![PartitionProduceData { index, records: Some(batch.into()) }];
     let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
     let request = ProduceRequest { acks: 1, timeout_ms: 30_000, topic_data, ..Default::default() };
-    let answer = connection.call(&request, 12)?;
-    checked(answer.responses[0].partition_responses[0].error_code)?;
-    Ok((batch.len(), answer.throttle_time_ms))
+    let response = connection.call(&request, 12)?;
+    checked(response.responses[0].partition_responses[0].error_code)?;
+    Ok((batch.len(), response.throttle_time_ms))
 }
 
 /// The first batch, over and over.
@@ -179,13 +180,13 @@ fn fetch(connection: &mut Connection, partition: i32, batch: &[u8]) -> Result<(u
     let max_bytes = batch.len() as i32;
     let partitions = vec![FetchPartition { partition, partition_max_bytes: max_bytes, ..Default::default() }];
     let topics = vec![FetchTopic { topic: TOPIC.into(), partitions, ..Default::default() }];
-    let answer = connection.call(&FetchRequest { max_bytes, topics, ..Default::default() }, 12)?;
+    let response = connection.call(&FetchRequest { max_bytes, topics, ..Default::default() }, 12)?;
     let mut size = 0;
-    for row in answer.responses.iter().flat_map(|topic| &topic.partitions) {
+    for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
         checked(row.error_code)?;
         size += row.records.as_deref().unwrap_or_default().len();
     }
-    Ok((size, answer.throttle_time_ms))
+    Ok((size, response.throttle_time_ms))
 }
 
 fn checked(code: i16) -> Result<(), Error> {
@@ -193,18 +194,21 @@ fn checked(code: i16) -> Result<(), Error> {
 }
 
 /// The least, the mean and the most of all stretches, as parts of the quota.
-fn rates(answers: &[Answered]) -> [f64; 3] {
+fn rates(samples_of_client: &[Sample]) -> [f64; 3] {
     let rate = |begin: u64| {
-        let within = answers.iter().filter(|answer| (begin..begin + STRETCH_MS).contains(&answer.at_ms));
-        within.map(|answer| answer.size).sum::<usize>() as f64 * 1000.0 / STRETCH_MS as f64 / BYTES_PER_SECOND
+        let within =
+            samples_of_client.iter().filter(|response| (begin..begin + STRETCH_MS).contains(&response.at_ms));
+        within.map(|response| response.size).sum::<usize>() as f64 * 1000.0
+            / STRETCH_MS as f64
+            / BYTES_PER_SECOND
     };
     let mut rates: Vec<f64> = BEGINS_MS.step_by(100).map(rate).collect();
     rates.sort_by(f64::total_cmp);
     [rates[0], rates.iter().sum::<f64>() / rates.len() as f64, rates[rates.len() - 1]]
 }
 
-fn throttle_times(answers: &[Answered]) -> Result<[i32; 3], String> {
-    let times = answers.iter().map(|answer| answer.throttle_ms).filter(|ms| *ms > 0);
+fn throttle_times(samples_of_client: &[Sample]) -> Result<[i32; 3], String> {
+    let times = samples_of_client.iter().map(|response| response.throttle_ms).filter(|ms| *ms > 0);
     spread(times).ok_or_else(|| "never throttled".to_owned())
 }
 

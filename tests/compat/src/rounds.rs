@@ -5,7 +5,7 @@
 //! the questions clients go on (`traffic.rs`), and the stop or the kill comes in the middle of that. A turn is Kafka, then Corelog, then
 //! Kafka again.
 
-mod hands;
+mod broker_process;
 #[allow(dead_code)]
 #[path = "../../sim/tests/directories/seen.rs"]
 mod seen;
@@ -18,8 +18,8 @@ mod workload;
 use crate::exchange::{Tail, dump_dirs};
 use crate::host::Broker;
 use crate::report::Report;
+use broker_process::BrokerProcess;
 use client::Connection;
-use hands::Hand;
 use it::cluster::wait_until;
 use it::node::Node;
 use protocol::client::describe_groups::DescribeGroupsRequest;
@@ -86,9 +86,9 @@ impl Client {
     }
 
     fn partitions(&mut self) -> Vec<(String, i32)> {
-        let answer = self.question(12, &MetadataRequest { topics: None, ..MetadataRequest::default() });
+        let response = self.question(12, &MetadataRequest { topics: None, ..MetadataRequest::default() });
         let mut all = Vec::new();
-        for topic in &answer.topics {
+        for topic in &response.topics {
             let name = topic.name.as_deref().expect("all are named");
             all.extend(topic.partitions.iter().map(|partition| (name.to_owned(), partition.partition_index)));
         }
@@ -96,10 +96,10 @@ impl Client {
     }
 
     fn offset(&mut self, topic: &str, partition_index: i32, timestamp: i64) -> Option<i64> {
-        let asked = ListOffsetsPartition { partition_index, current_leader_epoch: -1, timestamp };
-        let topics = vec![ListOffsetsTopic { name: topic.into(), partitions: vec![asked] }];
-        let answer = self.question(8, &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() });
-        let row = &answer.topics[0].partitions[0];
+        let requested = ListOffsetsPartition { partition_index, current_leader_epoch: -1, timestamp };
+        let topics = vec![ListOffsetsTopic { name: topic.into(), partitions: vec![requested] }];
+        let response = self.question(8, &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() });
+        let row = &response.topics[0].partitions[0];
         (row.error_code == 0).then_some(row.offset)
     }
 
@@ -136,8 +136,8 @@ impl Peer for Client {
         request.encode(&mut frame, version).expect("it can be encoded");
         self.0.send_frame(&frame).expect("it listens");
         // Never freed, which a test can afford.
-        let answer = self.0.recv_frame().expect("an answer").to_vec().leak();
-        let mut reader = Reader::new(answer);
+        let response = self.0.recv_frame().expect("an answer").to_vec().leak();
+        let mut reader = Reader::new(response);
         read_response_header(&mut reader, Q::KEY, version).expect("a header");
         Q::Response::decode(&mut reader, version).expect("an answer of that version")
     }
@@ -148,22 +148,22 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("rounds");
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
     let mut seeds = number("ROUNDS_SEED").unwrap_or(1)..;
-    let mut lives = Vec::new();
+    let mut runs = Vec::new();
     for (name, version, end, count, turns) in PLANS {
         if only.is_empty() || only.contains(&name) {
             let (count, turns) = if is_full { (count, turns) } else { (1, 1) };
             let count = number("ROUNDS_SEEDS").unwrap_or(count) as usize;
-            lives.extend(seeds.by_ref().take(count).map(|seed| (version, end, seed, turns)));
+            runs.extend(seeds.by_ref().take(count).map(|seed| (version, end, seed, turns)));
         }
     }
     // Much of a turn is waiting.
-    for lives in lives.chunks(number("ROUNDS_AT_ONCE").unwrap_or(2) as usize) {
+    for runs in runs.chunks(number("ROUNDS_AT_ONCE").unwrap_or(2) as usize) {
         let spawn = |&(version, end, seed, turns)| {
             let title = format!("Kafka {version}, {end:?}, seed {seed}: {turns} turns");
             let thread = std::thread::Builder::new().name(title.clone());
             (title, thread.spawn(move || Directory::new(version, end, seed).turns(turns)).expect("a thread"))
         };
-        for (title, thread) in lives.iter().map(spawn).collect::<Vec<_>>() {
+        for (title, thread) in runs.iter().map(spawn).collect::<Vec<_>>() {
             report.check(&title, || thread.join().unwrap_or_else(|_| Err("see above".to_owned())));
         }
     }
@@ -193,7 +193,7 @@ impl Directory {
     fn new(version: &'static str, end: End, seed: u64) -> Directory {
         let mut rng = Rng::new(seed);
         Directory {
-            node: hands::format(version, &SETTINGS, version >= "3.9" && seed.is_multiple_of(2)),
+            node: broker_process::format(version, &SETTINGS, version >= "3.9" && seed.is_multiple_of(2)),
             version,
             end,
             workload: Workload::new(Rng::new(rng.next_u64()), version >= "4"),
@@ -212,7 +212,7 @@ impl Directory {
         for (number, side) in
             (0..=2 * turns).zip([Broker::Kafka(self.version), Broker::Corelog].into_iter().cycle())
         {
-            self.hand_to(side, number).map_err(|why| format!("start {number}, of {side:?}: {why}"))?;
+            self.run_broker(side, number).map_err(|why| format!("start {number}, of {side:?}: {why}"))?;
         }
         let tail = if self.end == End::Stop { Tail::Whole } else { Tail::MayBeTorn };
         let dumped = dump_dirs(&self.copies, tail, &[traffic::COMPACTED])?;
@@ -228,18 +228,18 @@ impl Directory {
     }
 
     /// One life of a broker.
-    fn hand_to(&mut self, side: Broker, number: u32) -> Result<(), String> {
+    fn run_broker(&mut self, side: Broker, number: u32) -> Result<(), String> {
         let (which, since) = (usize::from(side == Broker::Corelog), SystemTime::now());
         if self.end == End::Kill && number > 0 && self.rng.one_in(if side == Broker::Corelog { 2 } else { 8 })
         {
-            let _killed = Hand::start(side, &self.node, &format!("{number}-killed.log"));
+            let _killed = BrokerProcess::start(side, &self.node, &format!("{number}-killed.log"));
             sleep(self.starts[which] * self.rng.below(100) as u32 / 100);
         }
-        let mut hand = Hand::start(side, &self.node, &format!("{number}.log"));
-        self.starts[which] = hand.wait_until_it_serves(&self.node);
+        let mut running = BrokerProcess::start(side, &self.node, &format!("{number}.log"));
+        self.starts[which] = running.wait_until_it_serves(&self.node);
         let broker = &mut Client::at(&self.node);
         let traffic = self.traffic.get_or_insert_with(|| {
-            Workload::make_topics(broker);
+            Workload::create_topics(broker);
             Traffic::new(Rng::new(self.rng.next_u64()), broker, self.version >= "4")
         });
         broker.wait_until_loaded();
@@ -255,7 +255,7 @@ impl Directory {
         if number > 0 {
             self.rows += compare(&self.before.1, &seen::tables(broker, &self.before.0, &[]))?;
             broker.wait_for_markers();
-            if self.end == End::Kill && hand.has_skipped_markers() {
+            if self.end == End::Kill && running.has_skipped_markers() {
                 println!(
                     "start {number}: Kafka says that it has skipped markers; it is killed, and the book checked at the next start"
                 );
@@ -270,29 +270,35 @@ impl Directory {
         broker.wait_for_markers();
         let everything = everything(broker);
         self.before = (everything.clone(), seen::tables(broker, &everything, &[]));
-        end_under_traffic(&mut hand, self.end, traffic, broker, &mut self.rng);
+        end_under_traffic(&mut running, self.end, traffic, broker, &mut self.rng);
         if keeps_log_starts {
             traffic.log_start_is_durable();
         }
 
-        let (data, recoveries) = (self.node.data(), hand.recoveries());
+        let (data, recoveries) = (self.node.data(), running.recoveries());
         self.recoveries[which] += recoveries.len();
         if self.end == End::Stop && !(recoveries.is_empty() && data.join(".kafka_cleanshutdown").exists()) {
             return Err(format!("its start or its stop was not clean: {recoveries:#?}"));
         }
         if side == Broker::Corelog {
             let copy = self.node.folder().join(&number.to_string());
-            hands::copy_written(&data, since, &copy);
+            broker_process::copy_written(&data, since, &copy);
             self.copies.push(copy);
         }
-        let foreign = hands::foreign_names(&data);
+        let foreign = broker_process::foreign_names(&data);
         if foreign.is_empty() { Ok(()) } else { Err(format!("no names of Kafka's: {foreign:?}")) }
     }
 }
 
-fn end_under_traffic(hand: &mut Hand, end: End, traffic: &mut Traffic, broker: &mut Client, rng: &mut Rng) {
+fn end_under_traffic(
+    running: &mut BrokerProcess,
+    end: End,
+    traffic: &mut Traffic,
+    broker: &mut Client,
+    rng: &mut Rng,
+) {
     for _ in 0..20 + rng.below(60) {
-        traffic.step_patiently(broker);
+        traffic.step_with_retries(broker);
         // Segments are compacted and deleted by the clock.
         sleep(Duration::from_millis(8));
     }
@@ -305,14 +311,14 @@ fn end_under_traffic(hand: &mut Hand, end: End, traffic: &mut Traffic, broker: &
         });
         sleep(Duration::from_micros(rng.below(50_000)));
         if end == End::Stop || rng.one_in(5) {
-            hand.terminate();
+            running.terminate();
             let micros_max = 2_000 << rng.below(10);
             sleep(Duration::from_micros(rng.below(micros_max)));
         }
         if end == End::Kill {
-            hand.kill();
+            running.kill();
         }
-        hand.wait();
+        running.wait();
     });
 }
 

@@ -14,7 +14,7 @@ const PROGRAMS: [&str; 9] =
     ["kcat", "aiokafka", "confluent", "kafka-python", "java", "franz", "sarama", "kafkajs", "platformatic"];
 
 /// Number of shards and backend; the first one by default.
-const WAYS: [(&str, &str); 4] = [("4", "ring"), ("1", "epoll"), ("1", "ring"), ("4", "epoll")];
+const RUNTIMES: [(&str, &str); 4] = [("4", "ring"), ("1", "epoll"), ("1", "ring"), ("4", "epoll")];
 
 /// Runs all of them, or those named. Returns how many failed.
 pub fn run(only: &[&str], is_full: bool) -> u32 {
@@ -22,7 +22,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
         return run_secured(login, only);
     }
     let mut report = Report::new("smoke");
-    for (shards, backend) in WAYS.iter().take(if is_full { WAYS.len() } else { 1 }) {
+    for (shards, backend) in RUNTIMES.iter().take(if is_full { RUNTIMES.len() } else { 1 }) {
         let way = [("corelog.shards", *shards), ("corelog.runtime", *backend)];
         let node = start(&way);
         for program in programs(only) {
@@ -87,6 +87,6 @@ fn smoke(program: &str, address: SocketAddr, env: &[(&str, String)]) -> Result<S
     if out.status.success() && passed > 5 {
         return Ok(format!("{passed} steps"));
     }
-    let told = text.lines().filter(|line| !line.starts_with("PASS ")).collect::<Vec<_>>().join("\n");
-    Err(format!("{passed} steps passed\n{told}\n{}", String::from_utf8_lossy(&out.stderr)))
+    let reported = text.lines().filter(|line| !line.starts_with("PASS ")).collect::<Vec<_>>().join("\n");
+    Err(format!("{passed} steps passed\n{reported}\n{}", String::from_utf8_lossy(&out.stderr)))
 }

@@ -34,7 +34,7 @@ pub fn run(report: &mut Report, kafka: &str, is_recording: bool) {
         words.push((data, cluster[id].data().display().to_string()));
     }
     let runner = Runner { program: &["timeout", "60", kafka, "tool"], folder: &folder, words: &words, plain };
-    let mut play = |name: &str| {
+    let mut run_program = |name: &str| {
         let file = here().join(format!("tools-cluster/{name}.txt"));
         report.check(&format!("cluster {name}"), || {
             if is_recording {
@@ -45,15 +45,15 @@ pub fn run(report: &mut Report, kafka: &str, is_recording: bool) {
         });
     };
     start(&mut cluster, &[1, 2, 3]);
-    play("1-whole");
+    run_program("1-whole");
     cluster[3].stop();
     cluster.wait_for("t", "it has left", |partition| partition.isr.len() == 2);
-    play("2-one-down");
+    run_program("2-one-down");
     start(&mut cluster, &[3]);
     cluster.wait_for("t", "it is back", |partition| partition.isr.len() == 3);
-    play("3-back");
+    run_program("3-back");
     cluster.wait_for("u", "it is moved", |partition| partition.replicas == [3, 2]);
-    play("4-moved");
+    run_program("4-moved");
 }
 
 /// Also without who leads the quorum, how far the others lag, and the order of replicas in sync.

@@ -3,9 +3,9 @@
 //!
 //! The first word `kafka` runs the same against Apache Kafka, which is let live (`host::Kills` says why).
 
+use crate::client_history;
 use crate::host::{Broker, Host, Kills};
 use crate::report::Report;
-use crate::told;
 use it::transactions::{self, Plan, Protocol};
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
         ("history", true, "a history that kafka-clients tells"),
         ("history-librdkafka", false, "a history that librdkafka tells"),
     ] {
-        report.check(title, || told::history(broker, program, may_be_late, transactions));
+        report.check(title, || client_history::history(broker, program, may_be_late, transactions));
     }
     let own = [
         (Protocol::Second, "a history of transactions"),
@@ -34,7 +34,7 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
 /// Ten thousand transactions of four producers.
 fn history(broker: Broker, protocol: Protocol) -> Result<String, String> {
     let mut host = Host::up(broker, "history", &[])?;
-    host.make_topic("t", 4)?;
+    host.create_topic("t", 4)?;
     let plan = Plan { protocol, topic: "t", partitions: 4, producers: 4, transactions: 2500, seed: 1 };
     let (mut kills, mut trouble) = (Kills::new(broker, Duration::from_secs(3)), Ok(()));
     let events = transactions::run(host.address(), &plan, || {

@@ -1,7 +1,7 @@
 //! Stored state is handed back unchanged: Kafka says the same of ACLs, SCRAM credentials, delegation tokens and share
 //! groups before and after Corelog has had its directory, and has written the metadata snapshot that Kafka starts from.
 
-use crate::exchange::{kafka, said};
+use crate::exchange::{kafka, output_text};
 use crate::here;
 use crate::report::Report;
 use it::node::Node;
@@ -11,7 +11,7 @@ use std::process::Command;
 const LOGIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
 /// Kafka's tools, each with something that it has to print.
-const QUESTIONS: [(&str, &str); 4] = [
+const COMMANDS: [(&str, &str); 4] = [
     ("acls --list", "t.txid-"),
     ("configs --describe --entity-type users --entity-name t.alice", "SCRAM-SHA-512=iterations=8192"),
     ("delegation-tokens --describe --owner-principal User:owner", "number of tokens : 1"),
@@ -85,13 +85,13 @@ fn tool(node: &Node, words: &str) -> Result<String, String> {
     command.env("LEVEL", "OFF").arg("tool").args(words.split(' '));
     command.args(["--bootstrap-server", &node.external().to_string()]);
     command.arg("--command-config").arg(node.folder().file("client.properties", &login));
-    said(command.output().map_err(|e| e.to_string())?)
+    output_text(command.output().map_err(|e| e.to_string())?)
 }
 
 /// The lines of all tools, sorted.
 fn describe(node: &Node) -> Result<Vec<String>, String> {
     let mut lines = Vec::new();
-    for (words, expected) in QUESTIONS {
+    for (words, expected) in COMMANDS {
         let text = tool(node, words)?;
         if !text.contains(expected) {
             return Err(format!("{words}: no {expected} in {text}"));

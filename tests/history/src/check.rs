@@ -48,20 +48,20 @@ struct Write {
 
 /// How far a transaction has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
+enum TransactionState {
     /// Nobody has asked for a commit: it can only be aborted, by its producer, its successor or its timeout.
     Open,
     /// A commit was asked for and not answered.
-    Asked,
+    CommitRequested,
     Ended(Decision),
 }
 
 #[derive(Default)]
-struct Books {
+struct Checker {
     writes: BTreeMap<Value, Write>,
-    fates: BTreeMap<u32, Fate>,
+    states: BTreeMap<u32, TransactionState>,
     /// What lies where, from every answer and every read.
-    places: BTreeMap<(u32, i64), Value>,
+    values: BTreeMap<(u32, i64), Value>,
     offsets: BTreeMap<Value, i64>,
     /// What is there in the end.
     drained: BTreeMap<u32, BTreeMap<i64, Value>>,
@@ -70,20 +70,20 @@ struct Books {
 
 /// All violations in a history.
 pub fn check(events: &[Event]) -> Vec<Violation> {
-    let mut books = Books::default();
+    let mut checker = Checker::default();
     for event in events {
-        books.take(event);
+        checker.on_event(event);
     }
-    books.lost();
-    books.torn();
-    books.reordered();
-    books.aborted_reads(events);
-    books.readers(events);
-    books.found
+    checker.check_lost();
+    checker.check_atomicity();
+    checker.check_order();
+    checker.check_aborted_reads(events);
+    checker.check_readers(events);
+    checker.found
 }
 
-impl Books {
-    fn take(&mut self, event: &Event) {
+impl Checker {
+    fn on_event(&mut self, event: &Event) {
         match event {
             Event::Write { value, partition, producer, transaction } => {
                 let (partition, producer, transaction) = (*partition, *producer, *transaction);
@@ -91,46 +91,46 @@ impl Books {
                 let write = Write { partition, producer, transaction, is_acknowledged: false, nth };
                 assert!(self.writes.insert(*value, write).is_none(), "{value} was given to two records");
                 if let Some(transaction) = transaction {
-                    self.fates.entry(transaction).or_insert(Fate::Open);
+                    self.states.entry(transaction).or_insert(TransactionState::Open);
                 }
             }
             Event::Written { value, offset } => {
                 let write = self.writes.get_mut(value).expect("an answer is to something that was sent");
                 write.is_acknowledged = true;
                 let partition = write.partition;
-                self.place(partition, *offset, *value);
+                self.record_offset(partition, *offset, *value);
             }
             Event::End { transaction, decision: Decision::Commit } => {
-                let fate = self.fates.entry(*transaction).or_insert(Fate::Open);
-                if *fate == Fate::Open {
-                    *fate = Fate::Asked;
+                let state = self.states.entry(*transaction).or_insert(TransactionState::Open);
+                if *state == TransactionState::Open {
+                    *state = TransactionState::CommitRequested;
                 }
             }
             Event::End { .. } => {}
             Event::Ended { transaction, decision } => {
-                self.fates.insert(*transaction, Fate::Ended(*decision));
+                self.states.insert(*transaction, TransactionState::Ended(*decision));
             }
-            Event::Read { partition, records, .. } => self.see(*partition, records),
+            Event::Read { partition, records, .. } => self.on_read(*partition, records),
             Event::Drained { partition, records } => {
-                self.see(*partition, records);
+                self.on_read(*partition, records);
                 self.drained.entry(*partition).or_default().extend(records.iter().copied());
             }
         }
     }
 
-    fn see(&mut self, partition: u32, records: &[(i64, Value)]) {
+    fn on_read(&mut self, partition: u32, records: &[(i64, Value)]) {
         for &(offset, value) in records {
             let write = self.writes.get(&value);
             if write.is_some_and(|write| write.partition == partition) {
-                self.place(partition, offset, value);
+                self.record_offset(partition, offset, value);
             } else {
                 self.found.push(Violation::Unknown { value, partition });
             }
         }
     }
 
-    fn place(&mut self, partition: u32, offset: i64, value: Value) {
-        let there = *self.places.entry((partition, offset)).or_insert(value);
+    fn record_offset(&mut self, partition: u32, offset: i64, value: Value) {
+        let there = *self.values.entry((partition, offset)).or_insert(value);
         if there != value {
             self.found.push(Violation::TwoAtOneOffset { partition, offset, values: [there, value] });
         }
@@ -146,12 +146,12 @@ impl Books {
     }
 
     /// Acknowledged writes that are not there although they have to be. Those of transactions that are there in part are torn.
-    fn lost(&mut self) {
+    fn check_lost(&mut self) {
         let mut found = Vec::new();
         for (&value, write) in self.writes.iter().filter(|(_, write)| write.is_acknowledged) {
-            let has_to = write
-                .transaction
-                .is_none_or(|transaction| self.fates[&transaction] == Fate::Ended(Decision::Commit));
+            let has_to = write.transaction.is_none_or(|transaction| {
+                self.states[&transaction] == TransactionState::Ended(Decision::Commit)
+            });
             if has_to && !self.is_there(value, write.partition) {
                 found.push(Violation::Lost { value, partition: write.partition });
             }
@@ -160,7 +160,7 @@ impl Books {
     }
 
     /// A commit is asked for only when all writes are acknowledged, so that all of them are there or none.
-    fn torn(&mut self) {
+    fn check_atomicity(&mut self) {
         let mut parts: BTreeMap<u32, [Option<Value>; 2]> = BTreeMap::new();
         for (&value, write) in self.writes.iter().filter(|(_, write)| write.is_acknowledged) {
             let Some(transaction) = write.transaction else { continue };
@@ -174,7 +174,7 @@ impl Books {
         }
     }
 
-    fn reordered(&mut self) {
+    fn check_order(&mut self) {
         for (&partition, records) in &self.drained {
             let mut newest: BTreeMap<u32, (usize, Value)> = BTreeMap::new();
             for &value in records.values() {
@@ -188,12 +188,12 @@ impl Books {
     }
 
     /// Reads of what is aborted in the end, or was not yet to be committed.
-    fn aborted_reads(&mut self, events: &[Event]) {
-        let mut asked = BTreeSet::new();
+    fn check_aborted_reads(&mut self, events: &[Event]) {
+        let mut requested = BTreeSet::new();
         for event in events {
             let records = match event {
                 Event::End { transaction, decision: Decision::Commit } => {
-                    asked.insert(*transaction);
+                    requested.insert(*transaction);
                     continue;
                 }
                 Event::Read { records, .. } | Event::Drained { records, .. } => records,
@@ -203,9 +203,12 @@ impl Books {
                 let Some(transaction) = self.writes.get(&value).and_then(|write| write.transaction) else {
                     continue;
                 };
-                if matches!(self.fates[&transaction], Fate::Open | Fate::Ended(Decision::Abort)) {
+                if matches!(
+                    self.states[&transaction],
+                    TransactionState::Open | TransactionState::Ended(Decision::Abort)
+                ) {
                     self.found.push(Violation::AbortedRead { value, transaction });
-                } else if !asked.contains(&transaction) {
+                } else if !requested.contains(&transaction) {
                     self.found.push(Violation::EarlyRead { value, transaction });
                 }
             }
@@ -213,7 +216,7 @@ impl Books {
     }
 
     /// A reader goes on, and past nothing.
-    fn readers(&mut self, events: &[Event]) {
+    fn check_readers(&mut self, events: &[Event]) {
         let mut next: BTreeMap<(u32, u32), i64> = BTreeMap::new();
         for event in events {
             let Event::Read { reader, partition, records } = event else { continue };

@@ -149,8 +149,8 @@ impl Cluster {
         let request = DescribeQuorumRequest { topics };
         let describe = |node: &Node| {
             let mut connection = self.connect(node.controller())?;
-            let answer = connection.call_highest(&request).ok()?;
-            let row = answer.topics.first()?.partitions.first().filter(|row| row.error_code == 0)?;
+            let response = connection.call_highest(&request).ok()?;
+            let row = response.topics.first()?.partitions.first().filter(|row| row.error_code == 0)?;
             let [voters, observers] = [&row.current_voters, &row.observers].map(|replicas| {
                 let mut ids: Vec<i32> = replicas.iter().map(|replica| replica.replica_id).collect();
                 ids.sort_unstable();
@@ -259,8 +259,8 @@ pub fn partitions(address: SocketAddr, topic: &str) -> Option<Vec<Partition>> {
 }
 
 fn partitions_on(mut connection: Connection, topic: &str) -> Option<Vec<Partition>> {
-    let answer = connection.metadata(None).ok()?;
-    let mut rows = answer.topics.into_iter().find(|row| row.name.as_deref() == Some(topic))?.partitions;
+    let response = connection.metadata(None).ok()?;
+    let mut rows = response.topics.into_iter().find(|row| row.name.as_deref() == Some(topic))?.partitions;
     rows.sort_by_key(|row| row.partition_index);
     Some(
         rows.into_iter()

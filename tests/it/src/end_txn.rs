@@ -1,6 +1,6 @@
 //! Requests to end a transaction, with what a network does to them: an answer is lost, or a copy comes late.
 
-use crate::transactions::{of_code, persist};
+use crate::transactions::{check_code, retry};
 use client::{Connection, Error};
 use history::Decision;
 use protocol::client::end_txn::EndTxnRequest;
@@ -10,14 +10,14 @@ use std::time::Duration;
 
 /// One such request.
 #[derive(Clone, Debug)]
-pub struct Ending {
+pub struct EndTxn {
     pub id: String,
     pub identity: (ProducerId, ProducerEpoch),
     pub decision: Decision,
     pub version: i16,
 }
 
-impl Ending {
+impl EndTxn {
     fn request(&self) -> EndTxnRequest<'_> {
         EndTxnRequest {
             transactional_id: self.id.as_str().into(),
@@ -28,7 +28,7 @@ impl Ending {
     }
 
     /// The request comes a second time, long answered; whatever the answer is now, nobody waits for it.
-    pub fn arrive_again(&self, address: SocketAddr) {
+    pub fn send_duplicate(&self, address: SocketAddr) {
         let Ok(mut connection) = Connection::connect(address, "late", Duration::from_secs(20)) else {
             return;
         };
@@ -43,29 +43,30 @@ impl Ending {
 pub fn end_transaction(
     address: SocketAddr,
     connection: &mut Option<Connection>,
-    ending: &Ending,
-    is_answer_lost: bool,
+    end_txn_request: &EndTxn,
+    is_response_lost: bool,
 ) -> Result<(ProducerId, ProducerEpoch), Error> {
-    let may_ask_again = ending.version >= 5;
-    if is_answer_lost && let Some(mut gone) = connection.take() {
+    let may_retry = end_txn_request.version >= 5;
+    if is_response_lost && let Some(mut gone) = connection.take() {
         // Gone already is lost too.
-        let _ = gone.send(&ending.request(), ending.version);
-        if !may_ask_again {
+        let _ = gone.send(&end_txn_request.request(), end_txn_request.version);
+        if !may_retry {
             return Err(Error::Closed);
         }
     }
-    let answer =
-        persist(address, connection, |connection| match connection.call(&ending.request(), ending.version) {
-            Err(error) if !may_ask_again => Ok(Err(error)),
-            answer => {
-                let answer = answer?;
-                of_code(answer.error_code)?;
-                Ok(Ok((ProducerId(answer.producer_id), ProducerEpoch(answer.producer_epoch))))
+    let response = retry(address, connection, |connection| {
+        match connection.call(&end_txn_request.request(), end_txn_request.version) {
+            Err(error) if !may_retry => Ok(Err(error)),
+            response => {
+                let response = response?;
+                check_code(response.error_code)?;
+                Ok(Ok((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch))))
             }
-        });
-    let answer = answer?;
-    if answer.is_err() {
+        }
+    });
+    let response = response?;
+    if response.is_err() {
         *connection = None;
     }
-    answer
+    response
 }

@@ -67,10 +67,10 @@ impl Fuse {
     /// Fails where there is no FUSE, or no right to mount.
     pub fn mount(word: &str) -> io::Result<Fuse> {
         let folder = Folder::new(word);
-        let (at, behind) = (folder.join("disk"), folder.join("behind"));
-        fs::create_dir(&at).and_then(|()| fs::create_dir(&behind))?;
+        let (at, backing) = (folder.join("disk"), folder.join("behind"));
+        fs::create_dir(&at).and_then(|()| fs::create_dir(&backing))?;
         let device = File::options().read(true).write(true).open("/dev/fuse")?;
-        let (root, fd) = (File::open(behind)?, device.as_raw_fd());
+        let (root, fd) = (File::open(backing)?, device.as_raw_fd());
         let owner = root.metadata()?;
         let options =
             CString::new(format!("fd={fd},rootmode=40000,user_id={},group_id={}", owner.uid(), owner.gid()))?;
@@ -117,22 +117,22 @@ impl Server {
                 Err(_) => return,
             };
             let (code, failing) = (u32_at(&request, 4), *failing.lock().expect("nobody panicked"));
-            let answer = match (failing, code) {
+            let response = match (failing, code) {
                 (_, FORGET | BATCH_FORGET | INTERRUPT) => continue,
                 (Failing::Writes, WRITE) | (Failing::Syncs, FSYNC | FSYNCDIR) | (Failing::Everything, _) => {
                     Err(io::Error::from_raw_os_error(libc::EIO))
                 }
-                _ => self.answer(code, u64_at(&request, 16), &request[40..size]),
+                _ => self.handle(code, u64_at(&request, 16), &request[40..size]),
             };
-            let errno = answer.as_ref().err().map_or(0, |error| error.raw_os_error().unwrap_or(libc::EIO));
-            let body = answer.unwrap_or_default();
+            let errno = response.as_ref().err().map_or(0, |error| error.raw_os_error().unwrap_or(libc::EIO));
+            let body = response.unwrap_or_default();
             let head = fields(&[], &[16 + body.len() as u32, -errno as u32]);
             // Whoever asked may have been killed.
             let _ = device.write_all(&[&head, &request[8..16], &body].concat());
         }
     }
 
-    fn answer(&mut self, code: u32, node: u64, body: &[u8]) -> io::Result<Vec<u8>> {
+    fn handle(&mut self, code: u32, node: u64, body: &[u8]) -> io::Result<Vec<u8>> {
         let nothing = |()| Vec::new();
         let file = &self.nodes[&node.max(1)];
         match code {

@@ -3,7 +3,7 @@
 //!
 //! The same code asks a real Kafka when outcomes are recorded, so nothing here knows which of the two it asks.
 
-use crate::wire::{Outcome, PATIENCE, frame, from_hex, outcome, send};
+use crate::wire::{Outcome, WAIT_MAX, frame, from_hex, outcome, send};
 use crate::{probe, wire};
 use std::io::Write;
 use std::net::SocketAddr;
@@ -73,7 +73,7 @@ pub fn flips(bytes: &[u8]) -> Vec<Vec<u8>> {
 
 /// Sends each of these on a connection of its own, many at the same time, and gives the outcomes in order.
 /// `silence` says how long to wait for one that may be silent.
-pub fn ask_all(
+pub fn call_all(
     address: SocketAddr,
     all: &[&[u8]],
     mut silence: impl FnMut(usize) -> Duration,
@@ -91,12 +91,12 @@ pub fn ask_all(
 }
 
 /// Creates the topic `t` and waits until its one partition is led.
-pub fn make_topic(address: SocketAddr) {
-    let end = Instant::now() + PATIENCE;
+pub fn create_topic(address: SocketAddr) {
+    let end = Instant::now() + WAIT_MAX;
     // Metadata version 1 creates what it is asked for.
     while probe::end_offset(address, "t").is_none() {
         assert!(Instant::now() < end, "the topic is not there");
-        let _ = probe::ask(address, b"\0\x03\0\x01\0\0\0\x01\0\x01p\0\0\0\x01\0\x01t", PATIENCE);
+        let _ = probe::call(address, b"\0\x03\0\x01\0\0\0\x01\0\x01p\0\0\0\x01\0\x01t", WAIT_MAX);
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -116,7 +116,7 @@ impl Control {
             let mut stream = wire::connect(address);
             while !stopped.load(Ordering::Relaxed) {
                 stream.write_all(b"\0\0\0\x0b\0\x12\0\0\0\0\0\x01\0\x01c").expect("it is still there");
-                let got = outcome(&mut stream, Instant::now() + PATIENCE);
+                let got = outcome(&mut stream, Instant::now() + WAIT_MAX);
                 assert_eq!(got.letter(), 'a', "the control connection is served: {got:?}");
                 std::thread::sleep(Duration::from_millis(5));
             }

@@ -35,14 +35,14 @@ pub fn send(address: SocketAddr, request: &str, timeout: Duration) -> io::Result
 }
 
 /// Returns the status and body of the response.
-pub fn ask(address: SocketAddr, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
+pub fn call(address: SocketAddr, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
     let request = encode(method, path, &[("host", &*address.to_string()), ("connection", "close")], body);
     send(address, &request, Duration::from_secs(20)).map(|response| (response.status, response.body))
 }
 
 /// Returns the body. Panics unless the status is 200.
 pub fn get(address: SocketAddr, path: &str) -> String {
-    let (status, body) = ask(address, "GET", path, "").expect("a response");
+    let (status, body) = call(address, "GET", path, "").expect("a response");
     assert_eq!(status, 200, "{path}: {body}");
     body
 }

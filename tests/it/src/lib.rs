@@ -6,8 +6,6 @@
 //! Invariant: what a test started is gone when its values are dropped, and so is its folder.
 
 pub mod archive;
-pub mod ask;
-pub mod book;
 pub mod cluster;
 pub mod end_txn;
 pub mod folder;
@@ -16,6 +14,7 @@ pub mod hostile;
 pub mod http;
 pub mod kdc;
 pub mod lease;
+pub mod ledger;
 pub mod members;
 pub mod mount;
 pub mod node;
@@ -24,6 +23,7 @@ pub mod probe;
 pub mod process;
 pub mod prometheus;
 pub mod proxy;
+pub mod requests;
 pub mod scrape;
 pub mod script;
 pub mod seaweedfs;

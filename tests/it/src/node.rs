@@ -134,7 +134,7 @@ impl Node {
     /// Runs one of the binary's tools against it; `words` are the tool and its options. Its output.
     pub fn tool(&self, words: &str) -> String {
         corelog(&format!("{words} --bootstrap-server {}", self.address()))
-            .unwrap_or_else(|said| panic!("{words}: {said}"))
+            .unwrap_or_else(|printed| panic!("{words}: {printed}"))
     }
 
     /// Starts the process; its output goes on in `server.log`.

@@ -10,10 +10,10 @@ const API_VERSIONS: &[u8] = b"\0\x12\0\0\0\0\0\x01\0\x01p";
 const METADATA: &[u8] = b"\0\x03\0\x01\0\0\0\x01\0\x01p\0\0\0\0";
 
 /// Sends one frame and returns the answer's body, without its correlation id.
-pub fn ask(address: SocketAddr, request: &[u8], patience: Duration) -> std::io::Result<Vec<u8>> {
-    let mut stream = TcpStream::connect_timeout(&address, patience)?;
-    stream.set_read_timeout(Some(patience))?;
-    stream.set_write_timeout(Some(patience))?;
+pub fn call(address: SocketAddr, request: &[u8], time_limit: Duration) -> std::io::Result<Vec<u8>> {
+    let mut stream = TcpStream::connect_timeout(&address, time_limit)?;
+    stream.set_read_timeout(Some(time_limit))?;
+    stream.set_write_timeout(Some(time_limit))?;
     stream.write_all(&(request.len() as u32).to_be_bytes())?;
     stream.write_all(request)?;
     let mut size = [0; 4];
@@ -22,14 +22,14 @@ pub fn ask(address: SocketAddr, request: &[u8], patience: Duration) -> std::io::
     if !(4..1 << 20).contains(&size) {
         return Err(std::io::Error::other(format!("an answer of {size} bytes")));
     }
-    let mut answer = vec![0; size];
-    stream.read_exact(&mut answer)?;
-    Ok(answer.split_off(4))
+    let mut response = vec![0; size];
+    stream.read_exact(&mut response)?;
+    Ok(response.split_off(4))
 }
 
 /// Whether the endpoint answers ApiVersions without an error.
-pub fn answers(address: SocketAddr) -> bool {
-    ask(address, API_VERSIONS, Duration::from_secs(2)).is_ok_and(|body| body.starts_with(&[0, 0]))
+pub fn responds(address: SocketAddr) -> bool {
+    call(address, API_VERSIONS, Duration::from_secs(2)).is_ok_and(|body| body.starts_with(&[0, 0]))
 }
 
 /// Whether the node has ended a connection on which nothing is asked.
@@ -42,8 +42,8 @@ pub fn is_closed(stream: &TcpStream) -> bool {
 
 /// Whether it also lists at least one broker.
 pub fn serves(address: SocketAddr) -> bool {
-    answers(address)
-        && ask(address, METADATA, Duration::from_secs(2))
+    responds(address)
+        && call(address, METADATA, Duration::from_secs(2))
             .is_ok_and(|body| body.len() > 4 && body[..4] != [0; 4])
 }
 
@@ -65,7 +65,7 @@ pub fn end_offset_of(address: SocketAddr, topic: &str, partition: i32) -> Option
     request.extend(b"\0\0\0\x01");
     request.extend(partition.to_be_bytes());
     request.extend(b"\xff\xff\xff\xff\xff\xff\xff\xff");
-    let body = ask(address, &request, Duration::from_secs(2)).ok()?;
+    let body = call(address, &request, Duration::from_secs(2)).ok()?;
     // The row ends the body: error code, timestamp, offset.
     let row = body.len().checked_sub(18).map(|at| &body[at..])?;
     let (error, offset) = (&row[..2], row[10..].try_into().ok()?);

@@ -1,7 +1,7 @@
 //! A real Prometheus that scrapes nodes, and what well-known dashboards ask it for.
 
 use crate::folder::Folder;
-use crate::http::ask;
+use crate::http::call;
 use crate::node::free_ports;
 use crate::process::Process;
 use std::ffi::OsStr;
@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 const OF_CLIENTS: &str = r#"topic!="__cluster_metadata",listener!="CONTROLLER""#;
 
 /// The series that dashboards ask for, each with the labels that they select or sum by.
-pub fn asked_for() -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
+pub fn dashboard_series() -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
     let lists =
         [include_str!("../dashboards/strimzi-kafka.txt"), include_str!("../dashboards/grafana-721.txt")];
     lists.into_iter().flat_map(str::lines).filter(|line| !line.starts_with('#')).map(|line| {
@@ -51,7 +51,7 @@ impl Prometheus {
         let labels: String = labels.iter().map(|label| format!(",{label}!=\"\"")).collect();
         let query = format!("sum({name}{{job=\"{job}\"{labels},{OF_CLIENTS}}})");
         let encoded: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
-        let (_, body) = ask(self.address, "GET", &format!("/api/v1/query?query={encoded}"), "").ok()?;
+        let (_, body) = call(self.address, "GET", &format!("/api/v1/query?query={encoded}"), "").ok()?;
         // ..."value":[1797916534.1,"3"]}]}}
         let (_, value) = body.split_once("\"value\":[")?;
         value.split('"').nth(1)?.parse().ok()

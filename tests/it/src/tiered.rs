@@ -50,7 +50,7 @@ pub struct Tiered {
     pub cluster: Cluster,
     store: Folder,
     /// Every record, and whether it was committed.
-    book: Vec<(Offset, Timestamp, bool)>,
+    ledger: Vec<(Offset, Timestamp, bool)>,
 }
 
 impl Tiered {
@@ -59,7 +59,7 @@ impl Tiered {
         let store = Folder::new(&format!("{word}-store"));
         let dir = store.path().display().to_string();
         let settings = [&SETTINGS[..], &[("rsm.config.dir", &dir)], settings].concat();
-        Self { cluster: Cluster::format(word, roles, Voters::Static, &settings), store, book: Vec::new() }
+        Self { cluster: Cluster::format(word, roles, Voters::Static, &settings), store, ledger: Vec::new() }
     }
 
     /// Of its closed segments, none stays local.
@@ -80,7 +80,7 @@ impl Tiered {
 
     pub fn configure(&self, configs: &str) {
         let args = format!("--alter --entity-type topics --entity-name {TOPIC} --add-config {configs}");
-        self.cluster.tool("configs", &args).unwrap_or_else(|said| panic!("{said}"));
+        self.cluster.tool("configs", &args).unwrap_or_else(|printed| panic!("{printed}"));
     }
 
     /// Moves all partitions of a topic, and makes the first replica their leader. A new replica follows the old leader first.
@@ -99,7 +99,7 @@ impl Tiered {
         let moved = |it: &Partition| it.replicas == replicas && it.isr.len() == replicas.len();
         if self.cluster.wait_for(topic, "it has moved", moved).iter().any(|it| it.leader != replicas[0]) {
             let args = "--election-type preferred --all-topic-partitions";
-            self.cluster.tool("leader-election", args).unwrap_or_else(|said| panic!("{said}"));
+            self.cluster.tool("leader-election", args).unwrap_or_else(|printed| panic!("{printed}"));
         }
         self.cluster.wait_for(topic, "the first replica leads", |it| it.leader == replicas[0]);
     }
@@ -122,7 +122,7 @@ impl Tiered {
                 (self.local_segments(*id).len() == 1).then_some(())
             });
         }
-        assert!(self.offset(EARLIEST_LOCAL) > self.book[self.book.len() - 4].0);
+        assert!(self.offset(EARLIEST_LOCAL) > self.ledger[self.ledger.len() - 4].0);
     }
 
     /// The base offsets of the segments in a broker's log directory.
@@ -145,7 +145,7 @@ impl Tiered {
         );
         let (batch, timestamp) = with_record(builder);
         let offset = self.produce(&batch, None);
-        self.book.push((offset, timestamp, true));
+        self.ledger.push((offset, timestamp, true));
         (batch, offset)
     }
 
@@ -156,23 +156,23 @@ impl Tiered {
     }
 
     pub fn timestamps(&self) -> impl Iterator<Item = Timestamp> {
-        self.book.iter().map(|(_, timestamp, _)| *timestamp)
+        self.ledger.iter().map(|(_, timestamp, _)| *timestamp)
     }
 
     /// `corelog inspect --remote` finds every object that the metadata names, and no other. Returns its report.
     pub fn inspect(&self) -> String {
         let args = format!("--remote {}", self.cluster[1].properties().display());
-        self.cluster.tool("inspect", &args).unwrap_or_else(|said| panic!("{said}"))
+        self.cluster.tool("inspect", &args).unwrap_or_else(|printed| panic!("{printed}"))
     }
 
     /// The leader serves every record from `start` on, in both isolation levels and by timestamp.
     pub fn verify(&self, start: Offset) {
         assert_eq!(self.offset(EARLIEST), start);
-        let kept = || self.book.iter().filter(move |(offset, ..)| *offset >= start);
+        let kept = || self.ledger.iter().filter(move |(offset, ..)| *offset >= start);
         for read_committed in [false, true] {
             let (options, mut next) = (FetchOptions { read_committed, ..Default::default() }, start);
             let mut found = Vec::new();
-            while self.book.last().is_some_and(|(last, ..)| next <= *last) {
+            while self.ledger.last().is_some_and(|(last, ..)| next <= *last) {
                 let fetched = eventually("a fetch returns batches", || {
                     self.leader()?.fetch(TOPIC, 0, next, &options).ok().filter(|it| it.next_offset > next)
                 });
@@ -211,12 +211,12 @@ impl Tiered {
             let start = Some(self.offset(EARLIEST)).filter(|start| *start > before)?;
             let bases =
                 self.objects().into_iter().filter_map(|name| name.split('-').next()?.parse::<i64>().ok());
-            let kept_count = self.book.iter().filter(|(offset, ..)| *offset >= start).count();
+            let kept_count = self.ledger.iter().filter(|(offset, ..)| *offset >= start).count();
             // A segment has at most three records.
             (bases.min() == Some(start.0) && (kept_count - 4) * VALUE_BYTES < bytes).then_some(start)
         });
         assert!(
-            self.book.iter().filter(|(offset, ..)| *offset >= start).count()
+            self.ledger.iter().filter(|(offset, ..)| *offset >= start).count()
                 >= 2 * BATCHES_COUNT as usize - 1
         );
         self.configure("retention.bytes=-1");
@@ -272,14 +272,14 @@ impl Tiered {
                 .producer(ProducerId(producer_id), ProducerEpoch(producer_epoch), sequence)
                 .transactional(true);
             let (batch, timestamp) = with_record(builder);
-            self.book.push((self.produce(&batch, Some(TOPIC)), timestamp, committed));
+            self.ledger.push((self.produce(&batch, Some(TOPIC)), timestamp, committed));
         }
         let request =
             EndTxnRequest { transactional_id: TOPIC.into(), producer_id, producer_epoch, committed };
         eventually("the transaction ends", || {
             (self.coordinator()?.call(&request, 5).ok()?.error_code == 0).then_some(())
         });
-        let last = self.book[self.book.len() - 1].0;
+        let last = self.ledger[self.ledger.len() - 1].0;
         eventually("its marker is written", || (self.offset(LATEST) > last.plus(1)).then_some(()));
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! Invariant: an event stands in the history before its request is sent, or after its answer has come.
 
-use crate::end_txn::{Ending, end_transaction};
+use crate::end_txn::{EndTxn, end_transaction};
 use client::{Connection, Error, FetchOptions, ProduceOptions};
 use history::{Decision, Event, Value};
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 /// How long a node may be away, or have no answer but that it is not ready.
-const PATIENCE: Duration = Duration::from_secs(90);
+const WAIT_MAX: Duration = Duration::from_secs(90);
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 
 /// What producers know of transactions.
@@ -63,7 +63,7 @@ pub fn run(address: SocketAddr, plan: &Plan, mut disturb: impl FnMut()) -> Vec<E
             scope.spawn(move || {
                 // Counted down also where it falls, so that the others end.
                 let _done = Done(working);
-                Producer::new(address, plan, log, number).live();
+                Producer::new(address, plan, log, number).run();
             });
         }
         for reader in 0..2 {
@@ -89,8 +89,8 @@ impl Drop for Done<'_> {
 }
 
 /// Whether an answer only says that it is too early to ask.
-pub(crate) fn passes(error: &Error) -> bool {
-    const PASSING: [ErrorCode; 7] = [
+pub(crate) fn is_retriable(error: &Error) -> bool {
+    const RETRIABLE: [ErrorCode; 7] = [
         ErrorCode::ConcurrentTransactions,
         ErrorCode::CoordinatorLoadInProgress,
         ErrorCode::CoordinatorNotAvailable,
@@ -99,36 +99,36 @@ pub(crate) fn passes(error: &Error) -> bool {
         ErrorCode::LeaderNotAvailable,
         ErrorCode::UnknownTopicOrPartition,
     ];
-    error.code().is_none_or(|code| PASSING.iter().any(|passing| passing.code() == code))
+    error.code().is_none_or(|code| RETRIABLE.iter().any(|retriable| retriable.code() == code))
 }
 
 /// Asks until there is an answer that does not pass, on a new connection where the old one is gone.
-pub(crate) fn persist<T>(
+pub(crate) fn retry<T>(
     address: SocketAddr,
     connection: &mut Option<Connection>,
-    mut ask: impl FnMut(&mut Connection) -> Result<T, Error>,
+    mut call: impl FnMut(&mut Connection) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + WAIT_MAX;
     loop {
-        let asked = match connection {
-            Some(connection) => ask(connection),
+        let result = match connection {
+            Some(connection) => call(connection),
             None => Connection::connect(address, "transactions", Duration::from_secs(20))
-                .and_then(|new| ask(connection.insert(new))),
+                .and_then(|new| call(connection.insert(new))),
         };
-        match asked {
-            Err(error) if passes(&error) => {
-                assert!(Instant::now() < end, "still after {PATIENCE:?}: {error}");
+        match result {
+            Err(error) if is_retriable(&error) => {
+                assert!(Instant::now() < end, "still after {WAIT_MAX:?}: {error}");
                 if error.code().is_none() {
                     *connection = None;
                 }
                 std::thread::sleep(Duration::from_millis(5));
             }
-            answer => return answer,
+            response => return response,
         }
     }
 }
 
-pub(crate) fn of_code(code: i16) -> Result<(), Error> {
+pub(crate) fn check_code(code: i16) -> Result<(), Error> {
     if code == 0 { Ok(()) } else { Err(Error::Kafka { code, message: None }) }
 }
 
@@ -145,7 +145,7 @@ struct Producer<'a> {
     rng: Rng,
     connection: Option<Connection>,
     /// A request to end an earlier transaction, which arrives again.
-    late: Option<Ending>,
+    late: Option<EndTxn>,
 }
 
 impl<'a> Producer<'a> {
@@ -165,15 +165,15 @@ impl<'a> Producer<'a> {
         }
     }
 
-    fn live(&mut self) {
+    fn run(&mut self) {
         self.find_coordinator();
-        self.take_id();
+        self.init_producer_id();
         for nth in 0..self.plan.transactions {
             if self.transaction(self.number << 20 | nth).is_err() {
-                self.take_id();
+                self.init_producer_id();
             }
         }
-        self.take_id();
+        self.init_producer_id();
     }
 
     fn find_coordinator(&mut self) {
@@ -182,14 +182,14 @@ impl<'a> Producer<'a> {
             coordinator_keys: vec![self.id.as_str().into()],
             ..Default::default()
         };
-        let found = persist(self.address, &mut self.connection, |connection| {
-            of_code(connection.call_highest(&request)?.coordinators[0].error_code)
+        let found = retry(self.address, &mut self.connection, |connection| {
+            check_code(connection.call_highest(&request)?.coordinators[0].error_code)
         });
         found.expect("there is a coordinator");
     }
 
     /// As the same producer that goes on, or as one that has just been started and knows nothing.
-    fn take_id(&mut self) {
+    fn init_producer_id(&mut self) {
         if self.rng.one_in(2) {
             self.identity = (ProducerId(-1), ProducerEpoch(-1));
         }
@@ -200,19 +200,19 @@ impl<'a> Producer<'a> {
             producer_epoch: self.identity.1.0,
             ..Default::default()
         };
-        let taken = persist(self.address, &mut self.connection, |connection| {
+        let taken = retry(self.address, &mut self.connection, |connection| {
             // Version 6 is for two-phase commits.
-            let answer = connection.call(&request, 5)?;
-            if let Err(error) = of_code(answer.error_code) {
+            let response = connection.call(&request, 5)?;
+            if let Err(error) = check_code(response.error_code) {
                 // An earlier answer was lost: its epoch is not known here, and a new start takes it over.
                 (request.producer_id, request.producer_epoch) = (-1, -1);
-                return if passes(&error) { Err(error) } else { Ok(None) };
+                return if is_retriable(&error) { Err(error) } else { Ok(None) };
             }
-            Ok(Some((ProducerId(answer.producer_id), ProducerEpoch(answer.producer_epoch))))
+            Ok(Some((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch))))
         });
         match taken.expect("whatever does not pass was taken for an answer") {
             Some(identity) => self.start_epoch(identity),
-            None => self.take_id(),
+            None => self.init_producer_id(),
         }
     }
 
@@ -230,23 +230,24 @@ impl<'a> Producer<'a> {
             if nth == 0
                 && let Some(late) = self.late.take()
             {
-                late.arrive_again(self.address);
+                late.send_duplicate(self.address);
             }
         }
         let decision = if self.rng.one_in(4) { Decision::Abort } else { Decision::Commit };
         self.log.put(Event::End { transaction, decision });
-        let ending = Ending {
+        let end_txn_request = EndTxn {
             id: self.id.clone(),
             identity: self.identity,
             decision,
             version: if self.plan.protocol == Protocol::Second { 5 } else { 4 },
         };
-        let is_answer_lost = self.rng.one_in(5);
-        let identity = end_transaction(self.address, &mut self.connection, &ending, is_answer_lost)?;
+        let is_response_lost = self.rng.one_in(5);
+        let identity =
+            end_transaction(self.address, &mut self.connection, &end_txn_request, is_response_lost)?;
         self.log.put(Event::Ended { transaction, decision });
         if self.plan.protocol == Protocol::Second {
             self.start_epoch(identity);
-            self.late = self.rng.one_in(5).then_some(ending);
+            self.late = self.rng.one_in(5).then_some(end_txn_request);
         }
         Ok(())
     }
@@ -266,7 +267,7 @@ impl<'a> Producer<'a> {
         self.log.put(Event::Write { value, partition: partition as u32, producer: self.number, transaction });
         let version_max = if self.plan.protocol == Protocol::Second { 12 } else { 11 };
         let options = ProduceOptions { transactional_id: Some(&self.id), version_max, ..Default::default() };
-        let produced = persist(self.address, &mut self.connection, |connection| {
+        let produced = retry(self.address, &mut self.connection, |connection| {
             connection.produce(self.plan.topic, partition, &batch, &options)
         })?;
         self.sequences[partition as usize] += 1;
@@ -284,9 +285,9 @@ impl<'a> Producer<'a> {
             v3_and_below_topics: vec![topic],
             ..Default::default()
         };
-        persist(self.address, &mut self.connection, |connection| {
-            let answer = connection.call(&request, 3)?;
-            of_code(answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code)
+        retry(self.address, &mut self.connection, |connection| {
+            let response = connection.call(&request, 3)?;
+            check_code(response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code)
         })
     }
 }
@@ -302,7 +303,7 @@ fn read(address: SocketAddr, plan: &Plan, log: &Log, reader: u32, working: &Atom
     let (mut next, mut connection) = (vec![Offset(0); plan.partitions as usize], None);
     while working.load(Ordering::Relaxed) > 0 {
         for (partition, next) in next.iter_mut().enumerate() {
-            let fetched = persist(address, &mut connection, |connection| {
+            let fetched = retry(address, &mut connection, |connection| {
                 connection.fetch(plan.topic, partition as i32, *next, &options)
             });
             let fetched = fetched.expect("it can be read");
@@ -319,9 +320,9 @@ fn read(address: SocketAddr, plan: &Plan, log: &Log, reader: u32, working: &Atom
 fn drain(address: SocketAddr, plan: &Plan, partition: i32) -> Vec<(i64, Value)> {
     let options = FetchOptions { read_committed: true, max_wait_ms: 100, ..Default::default() };
     let (mut next, mut records, mut connection) = (Offset(0), Vec::new(), None);
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + WAIT_MAX;
     loop {
-        let fetched = persist(address, &mut connection, |connection| {
+        let fetched = retry(address, &mut connection, |connection| {
             connection.fetch(plan.topic, partition, next, &options)
         });
         let fetched = fetched.expect("it can be read");

@@ -7,13 +7,13 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 /// How long an answer or an end may take before a test calls it missing.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// What became of a connection after bytes were sent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Outcome {
     /// One frame came, here without its length.
-    Answered(Vec<u8>),
+    Response(Vec<u8>),
     /// The other side closed without an answer.
     Closed,
     /// Neither within the time given.
@@ -24,7 +24,7 @@ impl Outcome {
     /// One letter: `a` answered, `c` closed, `s` silent.
     pub fn letter(&self) -> char {
         match self {
-            Outcome::Answered(_) => 'a',
+            Outcome::Response(_) => 'a',
             Outcome::Closed => 'c',
             Outcome::Silent => 's',
         }
@@ -33,10 +33,10 @@ impl Outcome {
 
 /// Connects, with all waits bounded.
 pub fn connect(address: SocketAddr) -> TcpStream {
-    let stream = TcpStream::connect_timeout(&address, PATIENCE).expect("it listens");
+    let stream = TcpStream::connect_timeout(&address, WAIT_MAX).expect("it listens");
     stream.set_nodelay(true).expect("a socket option");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a socket option");
-    stream.set_write_timeout(Some(PATIENCE)).expect("a socket option");
+    stream.set_read_timeout(Some(WAIT_MAX)).expect("a socket option");
+    stream.set_write_timeout(Some(WAIT_MAX)).expect("a socket option");
     stream
 }
 
@@ -61,14 +61,14 @@ pub fn outcome(stream: &mut TcpStream, deadline: Instant) -> Outcome {
     while body.len() < size {
         let have = body.len();
         body.resize(size.min(have + (1 << 20)), 0);
-        match fill(stream, &mut body[have..], deadline.max(Instant::now() + PATIENCE)) {
+        match fill(stream, &mut body[have..], deadline.max(Instant::now() + WAIT_MAX)) {
             Ok(()) => {}
             // It takes with it what was sent before and not read yet.
             Err(End::Reset) => return Outcome::Closed,
             Err(end) => panic!("{end:?} in the middle of an answer of {size} bytes"),
         }
     }
-    Outcome::Answered(body)
+    Outcome::Response(body)
 }
 
 /// Why there are no more bytes.
@@ -100,8 +100,8 @@ fn fill(stream: &mut TcpStream, mut into: &mut [u8], deadline: Instant) -> Resul
 }
 
 /// Sends on a connection of its own and says what became of it.
-pub fn ask(address: SocketAddr, bytes: &[u8]) -> Outcome {
-    outcome(&mut send(address, bytes), Instant::now() + PATIENCE)
+pub fn call(address: SocketAddr, bytes: &[u8]) -> Outcome {
+    outcome(&mut send(address, bytes), Instant::now() + WAIT_MAX)
 }
 
 /// A frame: its length, then the body.

@@ -4,7 +4,7 @@
 //! The answers are read here by hand, to the last byte, so that a fault of the codec cannot hide itself.
 
 use it::node::Node;
-use it::wire::{Outcome, ask, from_hex};
+use it::wire::{Outcome, call, from_hex};
 use std::net::SocketAddr;
 use std::path::Path;
 
@@ -15,12 +15,12 @@ const CLUSTERS: (&[u8; 22], &[u8; 22]) = (b"MkU3OEVBNTcwNTJENDM2Qg", b"MkU3OEVBN
 struct Case {
     name: String,
     request: Vec<u8>,
-    answer: Vec<u8>,
+    response: Vec<u8>,
 }
 
 /// An answer, read to its end. A feature is its name with two levels.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Answer {
+struct Response {
     correlation: i32,
     error: i16,
     keys: Vec<(i16, i16, i16)>,
@@ -38,7 +38,7 @@ fn cases(listener: &str) -> Vec<Case> {
     let read = |of: &[&str]| Case {
         name: part(of[0], "case "),
         request: from_hex(&part(of[1], "request ")),
-        answer: from_hex(&part(of[2], "answer ")),
+        response: from_hex(&part(of[2], "answer ")),
     };
     lines.chunks(3).map(read).collect()
 }
@@ -87,20 +87,23 @@ impl Bytes<'_> {
 }
 
 /// Reads an answer's body, which has to end where the bytes end.
-fn read(body: &[u8], version: i16) -> Answer {
+fn read(body: &[u8], version: i16) -> Response {
     let mut bytes = Bytes(body);
-    let mut answer =
-        Answer { correlation: i32::from_be_bytes(bytes.take()), error: bytes.int16(), ..Answer::default() };
+    let mut response = Response {
+        correlation: i32::from_be_bytes(bytes.take()),
+        error: bytes.int16(),
+        ..Response::default()
+    };
     let is_flexible = version >= 3;
     let count = if is_flexible { bytes.uvarint() - 1 } else { i32::from_be_bytes(bytes.take()) as usize };
     for _ in 0..count {
-        answer.keys.push((bytes.int16(), bytes.int16(), bytes.int16()));
+        response.keys.push((bytes.int16(), bytes.int16(), bytes.int16()));
         if is_flexible {
             bytes.no_tags();
         }
     }
     if version >= 1 {
-        answer.throttle_ms = Some(i32::from_be_bytes(bytes.take()));
+        response.throttle_ms = Some(i32::from_be_bytes(bytes.take()));
     }
     let tags = if is_flexible { bytes.uvarint() } else { 0 };
     let mut next = 0;
@@ -110,28 +113,28 @@ fn read(body: &[u8], version: i16) -> Answer {
         next = tag + 1;
         let left = bytes.0.len();
         match tag {
-            0 => answer.supported = bytes.features(),
-            1 => answer.finalized_epoch = Some(i64::from_be_bytes(bytes.take())),
-            2 => answer.finalized = bytes.features(),
+            0 => response.supported = bytes.features(),
+            1 => response.finalized_epoch = Some(i64::from_be_bytes(bytes.take())),
+            2 => response.finalized = bytes.features(),
             _ => panic!("tag {tag}"),
         }
         assert_eq!(left - bytes.0.len(), size, "tag {tag} is as long as it says");
     }
     assert_eq!(bytes.0, b"", "bytes behind the answer");
-    answer
+    response
 }
 
 /// Sends every recorded request of a listener and compares; `adapt` changes what was recorded, and what came.
-fn compare(listener: &str, address: SocketAddr, adapt: impl Fn(&mut Answer, &mut Answer)) {
+fn compare(listener: &str, address: SocketAddr, adapt: impl Fn(&mut Response, &mut Response)) {
     for case in cases(listener) {
         let mut request = case.request;
         if let Some(at) = request.windows(22).position(|part| part == CLUSTERS.0) {
             request[at..at + 22].copy_from_slice(CLUSTERS.1);
         }
-        let asked = i16::from_be_bytes([request[6], request[7]]);
-        let version = if (0..=5).contains(&asked) { asked } else { 0 };
-        let mut want = read(&case.answer[4..], version);
-        let Outcome::Answered(body) = ask(address, &request) else {
+        let requested = i16::from_be_bytes([request[6], request[7]]);
+        let version = if (0..=5).contains(&requested) { requested } else { 0 };
+        let mut want = read(&case.response[4..], version);
+        let Outcome::Response(body) = call(address, &request) else {
             panic!("{listener} {}: no answer", case.name)
         };
         let mut have = read(&body, version);
@@ -159,7 +162,7 @@ fn every_version_answers_what_kafka_answers_on_both_listeners() {
 #[test]
 fn a_quorum_in_the_properties_has_no_level_of_its_feature() {
     let node = Node::up("api-versions-static", &[("corelog.runtime", "epoll"), ("corelog.shards", "4")]);
-    let without = |want: &mut Answer, have: &mut Answer| {
+    let without = |want: &mut Response, have: &mut Response| {
         want.finalized.retain(|(name, ..)| name != "kraft.version");
         // Kafka's order is that of a hash table, which with one feature less is a smaller table; tests/compat compares it.
         want.finalized.sort();

@@ -34,8 +34,8 @@ fn alter(admin: &mut Connection, broker: &str, key: &str, value: Option<&str>) {
         }],
         validate_only: false,
     };
-    let answer = admin.call_highest(&request).expect("it answers");
-    assert_eq!(answer.responses[0].error_code, 0, "{:?}", answer.responses[0].error_message);
+    let response = admin.call_highest(&request).expect("it answers");
+    assert_eq!(response.responses[0].error_code, 0, "{:?}", response.responses[0].error_message);
 }
 
 fn set_quota(admin: &mut Connection, (kind, name): (&str, &str), key: &str, value: Option<f64>) {
@@ -46,8 +46,8 @@ fn set_quota(admin: &mut Connection, (kind, name): (&str, &str), key: &str, valu
     assert_eq!(admin.call_highest(&request).expect("it answers").entries[0].error_code, 0);
 }
 
-fn is_refused(node: &Node) -> bool {
-    !probe::answers(node.address())
+fn is_rejected(node: &Node) -> bool {
+    !probe::responds(node.address())
 }
 
 #[test]
@@ -57,16 +57,16 @@ fn a_limit_of_addresses_is_set_and_taken_away_without_a_restart() {
     let mut admin = connect(&node);
     for broker in ["1", ""] {
         alter(&mut admin, broker, KEY, Some("1"));
-        node.wait_until("one connection is enough", is_refused);
-        assert!(is_refused(&node));
-        assert!(!probe::answers(node.external()), "an address is counted over all listeners of the broker");
+        node.wait_until("one connection is enough", is_rejected);
+        assert!(is_rejected(&node));
+        assert!(!probe::responds(node.external()), "an address is counted over all listeners of the broker");
         // An address with a limit of its own.
         alter(&mut admin, broker, "max.connections.per.ip.overrides", Some("127.0.0.1:100"));
-        node.wait_until("the override goes first", |node| !is_refused(node));
+        node.wait_until("the override goes first", |node| !is_rejected(node));
         alter(&mut admin, broker, "max.connections.per.ip.overrides", None);
-        node.wait_until("the override is gone", is_refused);
+        node.wait_until("the override is gone", is_rejected);
         alter(&mut admin, broker, KEY, None);
-        node.wait_until("the limit is gone", |node| !is_refused(node));
+        node.wait_until("the limit is gone", |node| !is_rejected(node));
     }
     assert!(node.stop().success());
 }
@@ -78,14 +78,14 @@ fn a_limit_that_was_set_at_run_time_holds_for_the_first_client_of_the_next_start
     // Nobody may come only where somebody else may.
     alter(&mut admin, "1", "max.connections.per.ip.overrides", Some("127.0.0.2:5"));
     alter(&mut admin, "1", "max.connections.per.ip", Some("0"));
-    node.wait_until("nobody is let in", is_refused);
+    node.wait_until("nobody is let in", is_rejected);
     admin.metadata(Some(&[])).expect("whoever is there stays");
     drop(admin);
     assert!(node.stop().success());
     node.start();
     node.wait_until("it is ready", |node| node.times_logged("msg=ready") > 1);
     for _ in 0..20 {
-        assert!(is_refused(&node));
+        assert!(is_rejected(&node));
     }
     assert!(node.stop().success());
 }
@@ -117,10 +117,10 @@ fn an_address_over_its_connection_rate_is_turned_away_and_counted() {
     assert_eq!(Scrape::of(admin).drops("connection", "address-rate"), 0.0);
     set_quota(&mut connection, ("ip", "127.0.0.1"), "connection_creation_rate", Some(1.0));
     node.wait_until("one is turned away", |node| {
-        is_refused(node) && Scrape::of(admin).drops("connection", "address-rate") > 0.0
+        is_rejected(node) && Scrape::of(admin).drops("connection", "address-rate") > 0.0
     });
     set_quota(&mut connection, ("ip", "127.0.0.1"), "connection_creation_rate", None);
-    node.wait_until("the quota is gone", |node| (0..20).all(|_| !is_refused(node)));
+    node.wait_until("the quota is gone", |node| (0..20).all(|_| !is_rejected(node)));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! nothing of an idempotent producer is there twice. Behind that clean stops, after which nothing is to be repaired.
 
 use client::Connection;
-use it::book::{Book, Memory};
+use it::ledger::{Ledger, ProducerState};
 use it::node::Node;
 use it::{lacks, probe};
 use protocol::Rng;
@@ -29,9 +29,9 @@ fn node(runtime: &str, shards: &str) -> Node {
 fn leader_epochs(node: &Node) -> Vec<i32> {
     let mut connection =
         Connection::connect(node.address(), "epochs", Duration::from_secs(10)).expect("it serves");
-    let answer = connection.metadata(Some(&["t"])).expect("it answers");
+    let response = connection.metadata(Some(&["t"])).expect("it answers");
     let mut epochs: Vec<(i32, i32)> =
-        answer.topics[0].partitions.iter().map(|row| (row.partition_index, row.leader_epoch)).collect();
+        response.topics[0].partitions.iter().map(|row| (row.partition_index, row.leader_epoch)).collect();
     epochs.sort_unstable();
     epochs.into_iter().map(|(_, epoch)| epoch).collect()
 }
@@ -47,31 +47,31 @@ fn crash_again_and_again(runtime: &str, shards: &str) {
     connection.create_topic("t", PARTITIONS, 1, &[]).expect("it is made");
     drop(connection);
     node.wait_for_leaders("t", PARTITIONS);
-    let mut books: Vec<Book> = (0..PARTITIONS)
+    let mut books: Vec<Ledger> = (0..PARTITIONS)
         .map(|partition| {
             let acks = if partition % 2 == 0 { 1 } else { -1 };
-            Book::open(node.address(), "t", partition, acks, partition >= 2, rng.next_u64())
+            Ledger::open(node.address(), "t", partition, acks, partition >= 2, rng.next_u64())
         })
         .collect();
     for _ in 0..ROUNDS {
         let address = node.address();
         let pause = Duration::from_millis(20 + rng.below(400));
         std::thread::scope(|scope| {
-            for book in &mut books {
-                scope.spawn(|| book.write_until_it_is_gone(address));
+            for ledger in &mut books {
+                scope.spawn(|| ledger.write_until_disconnected(address));
             }
             std::thread::sleep(pause);
             node.kill();
         });
         node.start();
         node.wait_for_leaders("t", PARTITIONS);
-        for book in &mut books {
-            book.settle(address, Memory::Whole);
-            book.check(address, false);
+        for ledger in &mut books {
+            ledger.resend_pending(address, ProducerState::AllInFlight);
+            ledger.check(address, false);
         }
     }
-    let acknowledged: usize = books.iter().map(|book| book.acknowledged).sum();
-    let retried: usize = books.iter().map(|book| book.retried).sum();
+    let acknowledged: usize = books.iter().map(|ledger| ledger.acknowledged).sum();
+    let retried: usize = books.iter().map(|ledger| ledger.retried).sum();
     println!("{acknowledged} batches were acknowledged, {retried} sent again");
     assert!(acknowledged > 0 && retried > 0);
     let mut before = leader_epochs(&node);
@@ -88,8 +88,8 @@ fn crash_again_and_again(runtime: &str, shards: &str) {
             "{before:?} {after:?}"
         );
         before = after;
-        for book in &mut books {
-            book.check(node.address(), true);
+        for ledger in &mut books {
+            ledger.check(node.address(), true);
         }
         assert!(node.stop().success());
     }

@@ -45,20 +45,20 @@ fn batch(number: i64, size: usize) -> Vec<u8> {
 
 /// Produces until the broker rejects ten batches in a row, since a rollback may free space. Returns the log end offset.
 fn fill(connection: &mut Connection, topic: &str, from: i64, size: usize) -> i64 {
-    let (mut number, mut refused) = (from, 0);
+    let (mut number, mut rejected) = (from, 0);
     // It is refused at once: a request that waited for this would outlast the connection's patience.
     let options = ProduceOptions { timeout_ms: i32::MAX, ..ProduceOptions::default() };
     let mut slowest = Duration::ZERO;
-    while refused < 10 {
+    while rejected < 10 {
         let began = Instant::now();
         match connection.produce(topic, 0, &batch(number, size), &options) {
             Ok(produced) => {
                 assert_eq!(produced.base_offset, Offset(number));
                 number += 1;
-                refused = 0;
+                rejected = 0;
             }
             Err(error) if error.code() == Some(KAFKA_STORAGE_ERROR) => {
-                (refused, slowest) = (refused + 1, slowest.max(began.elapsed()))
+                (rejected, slowest) = (rejected + 1, slowest.max(began.elapsed()))
             }
             Err(error) => panic!("{error}"),
         }
@@ -68,7 +68,7 @@ fn fill(connection: &mut Connection, topic: &str, from: i64, size: usize) -> i64
 }
 
 /// Tries until it is taken; the offset.
-fn produce_once_there_is_room(connection: &mut Connection, topic: &str, record: i64) -> i64 {
+fn produce_with_retries(connection: &mut Connection, topic: &str, record: i64) -> i64 {
     let end = Instant::now() + Duration::from_secs(20);
     loop {
         match connection.produce(topic, 0, &batch(record, 10_000), &Default::default()) {
@@ -139,8 +139,8 @@ fn full_and_back(runtime: &str) {
     // The controller still writes: a topic is made and another one deleted, which makes room.
     connection.create_topic("c", 1, 1, &[]).expect("the controller has space of its own");
     connection.delete_topic("b").expect("the controller has space of its own");
-    assert_eq!(produce_once_there_is_room(&mut connection, "a", end), end);
-    assert_eq!(produce_once_there_is_room(&mut connection, "c", 0), 0);
+    assert_eq!(produce_with_retries(&mut connection, "a", end), end);
+    assert_eq!(produce_with_retries(&mut connection, "c", 0), 0);
     read(&mut connection, "a", end + 1);
     // Those two may have fitted into the last free pages. A clean shutdown needs space for its checkpoint files.
     wait_until_removed(&dir, "b-0");
@@ -198,7 +198,7 @@ fn a_node_killed_on_a_full_disk_starts_on_it_and_serves_what_it_has() {
     let mut connection = connect(&node);
     wait_for_leader(&mut connection, "a");
     read(&mut connection, "a", end);
-    assert_eq!(produce_once_there_is_room(&mut connection, "a", end), end);
+    assert_eq!(produce_with_retries(&mut connection, "a", end), end);
     node.kill();
 }
 
@@ -209,12 +209,12 @@ fn the_first_produce_without_room_is_refused_and_counted() {
     let (node, admin) = Node::with_admin("first-full", &[("log.dirs", &dir), ("log.retention.ms", "-1")]);
     let mut connection = connect(&node);
     connection.create_topic("a", 1, 1, &[]).expect("it is made");
-    assert_eq!(produce_once_there_is_room(&mut connection, "a", 0), 0);
+    assert_eq!(produce_with_retries(&mut connection, "a", 0), 0);
     assert_eq!(Scrape::of(admin).drops("write", "no-room"), 0.0);
     std::fs::write(mount.at.join("rest"), vec![1; 32 << 20]).expect_err("it takes all that is left");
     let options = ProduceOptions { timeout_ms: i32::MAX, ..ProduceOptions::default() };
-    let refusal = connection.produce("a", 0, &batch(1, 500_000), &options).expect_err("there is no room");
-    assert_eq!(refusal.code(), Some(KAFKA_STORAGE_ERROR));
+    let rejection = connection.produce("a", 0, &batch(1, 500_000), &options).expect_err("there is no room");
+    assert_eq!(rejection.code(), Some(KAFKA_STORAGE_ERROR));
     // A checkpoint may have found no room either.
     assert!(Scrape::of(admin).drops("write", "no-room") >= 1.0);
 }
@@ -344,7 +344,7 @@ struct TwoDisks {
     fuse: Fuse,
     admin: std::net::SocketAddr,
     /// Where `a` ends.
-    sound: i64,
+    healthy_end: i64,
     _folder: Folder,
 }
 
@@ -370,30 +370,29 @@ impl TwoDisks {
         // Log dirs take their turns in the order of their names.
         for topic in ["b", "a"] {
             connection.create_topic(topic, 1, 1, &[]).expect("it is made");
-            (0..10).for_each(|number| {
-                assert_eq!(produce_once_there_is_room(&mut connection, topic, number), number)
-            });
+            (0..10)
+                .for_each(|number| assert_eq!(produce_with_retries(&mut connection, topic, number), number));
         }
         assert!(
             folder.join("a-0").is_dir() && !folder.join("b-0").exists(),
             "they are spread: {:?}",
             partitions(folder.path())
         );
-        Some(TwoDisks { node, fuse, admin, sound: 10, _folder: folder })
+        Some(TwoDisks { node, fuse, admin, healthy_end: 10, _folder: folder })
     }
 
     /// `a` and a new topic are served, `b` is not, and the operator can see why.
-    fn serves_the_sound_one(&mut self, new: &str) {
+    fn assert_healthy_dir_serves(&mut self, new: &str) {
         let mut connection = connect(&self.node);
-        let refusal = connection
+        let rejection = connection
             .produce("b", 0, &batch(10, 100), &Default::default())
             .expect_err("its disk has failed");
-        assert_eq!(refusal.code(), Some(KAFKA_STORAGE_ERROR));
-        assert_eq!(produce_once_there_is_room(&mut connection, "a", self.sound), self.sound);
-        self.sound += 1;
-        read(&mut connection, "a", self.sound);
+        assert_eq!(rejection.code(), Some(KAFKA_STORAGE_ERROR));
+        assert_eq!(produce_with_retries(&mut connection, "a", self.healthy_end), self.healthy_end);
+        self.healthy_end += 1;
+        read(&mut connection, "a", self.healthy_end);
         connection.create_topic(new, 1, 1, &[]).expect("it is made");
-        assert_eq!(produce_once_there_is_room(&mut connection, new, 0), 0);
+        assert_eq!(produce_with_retries(&mut connection, new, 0), 0);
         let dirs = connection.call(&DescribeLogDirsRequest { topics: None }, 4).expect("an answer").results;
         assert_eq!(dirs.iter().map(|dir| dir.error_code).collect::<Vec<_>>(), [KAFKA_STORAGE_ERROR, 0]);
         self.node.wait_until("the metrics say so", |_| {
@@ -415,15 +414,15 @@ fn a_disk_that_fails_leaves_the_other_serving_over_a_restart_too_and_nothing_is_
         for failing in [Failing::Writes, Failing::Syncs, Failing::Everything] {
             let Some(mut disks) = TwoDisks::new(runtime) else { return };
             disks.fuse.fail(failing);
-            disks.serves_the_sound_one("c");
+            disks.assert_healthy_dir_serves("c");
             disks.restart(failing);
-            disks.serves_the_sound_one("d");
+            disks.assert_healthy_dir_serves("d");
             disks.restart(Failing::Nothing);
             let mut connection = connect(&disks.node);
-            for (topic, end) in [("a", disks.sound), ("b", 10), ("c", 1), ("d", 1)] {
+            for (topic, end) in [("a", disks.healthy_end), ("b", 10), ("c", 1), ("d", 1)] {
                 wait_for_leader(&mut connection, topic);
                 read(&mut connection, topic, end);
-                assert!(produce_once_there_is_room(&mut connection, topic, end) >= end);
+                assert!(produce_with_retries(&mut connection, topic, end) >= end);
             }
             assert!(disks.node.stop().success());
             let log = disks.node.log();

@@ -29,7 +29,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 /// What a group has committed, as its members know it.
 #[derive(Default)]
-struct Board {
+struct Commits {
     next: [AtomicI64; PARTITIONS],
     /// The highest offset that was acknowledged.
     acknowledged: [AtomicI64; PARTITIONS],
@@ -39,45 +39,45 @@ struct Board {
 struct Member<'a> {
     group: &'static str,
     topic: Uuid,
-    board: &'a Board,
+    commits: &'a Commits,
     id: String,
     epoch: i32,
     owned: Vec<i32>,
 }
 
 /// Why a member has to begin anew with something.
-enum Trouble {
+enum MemberError {
     /// The connection is gone, or the coordinator is not there yet.
-    Passing,
+    Retriable,
     /// All have to join again.
     Rebalance,
     /// It is no member any more.
-    Lost,
+    Fenced,
 }
 
-impl From<client::Error> for Trouble {
+impl From<client::Error> for MemberError {
     fn from(_: client::Error) -> Self {
-        Trouble::Passing
+        MemberError::Retriable
     }
 }
 
-fn check(code: i16) -> Result<(), Trouble> {
+fn check(code: i16) -> Result<(), MemberError> {
     match ErrorCode::try_from(code).expect("a known error") {
         ErrorCode::None => Ok(()),
-        ErrorCode::RebalanceInProgress => Err(Trouble::Rebalance),
+        ErrorCode::RebalanceInProgress => Err(MemberError::Rebalance),
         ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::CoordinatorNotAvailable
-        | ErrorCode::NotCoordinator => Err(Trouble::Passing),
+        | ErrorCode::NotCoordinator => Err(MemberError::Retriable),
         ErrorCode::UnknownMemberId
         | ErrorCode::IllegalGeneration
         | ErrorCode::FencedMemberEpoch
-        | ErrorCode::StaleMemberEpoch => Err(Trouble::Lost),
+        | ErrorCode::StaleMemberEpoch => Err(MemberError::Fenced),
         error => panic!("{error:?}"),
     }
 }
 
 impl Member<'_> {
-    fn live(mut self, address: SocketAddr, is_over: &AtomicBool) {
+    fn run(mut self, address: SocketAddr, is_over: &AtomicBool) {
         let is_classic = self.group == "classic";
         while !is_over.load(SeqCst) {
             let Ok(mut connection) = Connection::connect(address, "member", Duration::from_secs(30)) else {
@@ -88,14 +88,14 @@ impl Member<'_> {
                 let step =
                     if is_classic { self.classic(&mut connection) } else { self.consumer(&mut connection) };
                 match step.and_then(|()| self.commit(&mut connection)) {
-                    Ok(()) | Err(Trouble::Rebalance) => {}
-                    Err(Trouble::Lost) => {
+                    Ok(()) | Err(MemberError::Rebalance) => {}
+                    Err(MemberError::Fenced) => {
                         (self.epoch, self.owned) = (0, Vec::new());
                         if is_classic {
                             self.id.clear();
                         }
                     }
-                    Err(Trouble::Passing) => break,
+                    Err(MemberError::Retriable) => break,
                 }
                 std::thread::sleep(PAUSE);
             }
@@ -104,7 +104,7 @@ impl Member<'_> {
     }
 
     /// A heartbeat of the classic protocol, and whatever it asks for.
-    fn classic(&mut self, connection: &mut Connection) -> Result<(), Trouble> {
+    fn classic(&mut self, connection: &mut Connection) -> Result<(), MemberError> {
         if self.epoch > 0 {
             let request = HeartbeatRequest {
                 group_id: self.group.into(),
@@ -113,7 +113,7 @@ impl Member<'_> {
                 ..Default::default()
             };
             match check(connection.call(&request, 4)?.error_code) {
-                Err(Trouble::Rebalance) => {}
+                Err(MemberError::Rebalance) => {}
                 other => return other,
             }
         }
@@ -128,16 +128,16 @@ impl Member<'_> {
             ..Default::default()
         };
         if self.id.is_empty() {
-            let answer = connection.call(&join(""), 9)?;
-            if answer.error_code != ErrorCode::MemberIdRequired.code() {
-                return check(answer.error_code);
+            let response = connection.call(&join(""), 9)?;
+            if response.error_code != ErrorCode::MemberIdRequired.code() {
+                return check(response.error_code);
             }
-            self.id = answer.member_id.to_string();
+            self.id = response.member_id.to_string();
         }
-        let answer = connection.call(&join(&self.id), 9)?.into_owned();
-        check(answer.error_code)?;
-        self.epoch = answer.generation_id;
-        let count = answer.members.len();
+        let response = connection.call(&join(&self.id), 9)?.into_owned();
+        check(response.error_code)?;
+        self.epoch = response.generation_id;
+        let count = response.members.len();
         let share =
             |(number, member): (usize, &protocol::client::join_group::JoinGroupResponseMember<'_>)| {
                 SyncGroupRequestAssignment {
@@ -155,17 +155,17 @@ impl Member<'_> {
             member_id: self.id.as_str().into(),
             protocol_type: Some("consumer".into()),
             protocol_name: Some("range".into()),
-            assignments: answer.members.iter().enumerate().map(share).collect(),
+            assignments: response.members.iter().enumerate().map(share).collect(),
             ..Default::default()
         };
-        let answer = connection.call(&request, 5)?;
-        check(answer.error_code)?;
-        self.owned = answer.assignment.iter().map(|index| i32::from(*index)).collect();
-        self.look(connection)
+        let response = connection.call(&request, 5)?;
+        check(response.error_code)?;
+        self.owned = response.assignment.iter().map(|index| i32::from(*index)).collect();
+        self.check_committed(connection)
     }
 
     /// A heartbeat of KIP-848.
-    fn consumer(&mut self, connection: &mut Connection) -> Result<(), Trouble> {
+    fn consumer(&mut self, connection: &mut Connection) -> Result<(), MemberError> {
         let owned = TopicPartitions { topic_id: self.topic, partitions: self.owned.clone() };
         let request = ConsumerGroupHeartbeatRequest {
             group_id: self.group.into(),
@@ -176,20 +176,20 @@ impl Member<'_> {
             topic_partitions: Some(if self.owned.is_empty() { Vec::new() } else { vec![owned] }),
             ..Default::default()
         };
-        let answer = connection.call(&request, 1)?.into_owned();
-        check(answer.error_code)?;
-        self.epoch = answer.member_epoch;
-        let Some(assignment) = answer.assignment else { return Ok(()) };
+        let response = connection.call(&request, 1)?.into_owned();
+        check(response.error_code)?;
+        self.epoch = response.member_epoch;
+        let Some(assignment) = response.assignment else { return Ok(()) };
         let owned: Vec<i32> =
             assignment.topic_partitions.into_iter().flat_map(|topic| topic.partitions).collect();
         let has_more = owned.iter().any(|index| !self.owned.contains(index));
         self.owned = owned;
-        if has_more { self.look(connection) } else { Ok(()) }
+        if has_more { self.check_committed(connection) } else { Ok(()) }
     }
 
     /// Looks where to go on: not before what somebody was told is committed.
-    fn look(&self, connection: &mut Connection) -> Result<(), Trouble> {
-        let least = self.board.acknowledged.each_ref().map(|offset| offset.load(SeqCst));
+    fn check_committed(&self, connection: &mut Connection) -> Result<(), MemberError> {
+        let least = self.commits.acknowledged.each_ref().map(|offset| offset.load(SeqCst));
         let topic = OffsetFetchRequestTopics {
             name: "t".into(),
             partition_indexes: (0..PARTITIONS as i32).collect(),
@@ -200,22 +200,23 @@ impl Member<'_> {
             topics: Some(vec![topic]),
             ..Default::default()
         };
-        let answer = connection.call(&OffsetFetchRequest { groups: vec![group], ..Default::default() }, 9)?;
-        check(answer.groups[0].error_code)?;
-        for row in &answer.groups[0].topics[0].partitions {
+        let response =
+            connection.call(&OffsetFetchRequest { groups: vec![group], ..Default::default() }, 9)?;
+        check(response.groups[0].error_code)?;
+        for row in &response.groups[0].topics[0].partitions {
             let least = least[row.partition_index as usize];
             assert!(row.committed_offset.max(0) >= least, "{}: {row:?} after {least}", self.group);
         }
         Ok(())
     }
 
-    fn commit(&self, connection: &mut Connection) -> Result<(), Trouble> {
+    fn commit(&self, connection: &mut Connection) -> Result<(), MemberError> {
         if self.owned.is_empty() {
             return Ok(());
         }
         let partition = |index: &i32| OffsetCommitRequestPartition {
             partition_index: *index,
-            committed_offset: self.board.next[*index as usize].fetch_add(1, SeqCst) + 1,
+            committed_offset: self.commits.next[*index as usize].fetch_add(1, SeqCst) + 1,
             ..Default::default()
         };
         let partitions: Vec<_> = self.owned.iter().map(partition).collect();
@@ -230,10 +231,11 @@ impl Member<'_> {
             }],
             ..Default::default()
         };
-        let answer = connection.call(&request, 9)?;
-        for (row, asked) in answer.topics[0].partitions.iter().zip(partitions) {
+        let response = connection.call(&request, 9)?;
+        for (row, requested) in response.topics[0].partitions.iter().zip(partitions) {
             check(row.error_code)?;
-            self.board.acknowledged[row.partition_index as usize].fetch_max(asked.committed_offset, SeqCst);
+            self.commits.acknowledged[row.partition_index as usize]
+                .fetch_max(requested.committed_offset, SeqCst);
         }
         Ok(())
     }
@@ -272,7 +274,7 @@ fn committed_offsets_stay_and_groups_go_on_under_kills() {
         ],
     );
     let (address, topic) = (node.address(), prepare(&node));
-    let groups = [("classic", Board::default()), ("consumer", Board::default())];
+    let groups = [("classic", Commits::default()), ("consumer", Commits::default())];
     let end = Instant::now() + Duration::from_secs(seconds.unwrap_or(SECONDS));
     let is_over = AtomicBool::new(false);
     let mut kills = 0;
@@ -280,16 +282,18 @@ fn committed_offsets_stay_and_groups_go_on_under_kills() {
         // A member that panics ends the test.
         let members = (0..MEMBERS).flat_map(|number| groups.iter().map(move |group| (number, group)));
         let members: Vec<_> = members
-            .map(|(number, (group, board))| {
+            .map(|(number, (group, commits))| {
                 let id = if *group == "classic" { String::new() } else { format!("member-{number}") };
-                let member = Member { group, topic, board, id, epoch: 0, owned: Vec::new() };
+                let member = Member { group, topic, commits, id, epoch: 0, owned: Vec::new() };
                 let is_over = &is_over;
-                scope.spawn(move || member.live(address, is_over))
+                scope.spawn(move || member.run(address, is_over))
             })
             .collect();
         let go_on = || {
             let counts = || {
-                groups.each_ref().map(|(_, board)| board.acknowledged.each_ref().map(|it| it.load(SeqCst)))
+                groups
+                    .each_ref()
+                    .map(|(_, commits)| commits.acknowledged.each_ref().map(|it| it.load(SeqCst)))
             };
             let (before, since) = (counts(), Instant::now());
             while counts().as_flattened().iter().zip(before.as_flattened()).any(|(now, before)| now <= before)
@@ -314,6 +318,6 @@ fn committed_offsets_stay_and_groups_go_on_under_kills() {
         is_over.store(true, SeqCst);
     });
     let commits: i64 =
-        groups.iter().flat_map(|(_, board)| &board.acknowledged).map(|it| it.load(SeqCst)).sum();
+        groups.iter().flat_map(|(_, commits)| &commits.acknowledged).map(|it| it.load(SeqCst)).sum();
     println!("{kills} kills, offsets up to {commits} together");
 }

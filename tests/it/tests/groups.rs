@@ -69,15 +69,15 @@ fn join(member: &str) -> JoinGroupRequest<'_> {
 
 /// The id that a member is given when it joins for the first time.
 fn member_id(connection: &mut Connection) -> String {
-    let answer = connection.call(&join(""), JOIN_VERSION).expect("it answers");
-    assert_eq!(answer.error_code, ErrorCode::MemberIdRequired.code());
-    answer.member_id.into_owned()
+    let response = connection.call(&join(""), JOIN_VERSION).expect("it answers");
+    assert_eq!(response.error_code, ErrorCode::MemberIdRequired.code());
+    response.member_id.into_owned()
 }
 
 fn joined(connection: &mut Connection) -> JoinGroupResponse<'static> {
-    let answer = connection.recv::<JoinGroupRequest<'_>>().expect("it answers").into_owned();
-    assert_eq!(answer.error_code, 0);
-    answer
+    let response = connection.recv::<JoinGroupRequest<'_>>().expect("it answers").into_owned();
+    assert_eq!(response.error_code, 0);
+    response
 }
 
 fn heartbeat(connection: &mut Connection, member: &str, generation_id: i32) -> i16 {
@@ -108,9 +108,9 @@ fn commit(connection: &mut Connection, member: &str, epoch: i32, partitions: &[i
         }],
         ..Default::default()
     };
-    let answer = connection.call(&request, COMMIT_VERSION).expect("it answers");
-    assert_eq!(answer.topics[0].partitions.len(), partitions.len());
-    assert!(answer.topics[0].partitions.iter().all(|row| row.error_code == 0), "{answer:?}");
+    let response = connection.call(&request, COMMIT_VERSION).expect("it answers");
+    assert_eq!(response.topics[0].partitions.len(), partitions.len());
+    assert!(response.topics[0].partitions.iter().all(|row| row.error_code == 0), "{response:?}");
 }
 
 /// What the group has committed of the four partitions.
@@ -125,9 +125,9 @@ fn committed(connection: &mut Connection) -> Result<Vec<i64>, i16> {
         ..Default::default()
     };
     let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
-    let answer = connection.call(&request, 9).expect("it answers");
-    match answer.groups[0].error_code {
-        0 => Ok(answer.groups[0].topics[0].partitions.iter().map(|row| row.committed_offset).collect()),
+    let response = connection.call(&request, 9).expect("it answers");
+    match response.groups[0].error_code {
+        0 => Ok(response.groups[0].topics[0].partitions.iter().map(|row| row.committed_offset).collect()),
         code => Err(code),
     }
 }
@@ -147,7 +147,7 @@ fn two_members_share_four_partitions_and_go_on_after_a_kill() {
     }
     first.send(&join(&ids[0]), JOIN_VERSION).expect("it can be sent");
     let answers = [joined(first), joined(second)];
-    assert!(answers.iter().all(|answer| answer.generation_id == 2));
+    assert!(answers.iter().all(|response| response.generation_id == 2));
     assert_eq!(answers[0].leader, answers[1].leader);
     let shares: [&[u8]; 2] = [&[0, 1], &[2, 3]];
     for (member, id) in members.iter_mut().zip(&ids) {
@@ -169,8 +169,8 @@ fn two_members_share_four_partitions_and_go_on_after_a_kill() {
         member.send(&request, 5).expect("it can be sent");
     }
     for ((member, id), share) in members.iter_mut().zip(&ids).zip(shares) {
-        let answer = member.recv::<SyncGroupRequest<'_>>().expect("it answers");
-        assert_eq!((answer.error_code, &*answer.assignment), (0, share));
+        let response = member.recv::<SyncGroupRequest<'_>>().expect("it answers");
+        assert_eq!((response.error_code, &*response.assignment), (0, share));
         commit(member, id, 2, &share.iter().map(|index| i32::from(*index)).collect::<Vec<_>>());
     }
     node.kill();
@@ -204,9 +204,9 @@ fn beat(
         topic_partitions: Some(if partitions.is_empty() { Vec::new() } else { vec![owned] }),
         ..Default::default()
     };
-    let answer = connection.call(&request, 1).expect("it answers").into_owned();
-    assert_eq!(answer.error_code, 0, "{answer:?}");
-    answer
+    let response = connection.call(&request, 1).expect("it answers").into_owned();
+    assert_eq!(response.error_code, 0, "{response:?}");
+    response
 }
 
 #[test]
@@ -217,9 +217,9 @@ fn two_members_of_kip_848_share_four_partitions_and_go_on_after_a_kill() {
     let mut share = |connection: &mut Connection| {
         for _ in 0..BEATS_MAX {
             for (member, epoch, owned) in &mut members {
-                let answer = beat(connection, member, *epoch, topic, owned);
-                *epoch = answer.member_epoch;
-                if let Some(assignment) = answer.assignment {
+                let response = beat(connection, member, *epoch, topic, owned);
+                *epoch = response.member_epoch;
+                if let Some(assignment) = response.assignment {
                     *owned = assignment.topic_partitions.into_iter().flat_map(|t| t.partitions).collect();
                 }
             }

@@ -1,9 +1,9 @@
 //! Requests that cost far more than they weigh, and a stop in the middle of it all.
 
-use it::ask::{fetch, produce, produce_payload, produced, varint, versions};
-use it::hostile::{BACKLOG, Control, make_topic};
+use it::hostile::{BACKLOG, Control, create_topic};
 use it::node::Node;
-use it::wire::{self, Outcome, PATIENCE, frame, outcome};
+use it::requests::{fetch, produce, produce_payload, produced, varint, versions};
+use it::wire::{self, Outcome, WAIT_MAX, frame, outcome};
 use std::io::Write;
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ const ZSTD: u8 = 4;
 
 fn up(word: &str, runtime: &str, shards: &str) -> Node {
     let node = Node::up(word, &[("corelog.runtime", runtime), ("corelog.shards", shards), BACKLOG]);
-    make_topic(node.address());
+    create_topic(node.address());
     node
 }
 
@@ -75,7 +75,7 @@ fn small_batches_that_unpack_to_much_cost_others_nothing() {
     assert!(bomb.len() < 2000);
     let mut stream = wire::send(node.address(), &bomb.repeat(200));
     for n in 0..200 {
-        let got = outcome(&mut stream, Instant::now() + PATIENCE);
+        let got = outcome(&mut stream, Instant::now() + WAIT_MAX);
         assert_eq!(produced(&got), 0, "{n}");
     }
     control.end();
@@ -87,7 +87,7 @@ fn a_frame_of_thirty_megabytes_is_refused_in_its_turn() {
         let node = up("thirty", runtime, shards);
         let large = produce(1, 30 << 20);
         let control = Control::on(node.address());
-        assert_eq!(produced(&wire::ask(node.address(), &large)), 10, "{runtime}");
+        assert_eq!(produced(&wire::call(node.address(), &large)), 10, "{runtime}");
         control.end();
     }
 }
@@ -97,7 +97,7 @@ fn a_stop_waits_for_nobody_who_does_not_read_or_does_not_finish() {
     for (runtime, shards) in [("ring", "2"), ("epoll", "4")] {
         let mut node = up("stop-hostile", runtime, shards);
         for _ in 0..2 {
-            assert_eq!(produced(&wire::ask(node.address(), &produce(1, 900_000))), 0);
+            assert_eq!(produced(&wire::call(node.address(), &produce(1, 900_000))), 0);
         }
         let unread: Vec<TcpStream> =
             (0..10).map(|_| wire::send(node.address(), &fetch(1).repeat(30))).collect();
@@ -120,10 +120,10 @@ fn unread_answers_of_many_connections_stay_small() {
         let mut held: Vec<TcpStream> = (0..200).map(|_| wire::connect(node.address())).collect();
         held.iter().for_each(|stream| stream.set_nonblocking(true).expect("a socket option"));
         // As many as would be answered with 5 MB on each connection; the kernel takes what the node does not.
-        let ask = versions(1).repeat(500);
+        let call = versions(1).repeat(500);
         let (began, mut sent) = (Instant::now(), 0);
         for _ in 0..20 {
-            sent += held.iter_mut().map(|stream| stream.write(&ask).unwrap_or(0)).sum::<usize>();
+            sent += held.iter_mut().map(|stream| stream.write(&call).unwrap_or(0)).sum::<usize>();
             std::thread::sleep(Duration::from_millis(10));
         }
         std::thread::sleep(Duration::from_secs(2).saturating_sub(began.elapsed()));
@@ -134,9 +134,9 @@ fn unread_answers_of_many_connections_stay_small() {
 }
 
 /// Random numbers that are the same in every run.
-struct Chance(u64);
+struct Lcg(u64);
 
-impl Chance {
+impl Lcg {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         self.0 >> 33
@@ -150,33 +150,33 @@ impl Chance {
 #[test]
 fn no_body_of_any_served_request_ends_the_process() {
     let nodes = [up("bodies", "ring", "2"), up("bodies", "epoll", "1")];
-    let mut chance = Chance(20_260_101);
+    let mut rng = Lcg(20_260_101);
     let samples = it::hostile::samples();
     for node in &nodes {
         let control = Control::on(node.address());
         for address in [node.address(), node.controller()] {
-            let Outcome::Answered(listed) = wire::ask(address, &versions(1)) else { panic!("no answer") };
+            let Outcome::Response(listed) = wire::call(address, &versions(1)) else { panic!("no answer") };
             let rows: Vec<&[u8]> = listed[10..].chunks(6).collect();
             let mut batch: Vec<Vec<u8>> = Vec::new();
             for n in 0..800 {
                 let body = if n % 2 == 0 {
                     // A random body behind the header of something that is served.
-                    let row = rows[chance.below(rows.len() as u64)];
-                    let version = chance.below(u64::from(row[5]) + 1) as u8;
+                    let row = rows[rng.below(rows.len() as u64)];
+                    let version = rng.below(u64::from(row[5]) + 1) as u8;
                     let mut body = vec![row[0], row[1], 0, version, 0, 0, 0, 1, 0xff, 0xff];
-                    let small = chance.below(3) > 0;
-                    for _ in 0..chance.below(80) {
-                        body.push(if small { chance.below(4) as u8 } else { chance.next() as u8 });
+                    let small = rng.below(3) > 0;
+                    for _ in 0..rng.below(80) {
+                        body.push(if small { rng.below(4) as u8 } else { rng.next() as u8 });
                     }
                     body
                 } else {
                     // A good frame with a few bytes changed, behind its header.
-                    let whole = &samples[chance.below(samples.len() as u64)].mutations;
+                    let whole = &samples[rng.below(samples.len() as u64)].mutations;
                     let mut body = whole[whole.len() - 1].get(4..).unwrap_or_default().to_vec();
-                    for _ in 0..=chance.below(4) {
+                    for _ in 0..=rng.below(4) {
                         if body.len() > 12 {
-                            let at = 12 + chance.below(body.len() as u64 - 12);
-                            body[at] = chance.next() as u8;
+                            let at = 12 + rng.below(body.len() as u64 - 12);
+                            body[at] = rng.next() as u8;
                         }
                     }
                     body
@@ -192,12 +192,12 @@ fn no_body_of_any_served_request_ends_the_process() {
                     let _ = outcome(stream, deadline);
                 }
             }
-            assert!(matches!(wire::ask(address, &versions(1)), Outcome::Answered(_)));
+            assert!(matches!(wire::call(address, &versions(1)), Outcome::Response(_)));
         }
         control.end();
     }
-    let patience = Instant::now() + PATIENCE;
+    let time_limit = Instant::now() + WAIT_MAX;
     for mut node in nodes {
-        assert!(node.stop().success() && Instant::now() < patience);
+        assert!(node.stop().success() && Instant::now() < time_limit);
     }
 }

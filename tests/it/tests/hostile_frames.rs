@@ -5,9 +5,9 @@
 //! `CORELOG_RECORD="127.0.0.1:19092 127.0.0.1:19093" cargo test -p it --test hostile_frames`. With `CORELOG_ALL` set,
 //! every case is asked of every node; otherwise each case is asked of one, in turn.
 
-use it::hostile::{BACKLOG, Control, Sample, ask_all, crc32c, data, flips, make_topic, samples, table};
+use it::hostile::{BACKLOG, Control, Sample, call_all, crc32c, create_topic, data, flips, samples, table};
 use it::node::Node;
-use it::wire::{self, Outcome, PATIENCE, ask, frame, from_hex, outcome};
+use it::wire::{self, Outcome, WAIT_MAX, call, frame, from_hex, outcome};
 use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -30,7 +30,7 @@ const UNLISTED: [i16; 2] = [71, 72];
 fn nodes() -> Vec<Node> {
     let start = |(runtime, shards): (&str, &str)| {
         let node = Node::up("hostile", &[("corelog.runtime", runtime), ("corelog.shards", shards), BACKLOG]);
-        make_topic(node.address());
+        create_topic(node.address());
         node
     };
     NODES.into_iter().map(start).collect()
@@ -57,7 +57,7 @@ fn write_recorded(name: &str, what: &str, rows: &[(String, String)]) {
 
 /// The keys that a listener lists, by ApiVersions version 0.
 fn listed(address: SocketAddr) -> HashSet<i16> {
-    let Outcome::Answered(body) = ask(address, &frame(b"\0\x12\0\0\0\0\0\x01\xff\xff")) else {
+    let Outcome::Response(body) = call(address, &frame(b"\0\x12\0\0\0\0\0\x01\xff\xff")) else {
         panic!("no answer")
     };
     body[10..].chunks(6).map(|row| i16::from_be_bytes([row[0], row[1]])).collect()
@@ -72,20 +72,20 @@ fn key_of(bytes: &[u8]) -> Option<i16> {
 fn cut_flipped_and_foreign_bytes_have_the_outcome_they_have_at_kafka() {
     let samples = samples();
     if let Some(peers) = recording() {
-        make_topic(peers[0]);
-        let ask = |sample: &Sample| {
+        create_topic(peers[0]);
+        let call = |sample: &Sample| {
             let all: Vec<&[u8]> = sample.mutations.iter().map(Vec::as_slice).collect();
             let peer = peers[usize::from(sample.for_controller)];
-            let mut outcomes = ask_all(peer, &all, |_| SILENCE_RECORDED);
+            let mut outcomes = call_all(peer, &all, |_| SILENCE_RECORDED);
             // Silence where the length is right may only be slowness: those are asked again, one by one.
             for (index, outcome) in outcomes.iter_mut().enumerate().filter(|(index, _)| *index >= 32) {
                 if *outcome == Outcome::Silent {
-                    *outcome = ask_all(peer, &all[index..=index], |_| SILENCE_RECORDED).remove(0);
+                    *outcome = call_all(peer, &all[index..=index], |_| SILENCE_RECORDED).remove(0);
                 }
             }
             (sample.label.clone(), outcomes.iter().map(Outcome::letter).collect())
         };
-        let rows: Vec<(String, String)> = samples.iter().map(ask).collect();
+        let rows: Vec<(String, String)> = samples.iter().map(call).collect();
         let what = "a answered, c closed, s silent, one letter for each mutation in order.";
         return write_recorded("frames-kafka-4.4.0.tsv", what, &rows);
     }
@@ -107,17 +107,17 @@ fn cut_flipped_and_foreign_bytes_have_the_outcome_they_have_at_kafka() {
                 (0..letters.len()).filter(|index| is_whole || all || index % NODES.len() == place).collect();
             let built = &keys[usize::from(sample.for_controller)];
             let want = |index: usize| {
-                let is_built = key_of(&sample.mutations[index]).is_none_or(|key| built.contains(&key));
+                let is_supported = key_of(&sample.mutations[index]).is_none_or(|key| built.contains(&key));
                 match letters[index] {
                     // What is not built is refused as an unknown key is.
-                    'a' if !is_built => 'c',
+                    'a' if !is_supported => 'c',
                     's' if ANSWERED_HERE.contains(&sample.label.as_str()) => 'a',
                     letter => letter,
                 }
             };
             let bytes: Vec<&[u8]> = mine.iter().map(|index| sample.mutations[*index].as_slice()).collect();
-            let outcomes = ask_all(address(node, sample.for_controller), &bytes, |at| {
-                if want(mine[at]) == 's' { SILENCE } else { PATIENCE }
+            let outcomes = call_all(address(node, sample.for_controller), &bytes, |at| {
+                if want(mine[at]) == 's' { SILENCE } else { WAIT_MAX }
             });
             for (index, outcome) in mine.into_iter().zip(outcomes) {
                 let (have, want) = (outcome.letter(), want(index));
@@ -136,8 +136,8 @@ fn cut_flipped_and_foreign_bytes_have_the_outcome_they_have_at_kafka() {
     };
     let differences: String = std::thread::scope(|scope| {
         let compare = &compare;
-        let ask = |(place, node)| scope.spawn(move || compare(place, node));
-        let threads: Vec<_> = nodes.iter().enumerate().map(ask).collect();
+        let call = |(place, node)| scope.spawn(move || compare(place, node));
+        let threads: Vec<_> = nodes.iter().enumerate().map(call).collect();
         threads.into_iter().map(|thread| thread.join().expect("the comparison ends")).collect()
     });
     controls.into_iter().for_each(|control| {
@@ -157,23 +157,23 @@ fn frames_that_kafka_refuses_or_need_not_serve_end_as_they_do_there() {
     ];
     for node in &nodes {
         for row in table("refused-frames.txt") {
-            let [listener, name, hex, outcome, answer] = &row[..] else { panic!("five columns: {row:?}") };
+            let [listener, name, hex, outcome, response] = &row[..] else { panic!("five columns: {row:?}") };
             let address = address(node, listener == "controller");
             let bytes = from_hex(hex);
             let key = key_of(&bytes).unwrap_or(-1);
-            let got = ask(address, &bytes);
-            let is_built = listed(address).contains(&key);
-            if UNLISTED.contains(&key) || (outcome == "open" && !is_built) {
+            let got = call(address, &bytes);
+            let is_supported = listed(address).contains(&key);
+            if UNLISTED.contains(&key) || (outcome == "open" && !is_supported) {
                 assert!(UNLISTED.contains(&key) || got == Outcome::Closed, "{listener} {name}: {got:?}");
                 continue;
             }
             match (outcome.as_str(), got) {
                 ("closed", Outcome::Closed) => {}
-                ("open", Outcome::Answered(body)) => {
+                ("open", Outcome::Response(body)) => {
                     // The correlation id, and the error where it comes first; lengths depend on what is built.
                     let compared = if key == 18 { 6 } else { 4 };
                     if let Some(hex) =
-                        answer.get(8..8 + 2 * compared).filter(|_| !answer.starts_with("answers"))
+                        response.get(8..8 + 2 * compared).filter(|_| !response.starts_with("answers"))
                     {
                         assert_eq!(body[..compared], from_hex(hex), "{listener} {name}");
                     }
@@ -194,7 +194,7 @@ fn three_requests_in_one_write_are_answered_in_order_and_the_connection_stays_op
             if id == 4 {
                 stream.write_all(&one(4)).expect("it is open");
             }
-            let Outcome::Answered(body) = outcome(&mut stream, Instant::now() + PATIENCE) else {
+            let Outcome::Response(body) = outcome(&mut stream, Instant::now() + WAIT_MAX) else {
                 panic!("no answer")
             };
             assert_eq!(body[..4], [0, 0, 0, id]);
@@ -205,7 +205,7 @@ fn three_requests_in_one_write_are_answered_in_order_and_the_connection_stays_op
 #[test]
 fn a_frame_that_ends_early_ends_the_connection_wherever_it_is_cut() {
     let node = Node::up("half", &[BACKLOG]);
-    make_topic(node.address());
+    create_topic(node.address());
     for sample in samples().iter().filter(|s| s.label.ends_with("cut")) {
         let whole = sample.mutations.last().expect("at least one");
         let address = address(&node, sample.for_controller);
@@ -214,7 +214,7 @@ fn a_frame_that_ends_early_ends_the_connection_wherever_it_is_cut() {
             stream.shutdown(std::net::Shutdown::Write).expect("it is open");
         }
         for (n, mut stream) in streams.into_iter().enumerate() {
-            let got = outcome(&mut stream, Instant::now() + PATIENCE);
+            let got = outcome(&mut stream, Instant::now() + WAIT_MAX);
             assert_eq!(got, Outcome::Closed, "{} cut at {n}", sample.label);
         }
     }
@@ -236,7 +236,7 @@ fn produce(parts: &[Vec<u8>; 3], payload: &[u8]) -> Vec<u8> {
 
 /// The error code of the one partition: it follows the topic's name and the index in the answer.
 fn letter(outcome: &Outcome) -> char {
-    let Outcome::Answered(body) = outcome else { return outcome.letter() };
+    let Outcome::Response(body) = outcome else { return outcome.letter() };
     match i16::from_be_bytes([body[19], body[20]]) {
         0 => '0',
         -1 => '-',
@@ -259,24 +259,25 @@ fn damaged_payloads_of_every_codec_get_the_error_that_kafka_gives() {
         let flipped = flips(payload).iter().map(|payload| produce(&parts, payload)).collect();
         samples.push((format!("{}\tflip", row[0]), flipped));
     }
-    let ask = |address, frames: &[Vec<u8>]| -> String {
+    let call = |address, frames: &[Vec<u8>]| -> String {
         let frames: Vec<&[u8]> = frames.iter().map(Vec::as_slice).collect();
-        ask_all(address, &frames, |_| PATIENCE).iter().map(letter).collect()
+        call_all(address, &frames, |_| WAIT_MAX).iter().map(letter).collect()
     };
     if let Some([peer, _]) = recording() {
-        make_topic(peer);
-        let rows: Vec<_> = samples.iter().map(|(label, frames)| (label.clone(), ask(peer, frames))).collect();
+        create_topic(peer);
+        let rows: Vec<_> =
+            samples.iter().map(|(label, frames)| (label.clone(), call(peer, frames))).collect();
         let what = "0 taken, i INVALID_RECORD, 2 CORRUPT_MESSAGE, u UNSUPPORTED_COMPRESSION_TYPE, - UNKNOWN_SERVER_ERROR.";
         return write_recorded(FILE, what, &rows);
     }
     let recorded = table(FILE);
     let node = Node::up("payloads", &[BACKLOG]);
-    make_topic(node.address());
+    create_topic(node.address());
     let control = Control::on(node.address());
     let mut differences = String::new();
     for ((label, frames), row) in samples.iter().zip(&recorded) {
         assert_eq!(*label, row[..2].join("\t"));
-        let have = ask(node.address(), frames);
+        let have = call(node.address(), frames);
         for (index, (have, want)) in have.chars().zip(row[2].chars()).enumerate() {
             if have != want {
                 let _ = writeln!(differences, "{label} {index}: {have} instead of {want}");

@@ -14,9 +14,9 @@
 use bodies::Tables;
 use bodies::limits::{Known, Shape, Text, body, shapes};
 use client::{Connection, FetchOptions, ProduceOptions};
-use it::ask::versions;
-use it::hostile::{BACKLOG, make_topic};
+use it::hostile::{BACKLOG, create_topic};
 use it::node::Node;
+use it::requests::versions;
 use it::wire::{self, Outcome, frame, outcome};
 use protocol::api::{ApiInfo, request_header_version};
 use protocol::client::broker_heartbeat::BrokerHeartbeatRequest;
@@ -36,7 +36,7 @@ const MORE_SIZE_MAX: usize = 128 * MIB;
 /// The longest request that is not a Produce.
 const PLAIN_SIZE_MAX: usize = 8 * MIB;
 /// For the slowest of builds on the busiest of machines.
-const PATIENCE: Duration = Duration::from_secs(120);
+const WAIT_MAX: Duration = Duration::from_secs(120);
 /// Processor time that the node may use while the second client waits. On a loaded machine 63 ms is the most that was seen.
 const BUSY_MAX: Duration = Duration::from_secs(2);
 
@@ -85,7 +85,7 @@ struct Plan {
     seed: u64,
     is_full: bool,
     only: Option<String>,
-    is_told: bool,
+    is_verbose: bool,
 }
 
 impl Plan {
@@ -95,7 +95,7 @@ impl Plan {
             seed: word("LIMITS_SEED").map_or(1, |seed| seed.parse().expect("LIMITS_SEED is a number")),
             is_full: word("LIMITS_FULL").is_some(),
             only: word("LIMITS_ONLY"),
-            is_told: word("LIMITS_LOG").is_some(),
+            is_verbose: word("LIMITS_LOG").is_some(),
         }
     }
 
@@ -113,7 +113,7 @@ struct Neighbour {
 
 impl Neighbour {
     fn of(node: &Node) -> Neighbour {
-        let mut connection = Connection::connect(node.address(), "neighbour", PATIENCE).expect("it listens");
+        let mut connection = Connection::connect(node.address(), "neighbour", WAIT_MAX).expect("it listens");
         connection.create_topic(NEIGHBOURS, 1, 1, &[]).expect("a new topic");
         node_has_topic(node, NEIGHBOURS);
         Neighbour { connection, batch: batch(1), served: 0 }
@@ -131,7 +131,7 @@ impl Neighbour {
 }
 
 fn node_has_topic(node: &Node, name: &str) {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + WAIT_MAX;
     while it::probe::end_offset(node.address(), name).is_none() {
         assert!(Instant::now() < end, "{name} is not led");
         std::thread::sleep(Duration::from_millis(5));
@@ -140,7 +140,7 @@ fn node_has_topic(node: &Node, name: &str) {
 
 /// Has the topics of groups and of transactions made: some requests go to each of their partitions.
 fn make_coordinators(connection: &mut Connection) {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + WAIT_MAX;
     for key_type in [0, 1] {
         let request =
             FindCoordinatorRequest { key_type, coordinator_keys: vec!["x".into()], ..Default::default() };
@@ -159,7 +159,7 @@ fn batch(count: i64) -> Vec<u8> {
 }
 
 /// A node, who watches it, and what it was like before.
-struct Siege<'a> {
+struct StressTest<'a> {
     plan: &'a Plan,
     tables: &'a Tables,
     node: Node,
@@ -169,7 +169,7 @@ struct Siege<'a> {
 
 /// What is there to be asked about.
 #[derive(Clone, Copy)]
-struct There {
+struct Resources {
     topic: Uuid,
     epoch: i64,
 }
@@ -192,8 +192,8 @@ impl Attack {
     }
 }
 
-impl Siege<'_> {
-    fn begin<'a>(plan: &'a Plan, tables: &'a Tables, runtime: &str, shards: &str) -> Siege<'a> {
+impl StressTest<'_> {
+    fn begin<'a>(plan: &'a Plan, tables: &'a Tables, runtime: &str, shards: &str) -> StressTest<'a> {
         let queued = REQUESTS_SIZE_MAX.to_string();
         let settings = [
             ("corelog.runtime", runtime),
@@ -208,13 +208,13 @@ impl Siege<'_> {
         make_coordinators(&mut neighbour.connection);
         neighbour.is_served("at first");
         let idle = node.resident_bytes();
-        Siege { plan, tables, node, neighbour, idle }
+        StressTest { plan, tables, node, neighbour, idle }
     }
 
     /// All that a listener lists.
     fn attack_listener(&mut self, address: SocketAddr) {
         let name = if address == self.node.controller() { "controller" } else { "broker" };
-        let mut connection = Connection::connect(address, "limits", PATIENCE).expect("it listens");
+        let mut connection = Connection::connect(address, "limits", WAIT_MAX).expect("it listens");
         let listed = connection.versions().expect("it says what it serves").clone();
         let all = ApiKey::all().iter().filter_map(|info| Some((info, listed.range(info.key)?)));
         let versions_of = |(info, (min, max)): (&'static ApiInfo, (i16, i16))| {
@@ -244,7 +244,7 @@ impl Siege<'_> {
             let one = rng.below(shapes.len() as u64) as usize;
             shapes = vec![shapes[one]];
         }
-        let there = self.restore();
+        let resources = self.restore();
         for shape in shapes {
             let largest = if key == ApiKey::Produce { REQUESTS_SIZE_MAX } else { PLAIN_SIZE_MAX };
             let size_max = match rng.below(4) {
@@ -252,7 +252,7 @@ impl Siege<'_> {
                 1 => MIB,
                 _ => 64 << 10,
             };
-            let mut frame = self.request(key, version, shape, size_max, there, &mut rng);
+            let mut frame = self.request(key, version, shape, size_max, resources, &mut rng);
             let is_cut = rng.one_in(8);
             if is_cut {
                 frame.truncate(14 + rng.below(frame.len() as u64 - 14) as usize);
@@ -273,13 +273,13 @@ impl Siege<'_> {
     fn attack_with_mixtures(&mut self, address: SocketAddr, listed: &[(ApiKey, i16)]) {
         let mut rng = Rng::new(self.plan.seed << 32 | u64::from(address == self.node.controller()));
         for round in 0..if self.plan.is_full { 300 } else { 15 } {
-            let there = self.restore();
+            let resources = self.restore();
             let (mut frames, mut names) = (Vec::new(), Vec::new());
             for _ in 0..2 + rng.below(8) {
                 let (key, version) = listed[rng.below(listed.len() as u64) as usize];
                 let shapes = shapes(self.tables.request(key), version);
                 let shape = shapes[rng.below(shapes.len() as u64) as usize];
-                frames.push(self.request(key, version, shape, 32 << 10, there, &mut rng));
+                frames.push(self.request(key, version, shape, 32 << 10, resources, &mut rng));
                 names.push(format!("{} {version} ({shape:?})", key.name()));
             }
             let what = format!("mixture {round} at {address}: {}", names.join(", "));
@@ -298,12 +298,12 @@ impl Siege<'_> {
 
     /// Makes what an earlier request may have taken away, since most can be asked of what is there only: the topic and its
     /// id, and a broker with its epoch.
-    fn restore(&mut self) -> There {
+    fn restore(&mut self) -> Resources {
         let epoch = self.register_stranger();
-        make_topic(self.node.address());
-        let answer = self.neighbour.connection.metadata(Some(&["t"])).expect("an answer");
-        let topic = answer.topics[0].topic_id;
-        There { topic, epoch }
+        create_topic(self.node.address());
+        let response = self.neighbour.connection.metadata(Some(&["t"])).expect("an answer");
+        let topic = response.topics[0].topic_id;
+        Resources { topic, epoch }
     }
 
     /// Registers a broker whose requests then get further than a check of its epoch.
@@ -331,7 +331,7 @@ impl Siege<'_> {
             ..Default::default()
         };
         let mut connection =
-            Connection::connect(self.node.controller(), "stranger", PATIENCE).expect("it listens");
+            Connection::connect(self.node.controller(), "stranger", WAIT_MAX).expect("it listens");
         let broker_epoch = connection.call_highest(&request).expect("an answer").broker_epoch;
         // An earlier request may have unfenced it, and it is to be given no partition.
         let fence = BrokerHeartbeatRequest {
@@ -351,17 +351,17 @@ impl Siege<'_> {
         version: i16,
         shape: Shape<'_>,
         size_max: usize,
-        there: There,
+        resources: Resources,
         rng: &mut Rng,
     ) -> Vec<u8> {
         let bytes = [
             ("Records", batch(1)),
             ("Records", batch(1000)),
-            ("RequestData", if key == ApiKey::Envelope { self.inner(there, rng) } else { Vec::new() }),
+            ("RequestData", if key == ApiKey::Envelope { self.inner(resources, rng) } else { Vec::new() }),
             ("RequestPrincipal", b"\0\0\x05User\x0aANONYMOUS\0\0".to_vec()),
             ("ClientHostAddress", vec![127, 0, 0, 1]),
         ];
-        let (numbers, ids) = (numbers(there.epoch), [[0; 16], there.topic.0, [STRANGER as u8; 16]]);
+        let (numbers, ids) = (numbers(resources.epoch), [[0; 16], resources.topic.0, [STRANGER as u8; 16]]);
         let known = Known { words: &WORDS, numbers: &numbers, bytes: &bytes, ids: &ids };
         let body = body(self.tables.request(key), version, shape, size_max, known, rng);
         // The client's id is as long as other strings are.
@@ -378,14 +378,14 @@ impl Siege<'_> {
     }
 
     /// What an Envelope has in it: a request of any kind that is at a limit of its own.
-    fn inner(&self, there: There, rng: &mut Rng) -> Vec<u8> {
+    fn inner(&self, resources: Resources, rng: &mut Rng) -> Vec<u8> {
         let forwarded: Vec<_> = ApiKey::all().iter().filter(|info| info.forwarded).collect();
         let info = forwarded[rng.below(forwarded.len() as u64) as usize];
         let (min, max) = info.controller.expect("the controller serves what is forwarded");
         let version = min + rng.below((max - min + 1) as u64) as i16;
         let shapes = shapes(self.tables.request(info.key), version);
         let shape = shapes[rng.below(shapes.len() as u64) as usize];
-        self.request(info.key, version, shape, MIB, there, rng).split_off(4)
+        self.request(info.key, version, shape, MIB, resources, rng).split_off(4)
     }
 
     fn attack(&mut self, attack: &Attack) {
@@ -400,7 +400,7 @@ impl Siege<'_> {
         std::thread::scope(|scope| {
             for (place, stream) in streams.iter().enumerate() {
                 let mut sender = stream.try_clone().expect("a descriptor");
-                sender.set_write_timeout(Some(PATIENCE)).expect("a socket option");
+                sender.set_write_timeout(Some(WAIT_MAX)).expect("a socket option");
                 let sent = if place == 0 { held_back } else { 0 };
                 scope.spawn(move || send_rest(&mut sender, attack, sent));
             }
@@ -408,14 +408,14 @@ impl Siege<'_> {
             self.neighbour.is_served(what);
             busy = self.node.processor_time() - since;
             for stream in &mut streams {
-                let in_order = take_answers(stream, attack);
+                let in_order = read_responses(stream, attack);
                 answered += in_order;
                 closed += usize::from(in_order <= attack.count());
             }
         });
         self.neighbour.is_served(what);
         let peak = self.node.resident_bytes_peak().saturating_sub(self.idle) as usize;
-        if self.plan.is_told {
+        if self.plan.is_verbose {
             let took = self.node.processor_time() - before;
             eprintln!(
                 "{:>5} MiB {:>6} ms, {:>5} ms beside; {answered} answers, {closed} closed: {what}",
@@ -450,16 +450,16 @@ fn send_rest(stream: &mut TcpStream, attack: &Attack, from: usize) {
 }
 
 /// How many answers come before the end, if it comes; each has to be the next one's.
-fn take_answers(stream: &mut TcpStream, attack: &Attack) -> usize {
+fn read_responses(stream: &mut TcpStream, attack: &Attack) -> usize {
     for id in 0..=attack.count() {
-        match outcome(stream, Instant::now() + PATIENCE) {
-            Outcome::Answered(body) => assert_eq!(body[..4], (id as u32).to_be_bytes(), "{}", attack.what),
+        match outcome(stream, Instant::now() + WAIT_MAX) {
+            Outcome::Response(body) => assert_eq!(body[..4], (id as u32).to_be_bytes(), "{}", attack.what),
             Outcome::Closed => return id,
             Outcome::Silent => panic!("request {id} is neither answered nor refused; {}", attack.what),
         }
     }
     if attack.is_finished {
-        assert_eq!(outcome(stream, Instant::now() + PATIENCE), Outcome::Closed, "{}", attack.what);
+        assert_eq!(outcome(stream, Instant::now() + WAIT_MAX), Outcome::Closed, "{}", attack.what);
     }
     attack.count() + 1
 }
@@ -490,14 +490,14 @@ fn numbers(epoch: i64) -> [(&'static str, i64); 19] {
     ]
 }
 
-fn besiege(runtime: &str, shards: &str) {
+fn run_stress_test(runtime: &str, shards: &str) {
     let (plan, tables) = (Plan::read(), Tables::read());
     eprintln!("LIMITS_SEED={} on {runtime}", plan.seed);
-    let mut siege = Siege::begin(&plan, &tables, runtime, shards);
-    for address in [siege.node.address(), siege.node.controller()] {
-        siege.attack_listener(address);
+    let mut stress = StressTest::begin(&plan, &tables, runtime, shards);
+    for address in [stress.node.address(), stress.node.controller()] {
+        stress.attack_listener(address);
     }
-    let Siege { mut node, neighbour, .. } = siege;
+    let StressTest { mut node, neighbour, .. } = stress;
     assert!(node.stop().success());
     node.start();
     node.wait_until_it_serves();
@@ -507,10 +507,10 @@ fn besiege(runtime: &str, shards: &str) {
 
 #[test]
 fn no_request_at_a_limit_stops_or_fills_a_node_on_the_ring() {
-    besiege("ring", "2");
+    run_stress_test("ring", "2");
 }
 
 #[test]
 fn no_request_at_a_limit_stops_or_fills_a_node_on_epoll() {
-    besiege("epoll", "1");
+    run_stress_test("epoll", "1");
 }

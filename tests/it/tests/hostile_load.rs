@@ -3,10 +3,10 @@
 //!
 //! Bounds of memory are those of a debug build on a busy machine; each stands where it is checked.
 
-use it::ask::{fetch, produce, produced, versions};
-use it::hostile::{BACKLOG, Control, make_topic};
+use it::hostile::{BACKLOG, Control, create_topic};
 use it::node::Node;
-use it::wire::{self, Outcome, PATIENCE, frame, outcome};
+use it::requests::{fetch, produce, produced, versions};
+use it::wire::{self, Outcome, WAIT_MAX, frame, outcome};
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
@@ -17,29 +17,29 @@ const MIB: u64 = 1 << 20;
 const CELLS: [(&str, &str); 4] = [("ring", "1"), ("epoll", "2"), ("ring", "4"), ("epoll", "4")];
 
 /// Room for one large request, and no request larger than that.
-const LITTLE_ROOM: &[(&str, &str)] =
+const SMALL_BUDGET: &[(&str, &str)] =
     &[("queued.max.request.bytes", "1048576"), ("socket.request.max.bytes", "1048576")];
 
 fn up(word: &str, (runtime, shards): (&str, &str), settings: &[(&str, &str)]) -> Node {
     let mut all = vec![("corelog.runtime", runtime), ("corelog.shards", shards), BACKLOG];
     all.extend(settings);
     let node = Node::up(word, &all);
-    make_topic(node.address());
+    create_topic(node.address());
     node
 }
 
 fn next(stream: &mut TcpStream) -> Outcome {
-    outcome(stream, Instant::now() + PATIENCE)
+    outcome(stream, Instant::now() + WAIT_MAX)
 }
 
-fn is_answered(stream: &mut TcpStream) -> bool {
+fn responds(stream: &mut TcpStream) -> bool {
     let _ = stream.write_all(&versions(5));
-    matches!(next(stream), Outcome::Answered(_))
+    matches!(next(stream), Outcome::Response(_))
 }
 
 /// Waits until something holds, at most as long as a test is patient.
 fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    assert!(it::cluster::poll(PATIENCE, || holds().then_some(())).is_some(), "never saw that {what}");
+    assert!(it::cluster::poll(WAIT_MAX, || holds().then_some(())).is_some(), "never saw that {what}");
 }
 
 /// How many descriptors the process has open.
@@ -66,7 +66,7 @@ fn twenty_that_announce_a_hundred_megabytes_and_trickle_change_nothing() {
         let grown = node.resident_bytes().saturating_sub(before);
         assert!(grown < 8 * MIB, "{cell:?}: {grown} bytes");
         drop(held);
-        assert!(is_answered(&mut wire::connect(node.address())));
+        assert!(responds(&mut wire::connect(node.address())));
     }
 }
 
@@ -76,19 +76,19 @@ fn clients_that_never_read_hold_little_memory() {
         let node = up("unread", cell, &[]);
         let large = produce(1, 1_000_000 - 1000);
         for _ in 0..4 {
-            assert_eq!(produced(&wire::ask(node.address(), &large)), 0);
+            assert_eq!(produced(&wire::call(node.address(), &large)), 0);
         }
         let before = node.resident_bytes();
         let control = Control::on(node.address());
         // What they ask: small answers, answers from files.
-        for ask in [versions(1).repeat(100), fetch(1).repeat(20)] {
+        for call in [versions(1).repeat(100), fetch(1).repeat(20)] {
             let mut held: Vec<TcpStream> = (0..20).map(|_| wire::connect(node.address())).collect();
             held.iter().for_each(|stream| stream.set_nonblocking(true).expect("a socket option"));
             let (began, mut sent) = (Instant::now(), 0);
             while began.elapsed() < Duration::from_millis(1000) {
                 for stream in &mut held {
                     // A part of a frame may be left over: it only matters that it is much.
-                    sent += stream.write(&ask).unwrap_or(0);
+                    sent += stream.write(&call).unwrap_or(0);
                 }
                 std::thread::sleep(Duration::from_millis(2));
             }
@@ -103,16 +103,16 @@ fn clients_that_never_read_hold_little_memory() {
 fn a_client_that_has_finished_sending_still_gets_its_answers() {
     for cell in CELLS {
         let node = up("finished", cell, &[]);
-        for ask in [versions(1), produce(1, 100), fetch(1), [produce(1, 10), versions(2), fetch(3)].concat()]
+        for call in [versions(1), produce(1, 100), fetch(1), [produce(1, 10), versions(2), fetch(3)].concat()]
         {
-            let mut stream = wire::send(node.address(), &ask);
+            let mut stream = wire::send(node.address(), &call);
             stream.shutdown(Shutdown::Write).expect("it is open");
             let mut count = 0;
-            while let Outcome::Answered(_) = next(&mut stream) {
+            while let Outcome::Response(_) = next(&mut stream) {
                 count += 1;
             }
-            let want = if ask.starts_with(&produce(1, 10)) { 3 } else { 1 };
-            assert_eq!(count, want, "{cell:?} {ask:x?}");
+            let want = if call.starts_with(&produce(1, 10)) { 3 } else { 1 };
+            assert_eq!(count, want, "{cell:?} {call:x?}");
         }
     }
 }
@@ -128,7 +128,7 @@ fn half_sent_frames_and_silent_connections_hold_nobody_up() {
             (0..300).map(|n| wire::send(node.address(), &whole[..n % whole.len()])).collect();
         let mut stream = wire::connect(node.address());
         for _ in 0..20 {
-            assert!(is_answered(&mut stream));
+            assert!(responds(&mut stream));
         }
         control.end();
         let grown = node.resident_bytes().saturating_sub(before);
@@ -147,7 +147,7 @@ fn a_thousand_connections_that_come_and_go_leave_nothing_behind() {
             let stream = wire::connect(node.address());
             match n % 4 {
                 0 => drop(stream),
-                1 => assert!(is_answered(&mut { stream })),
+                1 => assert!(responds(&mut { stream })),
                 2 => drop(wire::send(node.address(), &versions(1)[..7])),
                 _ => {
                     let mut stream = stream;
@@ -174,7 +174,7 @@ fn ten_thousand_requests_on_one_connection_are_answered_in_order() {
             sender.write_all(&all).expect("all are taken");
         });
         for id in 0..10_000_i32 {
-            let Outcome::Answered(body) = next(&mut stream) else { panic!("{cell:?}: no answer to {id}") };
+            let Outcome::Response(body) = next(&mut stream) else { panic!("{cell:?}: no answer to {id}") };
             assert_eq!(body[..4], id.to_be_bytes(), "{cell:?}");
         }
         writer.join().expect("it has sent all");
@@ -190,7 +190,7 @@ fn waits(stream: &mut TcpStream) -> bool {
 
 fn fill(address: SocketAddr, count: usize) -> Vec<TcpStream> {
     let mut all: Vec<TcpStream> = (0..count).map(|_| wire::connect(address)).collect();
-    assert!(all.iter_mut().all(is_answered));
+    assert!(all.iter_mut().all(responds));
     all
 }
 
@@ -202,15 +202,15 @@ fn at_max_connections_a_client_waits_until_another_goes() {
         let mut held = Vec::new();
         wait_until("the listener takes five", || {
             let mut one = wire::connect(node.external());
-            is_answered(&mut one).then(|| held.push(one)).is_some() && held.len() == 5
+            responds(&mut one).then(|| held.push(one)).is_some() && held.len() == 5
         });
         let mut sixth = wire::connect(node.external());
         assert!(waits(&mut sixth), "{cell:?}");
         // The listener between brokers is exempt: who was idle longest makes room for it.
-        assert!(is_answered(&mut wire::connect(node.address())), "{cell:?}");
+        assert!(responds(&mut wire::connect(node.address())), "{cell:?}");
         held.pop();
         held.pop();
-        assert!(matches!(next(&mut sixth), Outcome::Answered(_)), "{cell:?}: it is its turn");
+        assert!(matches!(next(&mut sixth), Outcome::Response(_)), "{cell:?}: it is its turn");
     }
 }
 
@@ -223,7 +223,7 @@ fn a_listener_has_a_limit_of_its_own() {
         assert!(waits(&mut third), "{cell:?}");
         drop(fill(node.address(), 10));
         held.pop();
-        assert!(matches!(next(&mut third), Outcome::Answered(_)), "{cell:?}: it is its turn");
+        assert!(matches!(next(&mut third), Outcome::Response(_)), "{cell:?}: it is its turn");
     }
 }
 
@@ -239,7 +239,7 @@ fn more_than_max_connections_per_ip_are_closed_at_once() {
         let mut held = Vec::new();
         wait_until("three are let in", || {
             let mut one = wire::connect(node.address());
-            if is_answered(&mut one) {
+            if responds(&mut one) {
                 held.push(one);
             }
             held.len() == 3
@@ -249,7 +249,7 @@ fn more_than_max_connections_per_ip_are_closed_at_once() {
             assert_eq!(next(&mut fourth), Outcome::Closed, "{cell:?}");
         }
         held.pop();
-        wait_until("a place is free again", || is_answered(&mut wire::connect(node.external())));
+        wait_until("a place is free again", || responds(&mut wire::connect(node.external())));
     }
 }
 
@@ -264,7 +264,7 @@ fn an_address_named_in_the_overrides_has_its_own_limit() {
     let mut held = Vec::new();
     wait_until("four are let in", || {
         let mut one = wire::connect(node.external());
-        is_answered(&mut one).then(|| held.push(one)).is_some() && held.len() == 4
+        responds(&mut one).then(|| held.push(one)).is_some() && held.len() == 4
     });
     assert_eq!(next(&mut wire::connect(node.external())), Outcome::Closed);
 }
@@ -275,12 +275,12 @@ fn a_listener_has_a_creation_rate_of_its_own() {
     let node = up("rate-listener", ("epoll", "2"), &limits);
     let began = Instant::now();
     let mut all: Vec<TcpStream> = (0..6).map(|_| wire::connect(node.external())).collect();
-    assert!(all.iter_mut().all(is_answered));
+    assert!(all.iter_mut().all(responds));
     // One second's worth at once, the rest at the rate.
     assert!(began.elapsed() > Duration::from_millis(1500), "{:?}", began.elapsed());
     // The other listener has none: at this rate it would take forty seconds.
     let began = Instant::now();
-    assert!((0..80).all(|_| is_answered(&mut wire::connect(node.address()))));
+    assert!((0..80).all(|_| responds(&mut wire::connect(node.address()))));
     assert!(began.elapsed() < Duration::from_secs(25), "{:?}", began.elapsed());
 }
 
@@ -289,7 +289,7 @@ fn above_the_creation_rate_clients_wait_and_are_all_served() {
     let node = up("rate", ("ring", "2"), &[("max.connection.creation.rate", "20")]);
     let began = Instant::now();
     let mut all: Vec<TcpStream> = (0..60).map(|_| wire::connect(node.external())).collect();
-    assert!(all.iter_mut().all(is_answered));
+    assert!(all.iter_mut().all(responds));
     // One second's worth at once, the rest at the rate.
     let took = began.elapsed();
     assert!(took > Duration::from_millis(1500) && took < Duration::from_secs(10), "{took:?}");
@@ -306,10 +306,10 @@ fn idle_connections_are_closed_and_busy_ones_are_not() {
         let mut busy = wire::connect(node.address());
         let mut idle = vec![wire::connect(node.address()), wire::send(node.address(), &versions(1)[..6])];
         idle.push(wire::connect(node.address()));
-        assert!(is_answered(idle.last_mut().expect("pushed above")));
+        assert!(responds(idle.last_mut().expect("pushed above")));
         let began = Instant::now();
         while began.elapsed() < Duration::from_millis(1500) {
-            assert!(is_answered(&mut busy), "{runtime}");
+            assert!(responds(&mut busy), "{runtime}");
             std::thread::sleep(Duration::from_millis(50));
         }
         for mut stream in idle {
@@ -317,7 +317,7 @@ fn idle_connections_are_closed_and_busy_ones_are_not() {
         }
         let took = began.elapsed();
         assert!(took < Duration::from_secs(4), "{runtime}: {took:?}");
-        assert!(is_answered(&mut busy), "{runtime}");
+        assert!(responds(&mut busy), "{runtime}");
     }
 }
 
@@ -330,17 +330,17 @@ fn a_frame_may_be_as_long_as_is_allowed_and_no_longer() {
         });
         node.wait_until_it_serves();
         let padded = |size: usize| frame(&[&versions(1)[4..], &vec![0; size - 10]].concat());
-        assert_eq!(wire::ask(node.address(), &padded(10_000)).letter(), 'a', "{runtime}");
-        assert_eq!(wire::ask(node.address(), &padded(10_001)), Outcome::Closed, "{runtime}");
-        assert_eq!(wire::ask(node.controller(), &padded(10_000)).letter(), 'a', "{runtime}");
-        assert_eq!(wire::ask(node.controller(), &padded(10_001)), Outcome::Closed, "{runtime}");
+        assert_eq!(wire::call(node.address(), &padded(10_000)).letter(), 'a', "{runtime}");
+        assert_eq!(wire::call(node.address(), &padded(10_001)), Outcome::Closed, "{runtime}");
+        assert_eq!(wire::call(node.controller(), &padded(10_000)).letter(), 'a', "{runtime}");
+        assert_eq!(wire::call(node.controller(), &padded(10_001)), Outcome::Closed, "{runtime}");
     }
 }
 
 #[test]
 fn little_room_for_requests_slows_large_ones_down_and_stops_nobody() {
     for cell in CELLS {
-        let node = up("queued", cell, LITTLE_ROOM);
+        let node = up("queued", cell, SMALL_BUDGET);
         let before = node.resident_bytes();
         let large = produce(9, 900_000);
         let control = Control::on(node.address());
@@ -373,7 +373,7 @@ fn little_room_for_requests_slows_large_ones_down_and_stops_nobody() {
 fn unfinished_large_frames_leave_room_for_finished_ones() {
     // Two hold all there is, each with a part of a frame that never ends: they are given up for the rest.
     for cell in [("ring", "1"), ("epoll", "2")] {
-        let node = up("holders", cell, LITTLE_ROOM);
+        let node = up("holders", cell, SMALL_BUDGET);
         let large = produce(9, 900_000);
         let held: Vec<TcpStream> = (0..2).map(|_| wire::send(node.address(), &large[..600_000])).collect();
         std::thread::sleep(Duration::from_millis(200));
@@ -401,5 +401,5 @@ fn an_end_without_reading_answers_is_no_trouble() {
             _ => {}
         }
     }
-    assert!(is_answered(&mut wire::connect(node.address())));
+    assert!(responds(&mut wire::connect(node.address())));
 }

@@ -1,9 +1,9 @@
 //! Clients that send little and make the node keep much, or keep it for long: on many connections, or by one name in many rows.
 
-use it::ask::{produce, produced, versions};
-use it::hostile::{BACKLOG, make_topic};
+use it::hostile::{BACKLOG, create_topic};
 use it::node::Node;
-use it::wire::{self, Outcome, PATIENCE, frame, outcome};
+use it::requests::{produce, produced, versions};
+use it::wire::{self, Outcome, WAIT_MAX, frame, outcome};
 use protocol::ApiKey;
 use std::io::Write;
 use std::net::{Shutdown, TcpStream};
@@ -24,10 +24,10 @@ fn withstands(word: &str, attack: impl FnOnce(&mut Node) -> Vec<TcpStream>) {
             BACKLOG,
         ],
     );
-    make_topic(node.address());
+    create_topic(node.address());
     let idle = node.resident_bytes();
     let _open = attack(&mut node);
-    assert_eq!(produced(&wire::ask(node.address(), &produce(1, 100_000))), 0);
+    assert_eq!(produced(&wire::call(node.address(), &produce(1, 100_000))), 0);
     let peak = node.resident_bytes_peak().saturating_sub(idle) as usize;
     assert!(peak <= BUDGET + 128 * MIB, "{} MiB above idle", peak / MIB);
 }
@@ -58,12 +58,12 @@ fn timed_fetch(partitions: usize, wait_ms: i32) -> Vec<u8> {
 
 /// The core has had a turn since whatever was sent before.
 fn settle(node: &Node) {
-    assert_eq!(wire::ask(node.address(), &versions(1)).letter(), 'a');
+    assert_eq!(wire::call(node.address(), &versions(1)).letter(), 'a');
 }
 
 /// The code of the last row.
-fn last_code(answer: &Outcome) -> i16 {
-    let Outcome::Answered(body) = answer else { panic!("not answered: {answer:?}") };
+fn last_code(response: &Outcome) -> i16 {
+    let Outcome::Response(body) = response else { panic!("not answered: {response:?}") };
     i16::from_be_bytes(*body.last_chunk().expect("a code"))
 }
 
@@ -76,11 +76,11 @@ fn a_long_group_id_is_not_copied_for_every_row() {
         let commit = |count| {
             request(ApiKey::OffsetCommit, 2, &[&group, &[0xff; 4], &text(""), &[0xff; 8], &rows(count, 14)])
         };
-        wire::ask(node.address(), &request(ApiKey::FindCoordinator, 0, &[&group]));
-        node.wait_until("one is committed", |node| last_code(&wire::ask(node.address(), &commit(1))) == 0);
-        assert_eq!(last_code(&wire::ask(node.address(), &commit(10_000))), -1);
+        wire::call(node.address(), &request(ApiKey::FindCoordinator, 0, &[&group]));
+        node.wait_until("one is committed", |node| last_code(&wire::call(node.address(), &commit(1))) == 0);
+        assert_eq!(last_code(&wire::call(node.address(), &commit(10_000))), -1);
         let delete = request(ApiKey::OffsetDelete, 0, &[&group, &rows(10_000, 4)]);
-        assert_eq!(wire::ask(node.address(), &delete).letter(), 'a');
+        assert_eq!(wire::call(node.address(), &delete).letter(), 'a');
         Vec::new()
     });
 }
@@ -91,7 +91,7 @@ fn a_partition_that_a_marker_names_again_and_again_gets_it_once() {
         let topic: &[u8] = &[&[2, 2, b't', 101][..], &[0; 400], &[0]].concat();
         let markers =
             request(ApiKey::WriteTxnMarkers, 1, &[&[0, 2], &7_i64.to_be_bytes(), &[0, 0, 1], topic, &[0; 6]]);
-        assert_eq!(wire::ask(node.address(), &markers).letter(), 'a');
+        assert_eq!(wire::call(node.address(), &markers).letter(), 'a');
         assert_eq!(it::probe::end_offset(node.address(), "t"), Some(1));
         Vec::new()
     });
@@ -119,7 +119,7 @@ fn large_answers_that_nobody_reads_are_bounded_over_all_connections() {
         let streams: Vec<_> = (0..80).map(|_| wire::send(node.address(), &describe)).collect();
         // Each has the beginning of its answer, or its end.
         streams.iter().for_each(|stream| drop(stream.peek(&mut [0])));
-        assert_eq!(wire::ask(node.address(), &describe).letter(), 'a', "who reads is answered");
+        assert_eq!(wire::call(node.address(), &describe).letter(), 'a', "who reads is answered");
         streams
     });
 }
@@ -127,7 +127,7 @@ fn large_answers_that_nobody_reads_are_bounded_over_all_connections() {
 #[test]
 fn fetches_of_many_partitions_that_are_not_there_do_not_wait() {
     withstands("absent", |node| {
-        assert_eq!(wire::ask(node.address(), &endless_fetch(100_000)).letter(), 'a');
+        assert_eq!(wire::call(node.address(), &endless_fetch(100_000)).letter(), 'a');
         Vec::new()
     });
 }
@@ -146,7 +146,7 @@ fn fetches_of_many_partitions_that_are_there_wait_within_a_bound() {
         let mut stream = wire::connect(node.address());
         for (request, throttle_ms) in [(fetch, 50), (timed_fetch(1, 0), 0)] {
             stream.write_all(&request).expect("it is open");
-            let Outcome::Answered(body) = outcome(&mut stream, Instant::now() + PATIENCE) else {
+            let Outcome::Response(body) = outcome(&mut stream, Instant::now() + WAIT_MAX) else {
                 panic!("it waits")
             };
             assert_eq!(body[4..8], int(throttle_ms));
@@ -160,8 +160,8 @@ fn a_fetch_does_not_wait_for_a_client_that_has_left() {
     withstands("left", |node| {
         let mut stream = wire::send(node.address(), &endless_fetch(1));
         stream.shutdown(Shutdown::Write).expect("it is open");
-        assert_eq!(outcome(&mut stream, Instant::now() + PATIENCE).letter(), 'a');
-        assert_eq!(outcome(&mut stream, Instant::now() + PATIENCE), Outcome::Closed);
+        assert_eq!(outcome(&mut stream, Instant::now() + WAIT_MAX).letter(), 'a');
+        assert_eq!(outcome(&mut stream, Instant::now() + WAIT_MAX), Outcome::Closed);
         Vec::new()
     });
 }

@@ -49,13 +49,13 @@ fn listeners_come_and_go_without_a_restart_and_are_there_after_one() {
     let [new, taken] = free_ports::<2>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let stranger = TcpListener::bind(taken).expect("the port is free");
     assert_eq!(listen(&node, "", &[("TAKEN", taken), ("NEW", new)]), 0);
-    node.wait_until("the new one serves", |_| listens(new) && probe::answers(new));
+    node.wait_until("the new one serves", |_| listens(new) && probe::responds(new));
     node.wait_until("the other is missed", |node| node.times_logged("failed to open listener") > 0);
     drop(stranger);
     // Clients are told of what the file advertises, and nothing else.
     let brokers = connect(node.address()).metadata(Some(&[])).expect("it answers").brokers.len();
-    let told = connect(new).metadata(Some(&[])).expect("it answers").brokers.len();
-    assert_eq!((brokers, told), (1, 0));
+    let reported = connect(new).metadata(Some(&[])).expect("it answers").brokers.len();
+    assert_eq!((brokers, reported), (1, 0));
     assert_eq!(listen(&node, "EXTERNAL", &[]), INVALID_REQUEST, "clients are told of it");
     assert!(node.stop().success());
 
@@ -67,7 +67,7 @@ fn listeners_come_and_go_without_a_restart_and_are_there_after_one() {
     assert_eq!(listen(&node, "", &[]), 0);
     node.wait_until("nobody listens there", |_| !listens(new) && !listens(taken));
     node.wait_until("whoever came that way is gone", |_| probe::is_closed(client.stream()));
-    assert!(probe::answers(node.external()));
+    assert!(probe::responds(node.external()));
     assert!(node.stop().success());
 }
 
@@ -81,7 +81,7 @@ fn clients_are_not_told_of_a_listener_that_is_not_advertised() {
     std::fs::write(node.properties(), text).expect("it is ours");
     node.start();
     node.wait_until_it_serves();
-    let told = |address| connect(address).metadata(Some(&[])).expect("it answers").brokers.len();
-    assert_eq!((told(node.address()), told(node.external())), (1, 0));
+    let reported = |address| connect(address).metadata(Some(&[])).expect("it answers").brokers.len();
+    assert_eq!((reported(node.address()), reported(node.external())), (1, 0));
     assert!(node.stop().success());
 }

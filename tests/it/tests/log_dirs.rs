@@ -71,7 +71,7 @@ impl Dirs {
     }
 
     /// The start is refused with these words, and no file is another one than before.
-    fn refuses(&mut self, words: &str) {
+    fn assert_start_fails(&mut self, words: &str) {
         let before = self.files();
         std::fs::write(self.node.log_file(), "").expect("it can be written");
         self.node.start();
@@ -114,7 +114,7 @@ impl Dirs {
             .expect("it is taken");
     }
 
-    fn lies_in(&self, dir: &str, partition: i32) -> bool {
+    fn is_stored_in(&self, dir: &str, partition: i32) -> bool {
         self.path(dir).join(format!("t-{partition}")).is_dir()
     }
 }
@@ -138,38 +138,38 @@ fn settings_that_lead_past_the_metadata_log_are_refused_and_change_nothing() {
     let missing = "is new and knows no topic, but the log directories hold partitions, ";
 
     dirs.set(&["b", "a"], None);
-    dirs.refuses(&elsewhere);
+    dirs.assert_start_fails(&elsewhere);
     // A new disk put first, and what formatting it leaves behind.
     dirs.set(&["new", "a", "b"], None);
     dirs.format();
-    dirs.refuses(&format!("{elsewhere}, and remove {}", dirs.path("new").display()));
+    dirs.assert_start_fails(&format!("{elsewhere}, and remove {}", dirs.path("new").display()));
     dirs.set(&["new", "a", "b"], Some("a"));
-    dirs.refuses("It holds no more than formatting writes: remove it");
+    dirs.assert_start_fails("It holds no more than formatting writes: remove it");
     // Another dir for the metadata log, the old one among the log dirs or not.
     dirs.set(&["a", "b"], Some("new"));
-    dirs.refuses(&elsewhere);
+    dirs.assert_start_fails(&elsewhere);
     dirs.set(&["b"], Some("new"));
-    dirs.refuses(missing);
+    dirs.assert_start_fails(missing);
     dirs.set(&["b"], None);
-    dirs.refuses(missing);
+    dirs.assert_start_fails(missing);
     // Mount points that were swapped.
     dirs.set(&["a", "b"], None);
     for [from, to] in [["a", "x"], ["b", "a"], ["x", "b"]] {
         rename(&dirs.path(from), &dirs.path(to));
     }
     let other = set(&dirs.path("b"));
-    dirs.refuses(&other);
+    dirs.assert_start_fails(&other);
     for [from, to] in [["a", "x"], ["b", "a"], ["x", "b"]] {
         rename(&dirs.path(from), &dirs.path(to));
     }
     // The first disk replaced and formatted, or the metadata log alone taken away.
     rename(&dirs.path("a"), &dirs.path("x"));
     dirs.format();
-    dirs.refuses(missing);
+    dirs.assert_start_fails(missing);
     std::fs::remove_dir_all(dirs.path("a")).expect("it is there");
     rename(&dirs.path("x"), &dirs.path("a"));
     rename(&dirs.path("a/__cluster_metadata-0"), &dirs.path("x"));
-    dirs.refuses(missing);
+    dirs.assert_start_fails(missing);
     rename(&dirs.path("x"), &dirs.path("a/__cluster_metadata-0"));
     // The metadata log moved by hand: the quorum knows its voter by the directory's id.
     dirs.set(&["a", "b"], Some("m"));
@@ -189,7 +189,7 @@ fn settings_that_lead_past_the_metadata_log_are_refused_and_change_nothing() {
 fn a_log_dir_may_be_added_left_out_or_lie_elsewhere() {
     let mut dirs = Dirs::new();
     dirs.set(&["a", "b", "c"], None);
-    dirs.refuses("No `meta.properties` found in ");
+    dirs.assert_start_fails("No `meta.properties` found in ");
     dirs.format();
     assert_eq!(dirs.ends(), WHOLE);
     dirs.set(&["c", "b", "a"], Some("a"));
@@ -202,13 +202,13 @@ fn a_log_dir_may_be_added_left_out_or_lie_elsewhere() {
     // What lies in the one that is left out begins anew, as in Kafka, and both copies are kept apart from then on.
     dirs.set(&["a"], None);
     let expected: Vec<i64> =
-        (0..PARTITIONS).map(|partition| i64::from(dirs.lies_in("a", partition))).collect();
+        (0..PARTITIONS).map(|partition| i64::from(dirs.is_stored_in("a", partition))).collect();
     assert!(expected.contains(&0) && expected.contains(&1), "{expected:?}");
     assert_eq!(dirs.ends(), expected);
-    let said = dirs.node.log().matches("assigned log dir is not in log.dirs").count();
-    assert_eq!(said, expected.iter().filter(|end| **end == 0).count());
+    let printed = dirs.node.log().matches("assigned log dir is not in log.dirs").count();
+    assert_eq!(printed, expected.iter().filter(|end| **end == 0).count());
     dirs.set(&["a", "b", "c"], None);
-    dirs.refuses("Duplicate log directories for t-");
+    dirs.assert_start_fails("Duplicate log directories for t-");
     for partition in (0..PARTITIONS).filter(|partition| expected[*partition as usize] == 0) {
         std::fs::remove_dir_all(dirs.path(&format!("a/t-{partition}"))).expect("it is there");
     }
@@ -220,7 +220,7 @@ fn partitions_that_were_set_aside_under_other_metadata_are_taken_back() {
     let mut dirs = Dirs::new();
     let stray = |partition: i32| format!("t-{partition}.{partition:032x}-stray");
     for partition in 0..PARTITIONS {
-        let dir = dirs.path(if dirs.lies_in("a", partition) { "a" } else { "b" });
+        let dir = dirs.path(if dirs.is_stored_in("a", partition) { "a" } else { "b" });
         rename(&dir.join(format!("t-{partition}")), &dir.join(stray(partition)));
         if partition == 0 {
             // Another topic took the name meanwhile.
@@ -237,7 +237,7 @@ fn partitions_that_were_set_aside_under_other_metadata_are_taken_back() {
 #[test]
 fn a_topic_made_again_while_a_log_dir_was_left_out_keeps_its_own_records() {
     let mut dirs = Dirs::new();
-    let in_b: Vec<i32> = (0..PARTITIONS).filter(|partition| dirs.lies_in("b", *partition)).collect();
+    let in_b: Vec<i32> = (0..PARTITIONS).filter(|partition| dirs.is_stored_in("b", *partition)).collect();
     dirs.set(&["a"], None);
     dirs.node.start();
     dirs.node.wait_for_leaders("t", PARTITIONS);
@@ -251,7 +251,7 @@ fn a_topic_made_again_while_a_log_dir_was_left_out_keeps_its_own_records() {
     assert!(dirs.node.stop().success());
     dirs.set(&["a", "b"], None);
     assert_eq!(dirs.ends(), [2; PARTITIONS as usize]);
-    assert!(!in_b.is_empty() && in_b.iter().all(|partition| !dirs.lies_in("b", *partition)));
+    assert!(!in_b.is_empty() && in_b.iter().all(|partition| !dirs.is_stored_in("b", *partition)));
 }
 
 #[test]

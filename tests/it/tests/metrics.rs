@@ -2,7 +2,7 @@
 
 use bodies::otlp::{gauge, measured, sum};
 use client::{Connection, FetchOptions, ProduceOptions};
-use it::http::{ask, get};
+use it::http::{call, get};
 use it::node::Node;
 use it::probe;
 use it::scrape::Scrape;
@@ -22,7 +22,7 @@ fn connect(node: &Node) -> Connection {
 }
 
 /// A new topic whose partitions can be written to.
-fn make(node: &mut Node, topic: &str, partitions: i32) {
+fn create_topic(node: &mut Node, topic: &str, partitions: i32) {
     connect(node).create_topic(topic, partitions, 1, &[]).expect("a new name");
     node.wait_for_leaders(topic, partitions);
 }
@@ -38,7 +38,7 @@ fn batch(count: i64) -> Vec<u8> {
 #[test]
 fn counts_are_what_clients_have_done() {
     let (mut node, admin) = Node::with_admin("counts", &[("corelog.shards", "2")]);
-    make(&mut node, "counted", 3);
+    create_topic(&mut node, "counted", 3);
     let mut connection = connect(&node);
     let (mut messages, mut bytes) = (0, 0);
     for (partition, count) in [(0, 1), (1, 5), (2, 7), (0, 2)] {
@@ -48,8 +48,8 @@ fn counts_are_what_clients_have_done() {
     }
     let mut fetched = 0;
     for partition in 0..3 {
-        let answer = connection.fetch("counted", partition, Offset(0), &FetchOptions::default());
-        fetched += answer.expect("there is something").records.len() as i64;
+        let response = connection.fetch("counted", partition, Offset(0), &FetchOptions::default());
+        fetched += response.expect("there is something").records.len() as i64;
     }
     assert_eq!(fetched, messages);
     // One of them to a partition that is not there.
@@ -107,7 +107,7 @@ fn counts_are_what_clients_have_done() {
 fn refused_batches_are_counted_by_their_reason() {
     let (mut node, admin) =
         Node::with_admin("refused", &[("message.max.bytes", "1000"), ("log.cleanup.policy", "compact")]);
-    make(&mut node, "t", 1);
+    create_topic(&mut node, "t", 1);
     let mut flipped = batch(1);
     flipped[100] ^= 1;
     for batch in [batch(20), flipped, batch(3)] {
@@ -122,9 +122,9 @@ fn refused_batches_are_counted_by_their_reason() {
 #[test]
 fn the_queries_of_well_known_dashboards_find_their_series() {
     let (mut node, admin) = Node::with_admin("dashboards", &[]);
-    make(&mut node, "shown", 1);
+    create_topic(&mut node, "shown", 1);
     let scrape = Scrape::of(admin);
-    for (name, labels) in it::prometheus::asked_for() {
+    for (name, labels) in it::prometheus::dashboard_series() {
         let has_all = scrape.all(name, &[]).any(|s| labels.iter().all(|label| s.labels.contains_key(*label)));
         assert!(has_all, "no series for {name} {labels:?}");
     }
@@ -152,7 +152,7 @@ const BESIDE: [&str; 14] = [
 #[test]
 fn names_and_labels_are_those_of_kafka_behind_the_exporter() {
     let (mut node, admin) = Node::with_admin("exporter", &[]);
-    make(&mut node, "shown", 1);
+    create_topic(&mut node, "shown", 1);
     connect(&node).produce("shown", 0, &batch(1), &ProduceOptions::default()).expect("it is taken");
     let recorded: Vec<&str> = include_str!("../dashboards/exporter.txt").lines().collect();
     let scrape = Scrape::of(admin);
@@ -190,13 +190,13 @@ fn what_clients_measure_stands_beside_what_the_node_does() {
     connect(&node).call_highest(&request).expect("it answers");
 
     let asks = GetTelemetrySubscriptionsRequest { client_instance_id: Uuid([7; 16]) };
-    let ask = |connection: &mut Connection| {
-        let asked = connection.call_highest(&asks).expect("it answers");
-        (asked.subscription_id, asked.requested_metrics == ["*"])
+    let call = |connection: &mut Connection| {
+        let requested = connection.call_highest(&asks).expect("it answers");
+        (requested.subscription_id, requested.requested_metrics == ["*"])
     };
-    node.wait_until("clients are asked for everything", |node| ask(&mut connect(node)).1);
+    node.wait_until("clients are asked for everything", |node| call(&mut connect(node)).1);
     let mut connection = connect(&node);
-    let (subscription_id, _) = ask(&mut connection);
+    let (subscription_id, _) = call(&mut connection);
     let hostile: &[_] =
         &[("client_id", "another"), ("node-id", "1"), ("node.id", "2"), ("__name__", "up"), ("1", "\"")];
     let metrics = [
@@ -230,7 +230,7 @@ fn what_clients_measure_stands_beside_what_the_node_does() {
     // It comes again, while the node knows of no end of its earlier connections.
     let successors = [2.5, 3.5].map(|lag| {
         let mut successor = connect(&node);
-        ask(&mut successor);
+        call(&mut successor);
         let metrics =
             measured(&[("group_id", "g")], &[gauge("org.apache.kafka.consumer.lag", &[(hostile, lag)])]);
         let push = PushTelemetryRequest { metrics: metrics.into(), ..push.clone() };
@@ -247,7 +247,7 @@ fn what_clients_measure_stands_beside_what_the_node_does() {
 #[test]
 fn who_speaks_jolokia_reads_kafkas_beans() {
     let (mut node, admin) = Node::with_admin("jolokia", &[]);
-    make(&mut node, "t", 1);
+    create_topic(&mut node, "t", 1);
     connect(&node).produce("t", 0, &batch(3), &ProduceOptions::default()).expect("it is taken");
     let version = get(admin, "/jolokia/version");
     assert!(version.contains("\"protocol\":\"7.2\""), "{version}");
@@ -256,7 +256,7 @@ fn who_speaks_jolokia_reads_kafkas_beans() {
     assert!(one.contains("\"value\":3,") || one.contains("\"value\":3}"), "{one}");
     let body = r#"[{"type":"read","mbean":"kafka.log:name=LogEndOffset,type=Log,*","attribute":"Value"},
         {"type":"read","mbean":"kafka.server:type=Nothing"}]"#;
-    let (status, many) = ask(admin, "POST", "/jolokia/", body).expect("it answers");
+    let (status, many) = call(admin, "POST", "/jolokia/", body).expect("it answers");
     assert_eq!(status, 200);
     assert!(
         many.contains(r#""kafka.log:name=LogEndOffset,partition=0,topic=t,type=Log":{"Value":3}"#),
@@ -265,7 +265,7 @@ fn who_speaks_jolokia_reads_kafkas_beans() {
     assert!(many.contains("javax.management.InstanceNotFoundException"), "{many}");
     // Telegraf's path, and Metricbeat's parameter.
     let body = r#"{"type":"read","mbean":"kafka.log:name=LogDirectoryOffline,*"}"#;
-    let (_, dirs) = ask(admin, "POST", "/jolokia/read?canonicalNaming=false", body).expect("it answers");
+    let (_, dirs) = call(admin, "POST", "/jolokia/read?canonicalNaming=false", body).expect("it answers");
     assert!(
         dirs.contains(r#""kafka.log:type=LogManager,name=LogDirectoryOffline,logDirectory=\"/"#),
         "{dirs}"
@@ -278,10 +278,10 @@ fn who_speaks_jolokia_reads_kafkas_beans() {
 fn health_says_whether_the_node_serves_and_whether_it_moves() {
     let (mut node, admin) = Node::with_admin("health", &[]);
     node.wait_until("it is ready", |_| {
-        ask(admin, "GET", "/ready", "").is_ok_and(|(status, _)| status == 200)
+        call(admin, "GET", "/ready", "").is_ok_and(|(status, _)| status == 200)
     });
     assert_eq!(get(admin, "/live"), "live\n");
-    assert_eq!(ask(admin, "GET", "/other", "").expect("it answers").0, 404);
+    assert_eq!(call(admin, "GET", "/other", "").expect("it answers").0, 404);
     assert!(node.stop().success());
 }
 

@@ -23,14 +23,14 @@ fn connect(node: &Node) -> Connection {
 /// Topics with their ids and numbers of partitions.
 fn topics(node: &Node) -> BTreeMap<String, (String, usize)> {
     let mut connection = connect(node);
-    let answer = connection.metadata(None).expect("an answer");
+    let response = connection.metadata(None).expect("an answer");
     let topic = |topic: &protocol::client::metadata::MetadataResponseTopic<'_>| {
         assert_eq!(topic.error_code, 0);
         assert!(topic.partitions.iter().all(|partition| partition.leader_id == 1), "{:?}", topic.name);
         let name = topic.name.as_deref().expect("all topics are named").to_owned();
         (name, (topic.topic_id.to_string(), topic.partitions.len()))
     };
-    answer.topics.iter().map(topic).collect()
+    response.topics.iter().map(topic).collect()
 }
 
 fn expected_topics(name: &str) -> BTreeMap<String, (String, usize)> {
@@ -101,7 +101,7 @@ fn expected_records(name: &str) -> BTreeMap<(String, i32), Vec<String>> {
 }
 
 /// The newest version of each kind of record that was appended behind `from`, by its number.
-fn versions_behind(log: &[u8], from: Offset) -> Map<u32, u32> {
+fn versions_after(log: &[u8], from: Offset) -> Map<u32, u32> {
     let mut versions = Map::default();
     for batch in Batches::new(log).map_while(Result::ok) {
         if batch.base_offset() < from || batch.is_control() {
@@ -153,7 +153,7 @@ fn check(name: &str, metadata_dir: &str, versions_max: [(u32, u32); 3]) {
     drop(connection);
     assert!(node.stop().success(), "{}", node.log());
     let log = metadata_log(&node, metadata_dir);
-    let versions = versions_behind(&log, before);
+    let versions = versions_after(&log, before);
     for (kind, max) in versions_max {
         let version = versions.get(&kind).copied();
         assert!(version.is_some_and(|version| version <= max), "record {kind}: {version:?}, at most {max}");

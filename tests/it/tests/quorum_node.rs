@@ -25,8 +25,8 @@ fn described(address: SocketAddr) -> (i32, i32, usize) {
         }],
     };
     let mut connection = connect(address);
-    let answer: DescribeQuorumResponse<'_> = connection.call(&request, 2).expect("an answer");
-    let row = &answer.topics[0].partitions[0];
+    let response: DescribeQuorumResponse<'_> = connection.call(&request, 2).expect("an answer");
+    let row = &response.topics[0].partitions[0];
     assert!(row.high_watermark > 0 && row.error_code == 0);
     (row.leader_id, row.leader_epoch, row.current_voters.len())
 }
@@ -67,8 +67,8 @@ fn a_clean_restart_costs_a_partition_two_leader_epochs() {
     connect(node.address()).create_topic("t", 1, 1, &[]).expect("it is created");
     let epoch = |node: &Node| {
         let mut connection = connect(node.address());
-        let answer = connection.metadata(Some(&["t"])).expect("an answer");
-        let row = &answer.topics[0].partitions[0];
+        let response = connection.metadata(Some(&["t"])).expect("an answer");
+        let row = &response.topics[0].partitions[0];
         (row.leader_id, row.leader_epoch)
     };
     for expected in [0, 2, 4] {
@@ -82,12 +82,12 @@ fn a_clean_restart_costs_a_partition_two_leader_epochs() {
 
 #[test]
 fn a_stop_asks_the_controller_unless_it_is_set_not_to() {
-    for (setting, asked) in [("true", 1), ("false", 0)] {
+    for (setting, requested) in [("true", 1), ("false", 0)] {
         let mut node = Node::up("leaving", &[("controlled.shutdown.enable", setting)]);
         assert!(node.stop().success());
         let log = node.data().join("__cluster_metadata-0/00000000000000000000.log");
         let leaves = |record: &Record<'_>| matches!(record, Record::BrokerRegistrationChangeRecord(change) if change.fenced == 1);
-        assert_eq!(count(&log, leaves), asked, "{setting}");
+        assert_eq!(count(&log, leaves), requested, "{setting}");
         assert!(node.data().join(".kafka_cleanshutdown").exists());
     }
 }
@@ -103,8 +103,8 @@ fn snapshots_by_time_are_made_and_a_killed_node_goes_on_from_them() {
     node.start();
     node.wait_until_it_serves();
     let mut connection = connect(node.address());
-    let answer = connection.metadata(Some(&["t"])).expect("an answer");
-    assert_eq!(answer.topics[0].partitions.len(), 3);
+    let response = connection.metadata(Some(&["t"])).expect("an answer");
+    assert_eq!(response.topics[0].partitions.len(), 3);
 }
 
 #[test]
@@ -117,14 +117,14 @@ fn replicas_are_spread_over_log_dirs_and_the_metadata_says_where_each_is() {
     node.wait_until("all are made", |_| in_dir(&one) + in_dir(&two) == 8);
     assert!(in_dir(&one) >= 3 && in_dir(&two) >= 3, "{:?} {:?}", names(&one), names(&two));
     let log = one.join("__cluster_metadata-0/00000000000000000000.log");
-    let told = |log: &Path| {
+    let reported = |log: &Path| {
         let moved = |record: &Record<'_>| matches!(record, Record::PartitionChangeRecord(change) if change.directories.is_some());
         count(log, moved)
     };
-    node.wait_until("the controller knows all of them", |_| told(&log) == 8);
+    node.wait_until("the controller knows all of them", |_| reported(&log) == 8);
     assert!(node.stop().success());
     node.start();
     node.wait_until_it_serves();
     assert_eq!(in_dir(&one) + in_dir(&two), 8, "each is found where it was");
-    assert_eq!(told(&log), 8, "nothing is told twice");
+    assert_eq!(reported(&log), 8, "nothing is told twice");
 }

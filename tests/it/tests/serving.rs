@@ -41,22 +41,22 @@ fn a_clean_stop_leaves_the_marker_and_a_kill_does_not() {
 fn every_listener_opens() {
     let node = Node::up("listeners", &[]);
     assert!(probe::serves(node.external()));
-    assert!(probe::answers(node.controller()));
+    assert!(probe::responds(node.controller()));
 }
 
 /// Host and port of the only broker, as a listener tells them.
-fn told(address: SocketAddr) -> (String, i32) {
+fn advertised_address(address: SocketAddr) -> (String, i32) {
     let mut connection = Connection::connect(address, "told", Duration::from_secs(20)).expect("it serves");
-    let answer = connection.metadata(Some(&[])).expect("an answer");
-    assert_eq!(answer.brokers.len(), 1);
-    (answer.brokers[0].host.to_string(), answer.brokers[0].port)
+    let response = connection.metadata(Some(&[])).expect("an answer");
+    assert_eq!(response.brokers.len(), 1);
+    (response.brokers[0].host.to_string(), response.brokers[0].port)
 }
 
 #[test]
 fn each_listener_tells_its_own_address() {
     let node = Node::up("addresses", &[("corelog.shards", "2")]);
     for address in [node.address(), node.external()] {
-        assert_eq!(told(address), ("127.0.0.1".to_string(), i32::from(address.port())));
+        assert_eq!(advertised_address(address), ("127.0.0.1".to_string(), i32::from(address.port())));
     }
 }
 
@@ -75,7 +75,7 @@ fn a_listener_without_a_host_is_told_by_the_machines_name() {
     });
     node.wait_until_it_serves();
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("Linux");
-    let (host, port) = told(node.address());
+    let (host, port) = advertised_address(node.address());
     // The canonical name may be any name of the host's address, as in Java.
     let resolve = |name: &str| {
         Vec::from_iter(std::net::ToSocketAddrs::to_socket_addrs(&(name, 0)).into_iter().flatten())
@@ -102,9 +102,9 @@ fn a_kernel_that_refuses_io_uring_gets_epoll_and_one_line_that_says_why() {
     node.wait_until_it_serves();
     assert!(node.stop().success());
     let log = node.log();
-    let told: Vec<&str> = log.lines().filter(|l| l.contains("io_uring")).collect();
-    assert_eq!(told.len(), 1, "{log}");
-    assert!(told[0].contains("epoll"), "{}", told[0]);
+    let reported: Vec<&str> = log.lines().filter(|l| l.contains("io_uring")).collect();
+    assert_eq!(reported.len(), 1, "{log}");
+    assert!(reported[0].contains("epoll"), "{}", reported[0]);
 }
 
 #[test]

@@ -35,8 +35,8 @@ fn a_second_node_on_the_same_directory_refuses_to_start() {
     let second =
         Command::new(binary()).arg("start").arg(node.properties()).output().expect("the binary runs");
     assert_eq!(second.status.code(), Some(1));
-    let said = String::from_utf8_lossy(&second.stderr);
-    assert!(said.contains("Failed to acquire lock on file .lock in"), "{said}");
+    let printed = String::from_utf8_lossy(&second.stderr);
+    assert!(printed.contains("Failed to acquire lock on file .lock in"), "{printed}");
     node.wait_until("it is ready", |node| node.times_logged("msg=ready") > 0);
     assert!(node.stop().success());
     assert!(!node.data().join(".lock").exists(), "a clean stop takes the lock file away");
@@ -81,15 +81,15 @@ fn what_is_not_formatted_is_named_with_the_command_that_formats_it() {
                 listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0\n\
                 controller.quorum.bootstrap.servers=127.0.0.1:1\nlog.dirs=empty,missing\n";
     folder.file("f.properties", text);
-    let refused = corelog(&folder, &["start", "f.properties"]);
-    assert_eq!(refused.status.code(), Some(1));
-    let said = String::from_utf8_lossy(&refused.stderr);
+    let rejected = corelog(&folder, &["start", "f.properties"]);
+    assert_eq!(rejected.status.code(), Some(1));
+    let printed = String::from_utf8_lossy(&rejected.stderr);
     for words in [
         "No readable meta.properties files found. empty is not formatted, missing does not exist.",
         "corelog storage format --standalone -t $(corelog storage random-uuid) -c f.properties",
         "corelog storage format --no-initial-controllers -t CLUSTER_ID -c f.properties",
     ] {
-        assert!(said.contains(words), "{said}");
+        assert!(printed.contains(words), "{printed}");
     }
 }
 
@@ -125,19 +125,20 @@ fn development_mode_formats_its_folder_once_and_says_what_to_try() {
             std::thread::sleep(Duration::from_millis(if serves { 0 } else { 50 }));
             serves
         });
-        let asked = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
+        let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
         let status = node.wait().expect("it was started here");
-        assert!(asked.success() && is_serving && status.success(), "{is_serving} {status}");
+        assert!(stopped.success() && is_serving && status.success(), "{is_serving} {status}");
         let meta = std::fs::read_to_string(folder.join("data/meta.properties")).expect("it is formatted");
         meta.lines().find(|line| line.starts_with("cluster.id=")).expect("it has one").to_string()
     };
 
     let mut node = start();
-    let mut said = BufReader::new(node.stdout.take().expect("it is piped"));
+    let mut printed = BufReader::new(node.stdout.take().expect("it is piped"));
     let mut greeting = String::new();
-    while !greeting.ends_with("Ctrl-C stops it.\n") && said.read_line(&mut greeting).is_ok_and(|n| n > 0) {}
+    while !greeting.ends_with("Ctrl-C stops it.\n") && printed.read_line(&mut greeting).is_ok_and(|n| n > 0) {
+    }
     assert!(greeting.contains(&format!("console      http://127.0.0.1:{admin}/console/\n")), "{greeting}");
-    let session = it::http::ask(([127, 0, 0, 1], admin).into(), "GET", "/console/api/session", "");
+    let session = it::http::call(([127, 0, 0, 1], admin).into(), "GET", "/console/api/session", "");
     assert!(session.is_ok_and(|(_, body)| body.contains(r#""changesAllowed":true"#)));
     let cluster = serves_and_ends(&mut node);
     assert!(greeting.contains(&format!("listens on   127.0.0.1:{broker}")), "{greeting}");
@@ -156,10 +157,10 @@ fn development_mode_touches_no_folder_of_others() {
     let folder = Folder::new("thesis");
     std::fs::create_dir(folder.join("data")).expect("writable");
     folder.file("data/thesis.txt", "mine");
-    let refused = corelog(&folder, &[]);
-    assert_eq!(refused.status.code(), Some(1));
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains("data is not empty and is no Kafka directory"), "{said}");
+    let rejected = corelog(&folder, &[]);
+    assert_eq!(rejected.status.code(), Some(1));
+    let printed = String::from_utf8_lossy(&rejected.stderr);
+    assert!(printed.contains("data is not empty and is no Kafka directory"), "{printed}");
     assert_eq!(std::fs::read_dir(folder.join("data")).expect("there").count(), 1);
 }
 
@@ -177,11 +178,14 @@ fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
         let mut command = Command::new(binary());
         command.arg("start").arg(node.properties());
         command.args(overrides.split_whitespace().flat_map(|pair| ["--override", pair]));
-        let refused = command.output().expect("the binary runs");
-        let said = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(1), "{overrides:?}: {said}");
-        assert!(said.contains("unsupported settings: "), "{overrides:?}: {said}");
-        assert!(said.contains(&format!("{key}: ")) && said.contains(reason), "{overrides:?}: {said}");
+        let rejected = command.output().expect("the binary runs");
+        let printed = String::from_utf8_lossy(&rejected.stderr);
+        assert_eq!(rejected.status.code(), Some(1), "{overrides:?}: {printed}");
+        assert!(printed.contains("unsupported settings: "), "{overrides:?}: {printed}");
+        assert!(
+            printed.contains(&format!("{key}: ")) && printed.contains(reason),
+            "{overrides:?}: {printed}"
+        );
         assert!(!node.data().join(".lock").exists());
     }
 }
@@ -212,12 +216,12 @@ fn what_is_set_without_effect_is_named_at_the_start() {
     node.wait_until("it has the lock", has_lock);
     assert!(node.stop().success());
     let log = node.log();
-    for said in [
+    for printed in [
         "msg=\"settings have no effect in Corelog\" keys=num.io.threads,remote.log.storage.manager.class.path,sasl.kerberos.kinit.cmd",
         "msg=\"settings have no effect: ACLs are not enforced because authorizer.class.name is unset\" keys=super.users",
         "msg=\"unknown setting\" key=my.key",
     ] {
-        assert!(log.contains(said), "{said}: {log}");
+        assert!(log.contains(printed), "{printed}: {log}");
     }
 }
 
@@ -254,10 +258,10 @@ fn a_log_that_goes_nowhere_near_a_terminal_is_logfmt_or_json() {
 fn a_fault_in_the_file_is_told_with_its_line_and_column() {
     let folder = Folder::new("fault");
     let file = folder.file("f", "process.roles=broker,controller\nnode.id=one\n");
-    let refused = corelog(&folder, &["start", &file.display().to_string()]);
-    assert_eq!(refused.status.code(), Some(1));
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains("line 2, column 1: Invalid value one for configuration broker.id"), "{said}");
+    let rejected = corelog(&folder, &["start", &file.display().to_string()]);
+    assert_eq!(rejected.status.code(), Some(1));
+    let printed = String::from_utf8_lossy(&rejected.stderr);
+    assert!(printed.contains("line 2, column 1: Invalid value one for configuration broker.id"), "{printed}");
 }
 
 #[test]
@@ -312,8 +316,8 @@ fn kafkas_scripts_format_start_in_the_background_and_stop() {
     );
     let done = |command: &mut Command, args: &[&str]| {
         let done = command.args(args).output().expect("the binary runs");
-        let said = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
-        assert!(done.status.success(), "{args:?}: {said}");
+        let printed = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
+        assert!(done.status.success(), "{args:?}: {printed}");
     };
     done(
         &mut link("kafka-storage.sh"),
@@ -349,11 +353,11 @@ fn the_stop_script_ends_the_node_that_is_meant() {
     std::fs::write(&meta, text.replace("node.id=1", "node.id=4712")).expect("ok");
     node.start();
     node.wait_until("it has the lock", has_lock);
-    let asked = Command::new(binary()).args(["stop", "--node-id", "4712"]).output().expect("runs");
+    let stopped = Command::new(binary()).args(["stop", "--node-id", "4712"]).output().expect("runs");
     let named =
         format!("Stopping process {} ({})\n", node.pid().expect("it ran"), node.properties().display());
-    assert_eq!(String::from_utf8_lossy(&asked.stderr), named);
-    assert!(asked.status.success(), "{}", String::from_utf8_lossy(&asked.stdout));
+    assert_eq!(String::from_utf8_lossy(&stopped.stderr), named);
+    assert!(stopped.status.success(), "{}", String::from_utf8_lossy(&stopped.stdout));
     assert!(node.wait().success());
 }
 
@@ -399,8 +403,8 @@ fn the_stop_script_finds_a_node_whose_executable_was_replaced() {
             std::thread::sleep(Duration::from_millis(5));
         }
         upgrade();
-        let asked = Command::new(&called).args(["stop", "--node-id", &node_id.to_string()]).output();
-        let is_found = asked.is_ok_and(|asked| asked.status.success());
+        let stopped = Command::new(&called).args(["stop", "--node-id", &node_id.to_string()]).output();
+        let is_found = stopped.is_ok_and(|stopped| stopped.status.success());
         if !is_found {
             child.kill().expect("ours");
         }
@@ -423,16 +427,16 @@ fn the_stop_script_finds_a_node_of_development_mode_by_its_number() {
         command.args(["--override", &listeners, "--override", &quorum]).args(options);
         command.current_dir(folder.path()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut node = Process::start(&mut command);
-        let mut said = BufReader::new(node.stdout.take().expect("it is piped"));
+        let mut printed = BufReader::new(node.stdout.take().expect("it is piped"));
         let mut line = String::new();
         while !line.contains("is ready") {
             line.clear();
-            assert!(said.read_line(&mut line).expect("text") > 0, "it is not ready");
+            assert!(printed.read_line(&mut line).expect("text") > 0, "it is not ready");
         }
-        let asked = Command::new(binary()).args(["stop", "--node-id", &node_id.to_string()]).output();
-        assert!(asked.as_ref().is_ok_and(|asked| asked.status.success()), "{asked:?}");
+        let stopped = Command::new(binary()).args(["stop", "--node-id", &node_id.to_string()]).output();
+        assert!(stopped.as_ref().is_ok_and(|stopped| stopped.status.success()), "{stopped:?}");
         // The rest of the greeting has to find a reader.
-        let _ = std::io::copy(&mut said, &mut std::io::sink());
+        let _ = std::io::copy(&mut printed, &mut std::io::sink());
         assert!(node.wait().expect("it was started here").success());
     }
 }
@@ -446,10 +450,10 @@ fn development_mode_says_what_is_wrong_with_a_place_and_names_another() {
         (&["--override", "log.dirs=/proc/x"], "/proc/x cannot be made: "),
         (&["--override", "log.dirs="], "--override log.dirs: "),
     ] {
-        let refused = corelog(&folder, options);
-        let said = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(1), "{said}");
-        assert!(said.contains(words), "{said}");
+        let rejected = corelog(&folder, options);
+        let printed = String::from_utf8_lossy(&rejected.stderr);
+        assert_eq!(rejected.status.code(), Some(1), "{printed}");
+        assert!(printed.contains(words), "{printed}");
     }
     assert_eq!(std::fs::read_to_string(folder.join("data")).expect("there"), "mine");
 }
@@ -464,11 +468,12 @@ fn development_mode_takes_an_empty_file_system_and_names_an_address_to_connect_t
     let mut command = Command::new(binary());
     command.args(["--override", &listeners, "--override", &quorum]).current_dir(folder.path());
     let mut node = Process::start(command.stdout(Stdio::piped()).stderr(Stdio::null()));
-    let mut said = BufReader::new(node.stdout.take().expect("it is piped"));
+    let mut printed = BufReader::new(node.stdout.take().expect("it is piped"));
     let mut greeting = String::new();
-    while !greeting.ends_with("Ctrl-C stops it.\n") && said.read_line(&mut greeting).is_ok_and(|n| n > 0) {}
-    let asked = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
-    assert!(node.wait().expect("it was started here").success() && asked.success());
+    while !greeting.ends_with("Ctrl-C stops it.\n") && printed.read_line(&mut greeting).is_ok_and(|n| n > 0) {
+    }
+    let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
+    assert!(node.wait().expect("it was started here").success() && stopped.success());
     assert!(greeting.contains(&format!("listens on   0.0.0.0:{broker}")), "{greeting}");
     assert!(
         greeting.contains(&format!("console-producer --bootstrap-server 127.0.0.1:{broker} ")),
@@ -482,20 +487,20 @@ fn a_wrong_word_about_the_log_is_refused_with_the_choices() {
     for (name, choices) in
         [("CORELOG_LOG", "error, warn, info, debug"), ("CORELOG_LOG_FORMAT", "human, logfmt, json, kafka")]
     {
-        let refused =
+        let rejected =
             Command::new(binary()).current_dir(folder.path()).env(name, "bogus").output().expect("runs");
-        assert_eq!(refused.status.code(), Some(1));
-        let said = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(said, format!("corelog: {name}=bogus: must be one of {choices}\n"));
+        assert_eq!(rejected.status.code(), Some(1));
+        let printed = String::from_utf8_lossy(&rejected.stderr);
+        assert_eq!(printed, format!("corelog: {name}=bogus: must be one of {choices}\n"));
     }
 }
 
 #[test]
 fn a_link_named_like_another_of_kafkas_scripts_says_which_there_are() {
-    let refused = Command::new(binary()).arg0("kafka-jmx.sh").arg("--list").output().expect("runs");
-    assert_eq!(refused.status.code(), Some(1));
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains("kafka-jmx.sh, only for kafka-server-start.sh, "), "{said}");
+    let rejected = Command::new(binary()).arg0("kafka-jmx.sh").arg("--list").output().expect("runs");
+    assert_eq!(rejected.status.code(), Some(1));
+    let printed = String::from_utf8_lossy(&rejected.stderr);
+    assert!(printed.contains("kafka-jmx.sh, only for kafka-server-start.sh, "), "{printed}");
 }
 
 #[test]

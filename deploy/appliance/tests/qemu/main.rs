@@ -4,7 +4,7 @@ mod machine;
 mod switch;
 
 use client::Connection;
-use it::book::Book;
+use it::ledger::Ledger;
 use it::node::{CLUSTER_ID, free_ports};
 use machine::{Boot, DISK_SIZE, Machine, VIRTIO};
 use std::net::SocketAddr;
@@ -41,12 +41,12 @@ fn connect(address: SocketAddr) -> Connection {
 }
 
 /// Writes records that are synced before they are acknowledged.
-fn write_synced(address: SocketAddr) -> Book {
+fn write_synced(address: SocketAddr) -> Ledger {
     connect(address).create_topic("orders", 1, 1, &[("flush.messages", "1")]).unwrap();
-    let mut book = Book::open(address, "orders", 0, -1, true, 1);
-    (0..10).for_each(|_| retry(|| book.write_round(&mut connect(address))));
-    assert!(book.acknowledged >= 50);
-    book
+    let mut ledger = Ledger::open(address, "orders", 0, -1, true, 1);
+    (0..10).for_each(|_| retry(|| ledger.write_round(&mut connect(address))));
+    assert!(ledger.acknowledged >= 50);
+    ledger
 }
 
 /// Runs a tool of ours, which follows the advertised addresses as any client does.
@@ -82,7 +82,7 @@ fn single_node_formats_only_what_it_may_and_keeps_synced_records_across_a_reset(
     assert_eq!(boot.expect("processes: "), "init, udhcpc, corelog");
     assert_eq!(boot.expect("listeners: "), "tcp 10.0.2.15:9092, tcp 127.0.0.1:9093");
     assert_eq!(boot.expect("rejected settings: "), "none");
-    let mut book = write_synced(address);
+    let mut ledger = write_synced(address);
     drop(boot);
 
     let config =
@@ -96,7 +96,7 @@ fn single_node_formats_only_what_it_may_and_keeps_synced_records_across_a_reset(
     assert_eq!(boot.expect("interrupts run on CPUs "), "0");
     assert_eq!(boot.expect("msg=ready "), "shards=3 cpus=1-3 runtime=ring");
     assert_eq!(boot.expect("rejected settings: "), "none");
-    book.check(address, true);
+    ledger.check(address, true);
     tool(&machine, "seq 3", "console-producer --topic lines", address);
     let consume =
         "console-consumer --topic lines --partition 0 --offset earliest --max-messages 3 --timeout-ms 60000";
@@ -128,7 +128,7 @@ fn single_node_formats_only_what_it_may_and_keeps_synced_records_across_a_reset(
     let mut boot = machine.boot("replaced disk", "");
     boot.ready();
     expect_disk(&mut boot, "blank", "): formatted");
-    book.check(address, true);
+    ledger.check(address, true);
 }
 
 /// Creates the file `update.tar` from the built one, changed by `script`, with valid checksums.
@@ -150,7 +150,7 @@ fn update_with_a_broken_kernel_root_or_broker_falls_back() {
     let mut boot = machine.boot("BIOS, first boot, corrupt update", "");
     boot.ready();
     boot.expect("the update is rejected: vmlinuz has the wrong checksum");
-    let mut book = write_synced(address);
+    let mut ledger = write_synced(address);
     boot.press_ctrl_alt_del();
     machine.shell("mdel -i boot@@1M ::update.tar");
 
@@ -183,7 +183,7 @@ fn update_with_a_broken_kernel_root_or_broker_falls_back() {
     let mut boot = machine.boot("BIOS, after three failed updates", "");
     boot.ready();
     boot.expect(FELL_BACK);
-    book.check(address, true);
+    ledger.check(address, true);
 }
 
 #[test]
@@ -195,7 +195,7 @@ fn good_update_stays_and_the_old_slot_takes_over_when_it_is_corrupted() {
     ));
     let mut boot = machine.boot("BIOS, first boot, dynamic quorum", "");
     boot.ready();
-    let mut book = write_synced(address);
+    let mut ledger = write_synced(address);
     drop(boot);
 
     // The update comes on a USB stick, which stays attached.
@@ -207,12 +207,12 @@ fn good_update_stays_and_the_old_slot_takes_over_when_it_is_corrupted() {
     boot.ready();
     boot.expect("good, slot b, on trial");
     boot.expect("the update succeeded; slot b is now active");
-    retry(|| book.write_round(&mut connect(address)));
+    retry(|| ledger.write_round(&mut connect(address)));
     drop(boot);
     let mut boot = machine.boot("BIOS, updated", "");
     boot.ready();
     assert_eq!(boot.expect("good, slot b"), "");
-    book.check(address, true);
+    ledger.check(address, true);
     boot.press_power_button();
 
     // The root of the active slot, which starts at 289 MiB, is corrupted later.
@@ -221,7 +221,7 @@ fn good_update_stays_and_the_old_slot_takes_over_when_it_is_corrupted() {
     let mut boot = machine.boot("BIOS, from the spare slot", "");
     boot.ready();
     boot.expect("slot b does not boot; fell back to slot a");
-    book.check(address, true);
+    ledger.check(address, true);
 }
 
 #[test]

@@ -28,7 +28,7 @@ const CLEANING: &str = include_str!("cleaning.rs");
 const CONTROLLER: &str = include_str!("../../../../raft/metadata/src/controller/tests/administration.rs");
 const FOLLOWER: &str = include_str!("../replicas/follower.rs");
 const TIERING: &str = include_str!("tiering.rs");
-const KEPT_SPACE: &str = include_str!("../../../../tests/it/tests/kept_space.rs");
+const PREALLOCATION: &str = include_str!("../../../../tests/it/tests/preallocation.rs");
 
 const CONFIGS: [(&str, Shown); 38] = [
     (
@@ -74,7 +74,7 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("min.cleanable.dirty.ratio", By(|rig| holds_the_cleaner_back(rig, "min.cleanable.dirty.ratio", "1.0"))),
     ("min.compaction.lag.ms", By(|rig| holds_the_cleaner_back(rig, "min.compaction.lag.ms", "3600000"))),
     ("min.insync.replicas", By(too_few_replicas_refuse_a_write)),
-    ("preallocate", In(KEPT_SPACE, "a_whole_segment_is_kept_once_its_topic_says_preallocate")),
+    ("preallocate", In(PREALLOCATION, "a_whole_segment_is_kept_once_its_topic_says_preallocate")),
     ("remote.copy.lag.bytes", In(TIERING, "a_segment_waits_for_either_copy_lag")),
     ("remote.copy.lag.ms", In(TIERING, "a_segment_waits_for_either_copy_lag")),
     ("remote.log.copy.disable", In(TIERING, "with_copying_disabled_the_remote_segments_stay_readable")),

@@ -4,16 +4,16 @@
 //! and produces what an idempotent producer feeds it. In the end nothing may be lost, twice or out of order, and all replicas have the same bytes.
 
 mod denied;
+mod deployment;
 mod evidence;
 mod security;
 pub mod soak;
-mod stage;
 
 use crate::host::Broker::{self, Corelog, Earlier, Kafka};
 use crate::report::Report;
+use deployment::{Deployment, End};
 use it::cluster::{BOTH, BROKER, CONTROLLER, Voters};
 use protocol::Rng;
-use stage::{End, Stage};
 
 const KAFKA: Broker = Broker::KAFKA;
 
@@ -24,7 +24,7 @@ struct Scenario {
     voters: Voters,
     /// With the TLS, SCRAM and ACLs of `security.rs`.
     is_secured: bool,
-    steps: fn(&mut Stage, is_full: bool),
+    steps: fn(&mut Deployment, is_full: bool),
 }
 
 /// The first is that of the default run.
@@ -51,9 +51,9 @@ const SCENARIOS: [Scenario; 9] = [
         nodes: &[(BOTH, KAFKA), (BROKER, KAFKA), (BROKER, Corelog)],
         voters: Voters::Static,
         is_secured: false,
-        steps: |stage, _| {
+        steps: |deployment, _| {
             for (id, end) in [(3, End::Stop), (2, End::Stop), (3, End::Kill), (2, End::Kill)] {
-                stage.restart(id, end);
+                deployment.restart(id, end);
             }
         },
     },
@@ -70,10 +70,10 @@ const SCENARIOS: [Scenario; 9] = [
         ],
         voters: Voters::Static,
         is_secured: false,
-        steps: |stage, _| {
+        steps: |deployment, _| {
             for (broker, end) in [(4, End::Stop), (5, End::Kill)] {
-                stage.restart(stage.controller(), end);
-                stage.restart(broker, end);
+                deployment.restart(deployment.controller(), end);
+                deployment.restart(broker, end);
             }
         },
     },
@@ -89,14 +89,14 @@ const SCENARIOS: [Scenario; 9] = [
         ],
         voters: Voters::Dynamic,
         is_secured: false,
-        steps: |stage, _| {
+        steps: |deployment, _| {
             let leads = (0..30).any(|_| {
-                stage.restart(stage.controller(), End::Kill);
-                stage.controller() == 3
+                deployment.restart(deployment.controller(), End::Kill);
+                deployment.controller() == 3
             });
             assert!(leads, "it was never elected");
-            stage.restart(4, End::Stop);
-            stage.restart(3, End::Stop);
+            deployment.restart(4, End::Stop);
+            deployment.restart(3, End::Stop);
         },
     },
     Scenario {
@@ -129,10 +129,10 @@ const SCENARIOS: [Scenario; 9] = [
         nodes: &[(BOTH, KAFKA); 3],
         voters: Voters::Static,
         is_secured: true,
-        steps: |stage, _| {
-            (1..=3).for_each(|id| stage.replace(id, End::Stop, Corelog));
-            stage.rotate_certificates();
-            (1..=3).for_each(|id| stage.replace(id, End::Stop, KAFKA));
+        steps: |deployment, _| {
+            (1..=3).for_each(|id| deployment.replace(id, End::Stop, Corelog));
+            deployment.rotate_certificates();
+            (1..=3).for_each(|id| deployment.replace(id, End::Stop, KAFKA));
         },
     },
 ];
@@ -143,33 +143,36 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     let known = if only.is_empty() && !is_full { &SCENARIOS[..1] } else { &SCENARIOS };
     for scenario in known.iter().filter(|scenario| only.is_empty() || only.contains(&scenario.name)) {
         // Who waits for a cluster in vain panics, and shows the logs.
-        let play = || {
-            let mut stage = Stage::up(scenario.name, scenario.nodes, scenario.voters, scenario.is_secured)?;
-            (scenario.steps)(&mut stage, is_full);
-            stage.finish()
+        let run_program = || {
+            let mut deployment =
+                Deployment::up(scenario.name, scenario.nodes, scenario.voters, scenario.is_secured)?;
+            (scenario.steps)(&mut deployment, is_full);
+            deployment.finish()
         };
-        report.check(scenario.title, || std::panic::catch_unwind(play).unwrap_or(Err("see above".into())));
+        report.check(scenario.title, || {
+            std::panic::catch_unwind(run_program).unwrap_or(Err("see above".into()))
+        });
     }
     report.close()
 }
 
 /// Every node leads some partitions and follows others. `CLUSTER_KILLS` says how many processes die.
-fn kills(stage: &mut Stage, is_full: bool) {
+fn kills(deployment: &mut Deployment, is_full: bool) {
     let wanted = std::env::var("CLUSTER_KILLS").ok().map(|count| count.parse().expect("a number"));
     let wanted = wanted.unwrap_or(if is_full { 1000 } else { 10 });
     let mut rng = Rng::new(u64::from(wanted));
     for round in 0.. {
         match round % 4 {
-            _ if stage.kills_count >= wanted => break,
-            1 => stage.restart(stage.controller(), End::Kill),
-            3 => stage.kill_all(),
-            _ => stage.restart(1 + rng.below(3) as i32, End::Kill),
+            _ if deployment.kills_count >= wanted => break,
+            1 => deployment.restart(deployment.controller(), End::Kill),
+            3 => deployment.kill_all(),
+            _ => deployment.restart(1 + rng.below(3) as i32, End::Kill),
         }
     }
 }
 
-fn takeover(stage: &mut Stage, _: bool) {
-    for program in [Corelog, stage.program(1)] {
-        (1..=3).for_each(|id| stage.replace(id, End::Stop, program));
+fn takeover(deployment: &mut Deployment, _: bool) {
+    for program in [Corelog, deployment.program(1)] {
+        (1..=3).for_each(|id| deployment.replace(id, End::Stop, program));
     }
 }

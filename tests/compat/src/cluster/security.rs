@@ -44,7 +44,8 @@ pub fn configure(cluster: &mut Cluster) {
 
 /// Creates the users `app`, which has ACLs, and `stranger`. Returns the addresses and the environment of clients that run as `app`.
 pub fn add_users(cluster: &Cluster) -> (Vec<SocketAddr>, Vec<(&'static str, String)>) {
-    let admin = |tool: &str, args: &str| cluster.tool(tool, args).unwrap_or_else(|said| panic!("{said}"));
+    let admin =
+        |tool: &str, args: &str| cluster.tool(tool, args).unwrap_or_else(|printed| panic!("{printed}"));
     admin("acls", "--add --allow-principal User:app --topic * --group * --transactional-id *");
     admin("acls", "--add --allow-principal User:app --operation Describe --cluster");
     for user in ["stranger", "app"] {
@@ -87,7 +88,7 @@ pub fn rotate(cluster: &Cluster, after_each: impl Fn()) {
     for id in cluster.ids() {
         let setting = format!("listener.name.clients.ssl.keystore.location={}", data("server.pem"));
         let args = format!("--alter --entity-type brokers --entity-name {id} --add-config {setting}");
-        cluster.tool("configs", &args).unwrap_or_else(|said| panic!("{said}"));
+        cluster.tool("configs", &args).unwrap_or_else(|printed| panic!("{printed}"));
         eventually("clients get the configured certificate", || {
             serves(cluster[id].external(), &app, "server.crt").then_some(())
         });

@@ -123,8 +123,8 @@ impl Traffic {
     }
 
     /// Retries the step until a running broker acknowledges it.
-    pub fn step_patiently(&mut self, broker: &mut Client) {
-        let code = workload::patiently(|| match self.step(broker) {
+    pub fn step_with_retries(&mut self, broker: &mut Client) {
+        let code = workload::with_retries(|| match self.step(broker) {
             Ok(()) => 0,
             // NOT_LEADER_OR_FOLLOWER: after a start, a partition rejects the producer of an open transaction until
             // the coordinator has loaded and confirmed that transaction. Every client retries this.
@@ -185,10 +185,11 @@ impl Traffic {
         match step {
             Step::Produce { topic, batch, records, is_transactional } => {
                 if is_transactional && !self.is_version_2 {
-                    let answer =
+                    let response =
                         to.call(&workload::add_partition(PREFIX, &self.producers[1], (topic, 0)), 3)?;
-                    granted(
-                        answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code,
+                    check_code(
+                        response.results_by_topic_v3_and_below[0].results_by_partition[0]
+                            .partition_error_code,
                     )?;
                 }
                 let options = ProduceOptions {
@@ -200,12 +201,12 @@ impl Traffic {
                 for (offset, record) in (base..).zip(records) {
                     match is_transactional {
                         true => self.open.get_or_insert_default().records.push((topic, offset, record)),
-                        false => self.book(topic, offset, record),
+                        false => self.record_acknowledged(topic, offset, record),
                     }
                 }
             }
             Step::Commit(offset) => {
-                granted(
+                check_code(
                     to.call(&workload::commit(PREFIX, (CUT, 0), offset), 8)?.topics[0].partitions[0]
                         .error_code,
                 )?;
@@ -216,7 +217,7 @@ impl Traffic {
                     let group_id = TRANSACTIONAL_GROUP.into();
                     let request =
                         AddOffsetsToTxnRequest { transactional_id, producer_id, producer_epoch, group_id };
-                    granted(to.call(&request, 3)?.error_code)?;
+                    check_code(to.call(&request, 3)?.error_code)?;
                 }
                 let partitions =
                     vec![TxnOffsetCommitRequestPartition { committed_offset, ..Default::default() }];
@@ -232,33 +233,34 @@ impl Traffic {
                     }],
                     ..TxnOffsetCommitRequest::default()
                 };
-                granted(to.call(&request, version)?.topics[0].partitions[0].error_code)?;
+                check_code(to.call(&request, version)?.topics[0].partitions[0].error_code)?;
                 self.open.get_or_insert_default().offset = Some(committed_offset);
             }
             Step::End { commits } => {
                 let request =
                     EndTxnRequest { transactional_id, producer_id, producer_epoch, committed: commits };
-                let answer = to.call(&request, version)?;
-                granted(answer.error_code)?;
+                let response = to.call(&request, version)?;
+                check_code(response.error_code)?;
                 if self.is_version_2 {
-                    let (id, epoch) = (ProducerId(answer.producer_id), ProducerEpoch(answer.producer_epoch));
+                    let (id, epoch) =
+                        (ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch));
                     self.producers[1] = Producer { id, epoch, next: BTreeMap::new() };
                 }
                 let open = self.open.take().filter(|_| commits).unwrap_or_default();
                 self.committed.extend(open.offset.map(|offset| (TRANSACTIONAL_GROUP, offset)));
                 for (topic, offset, record) in open.records {
-                    self.book(topic, offset, record);
+                    self.record_acknowledged(topic, offset, record);
                 }
             }
             Step::DeleteRecords(offset) => {
-                granted(
+                check_code(
                     to.call(&workload::delete_records((CUT, 0), offset), 2)?.topics[0].partitions[0]
                         .error_code,
                 )?;
                 self.log_start.1 = self.log_start.1.max(offset);
             }
             Step::Configure(value) => {
-                granted(to.call(&workload::configure(2, CUT, CONFIG, value), 1)?.responses[0].error_code)?;
+                check_code(to.call(&workload::configure(2, CUT, CONFIG, value), 1)?.responses[0].error_code)?;
                 self.config = Some(value);
             }
             Step::Create(name) => {
@@ -275,7 +277,7 @@ impl Traffic {
         Ok(())
     }
 
-    fn book(&mut self, topic: &'static str, offset: i64, record: Record) {
+    fn record_acknowledged(&mut self, topic: &'static str, offset: i64, record: Record) {
         let before = self.records.entry(topic).or_default().insert(offset, record);
         assert!(before.is_none(), "offset {offset} of {topic} was given twice");
     }
@@ -283,11 +285,11 @@ impl Traffic {
     /// Ends what the last broker has left in doubt or open, and holds this one to the book.
     pub fn check(&mut self, broker: &mut Client) {
         if self.pending.is_some() {
-            self.step_patiently(broker);
+            self.step_with_retries(broker);
         }
         if self.open.is_some() {
             self.pending = Some(Step::End { commits: self.rng.one_in(2) });
-            self.step_patiently(broker);
+            self.step_with_retries(broker);
         }
         broker.wait_for_markers();
         for topic in TOPICS {
@@ -295,8 +297,8 @@ impl Traffic {
         }
         for group in [PREFIX, TRANSACTIONAL_GROUP] {
             let request = OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
-            let answer = broker.question(7, &request);
-            let seen = answer.topics.first().map(|topic| topic.partitions[0].committed_offset);
+            let response = broker.question(7, &request);
+            let seen = response.topics.first().map(|topic| topic.partitions[0].committed_offset);
             assert_eq!(seen, self.committed.get(group).copied(), "the offset of group {group}");
         }
         // Kafka's broker hears of a change a moment after its controller has acknowledged it.
@@ -307,9 +309,9 @@ impl Traffic {
                 resource_name: CUT.into(),
                 configuration_keys,
             }];
-            let answer = broker.question(4, &DescribeConfigsRequest { resources, ..Default::default() });
+            let response = broker.question(4, &DescribeConfigsRequest { resources, ..Default::default() });
             let topics = broker.partitions().into_iter().map(|(topic, _)| topic);
-            answer.results[0].configs[0].value.as_deref()
+            response.results[0].configs[0].value.as_deref()
                 == Some(&self.config.unwrap_or(i64::MAX).to_string())
                 && topics.filter(|topic| topic.contains("-passing")).collect::<BTreeSet<_>>() == self.topics
         });
@@ -317,9 +319,9 @@ impl Traffic {
 
     fn check_records(&mut self, broker: &mut Client, topic: &str) {
         let (start, read) = read(broker, topic);
-        let book = &self.records[topic];
+        let ledger = &self.records[topic];
         for record in &read {
-            let is_booked = book.get(&record.offset.0).is_some_and(|(key, value)| {
+            let is_booked = ledger.get(&record.offset.0).is_some_and(|(key, value)| {
                 record.key.as_deref() == Some(&key[..]) && record.value.as_deref() == value.as_deref()
             });
             assert!(
@@ -333,19 +335,19 @@ impl Traffic {
         if topic == COMPACTED {
             let newest = |offsets: Vec<i64>| -> BTreeSet<i64> {
                 let by_key: BTreeMap<_, _> =
-                    offsets.into_iter().map(|offset| (&book[&offset].0, offset)).collect();
-                by_key.into_values().filter(|offset| book[offset].1.is_some()).collect()
+                    offsets.into_iter().map(|offset| (&ledger[&offset].0, offset)).collect();
+                by_key.into_values().filter(|offset| ledger[offset].1.is_some()).collect()
             };
             assert_eq!(
                 newest(offsets.collect()),
-                newest(book.keys().copied().collect()),
+                newest(ledger.keys().copied().collect()),
                 "newest of each key"
             );
-            self.compacted = book.len() - read.len();
+            self.compacted = ledger.len() - read.len();
             return;
         }
         assert!(
-            offsets.eq(book.range(start..).map(|(offset, _)| *offset)),
+            offsets.eq(ledger.range(start..).map(|(offset, _)| *offset)),
             "{topic} lacks records from {start} on"
         );
         if topic == CUT {
@@ -363,7 +365,7 @@ impl Traffic {
     }
 }
 
-fn granted(code: i16) -> Result<(), Error> {
+fn check_code(code: i16) -> Result<(), Error> {
     if code == 0 { Ok(()) } else { Err(Error::Kafka { code, message: None }) }
 }
 

@@ -53,7 +53,7 @@ impl Workload {
         Workload { rng, producers: Vec::new(), last: None, open: None, has_consumer_groups, turn: 0 }
     }
 
-    pub fn make_topics(broker: &mut Client) {
+    pub fn create_topics(broker: &mut Client) {
         for (topic, partitions) in TOPICS {
             let configs: &[(&str, &str)] =
                 if topic == "small" { &[("segment.index.bytes", "48")] } else { &[] };
@@ -61,7 +61,7 @@ impl Workload {
         }
         // Those of coordinators are made for the first who asks.
         for key_type in [0, 1] {
-            patiently(|| {
+            with_retries(|| {
                 let request = FindCoordinatorRequest { key: "x".into(), key_type, ..Default::default() };
                 broker.question(3, &request).error_code
             });
@@ -72,7 +72,7 @@ impl Workload {
         of[self.rng.below(of.len() as u64) as usize]
     }
 
-    fn place(&mut self, topic: Option<&'static str>) -> (&'static str, i32) {
+    fn target(&mut self, topic: Option<&'static str>) -> (&'static str, i32) {
         let (name, count) = match topic {
             Some(topic) => *TOPICS.iter().find(|(name, _)| *name == topic).expect("one of ours"),
             None => self.one_of(&TOPICS),
@@ -94,9 +94,9 @@ impl Workload {
         if let Some(end) = self.open.take() {
             assert_eq!(broker.question(3, &end).error_code, 0, "what the other broker has begun");
         }
-        if let Some((place, batch, offset)) = self.last.take() {
+        if let Some((target, batch, offset)) = self.last.take() {
             assert_eq!(
-                produce(broker, None, place, batch),
+                produce(broker, None, target, batch),
                 offset,
                 "a retry over the change of brokers is known"
             );
@@ -105,20 +105,20 @@ impl Workload {
             self.producers.push(producer(broker, None));
         }
         for _ in 0..30 {
-            let place = match self.place(None) {
+            let target = match self.target(None) {
                 ("small", index) if is_doomed_kafka && self.turn > 1 => ("plain", index),
-                place => place,
+                target => target,
             };
             let batch = match self.rng.below(2) {
-                0 => self.batch(None, place),
+                0 => self.batch(None, target),
                 _ => {
                     let which = self.rng.below(self.producers.len() as u64) as usize;
-                    self.batch(Some((which, false)), place)
+                    self.batch(Some((which, false)), target)
                 }
             };
-            let offset = produce(broker, None, place, batch.1.clone());
+            let offset = produce(broker, None, target, batch.1.clone());
             if batch.0 {
-                self.last = Some((place, batch.1, offset));
+                self.last = Some((target, batch.1, offset));
             }
         }
         for transaction in 0..4 {
@@ -126,20 +126,20 @@ impl Workload {
         }
         self.groups(broker);
         if !is_doomed_kafka {
-            let place = self.place(Some("plain"));
-            let end = broker.offset(place.0, place.1, -1).expect("it leads");
-            let request = delete_records(place, self.rng.below(1 + end as u64 / 2) as i64);
+            let target = self.target(Some("plain"));
+            let end = broker.offset(target.0, target.1, -1).expect("it leads");
+            let request = delete_records(target, self.rng.below(1 + end as u64 / 2) as i64);
             assert_eq!(broker.question(2, &request).topics[0].partitions[0].error_code, 0);
         }
     }
 
     /// A batch, and whether its producer keeps count. `of` says who sends it, and whether in a transaction.
-    fn batch(&mut self, of: Option<(usize, bool)>, place: (&'static str, i32)) -> (bool, Vec<u8>) {
+    fn batch(&mut self, of: Option<(usize, bool)>, target: (&'static str, i32)) -> (bool, Vec<u8>) {
         let (codec, count) = (self.one_of(&CODECS), 1 + self.rng.below(12) as i32);
         let mut batch = BatchBuilder::new(Offset(0)).compression(Compression::new(codec));
         if let Some((which, is_transactional)) = of {
             let producer = &mut self.producers[which];
-            let next = producer.next.entry(place).or_default();
+            let next = producer.next.entry(target).or_default();
             batch = batch.producer(producer.id, producer.epoch, *next).transactional(is_transactional);
             *next += count;
         }
@@ -163,9 +163,9 @@ impl Workload {
         let which = self.producers.len() - 1;
         for index in 0..2 {
             let request = add_partition(&id, &self.producers[which], ("tx", index));
-            let code = patiently(|| {
-                let answer = broker.question(3, &request);
-                answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+            let code = with_retries(|| {
+                let response = broker.question(3, &request);
+                response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
             });
             assert_eq!(code, 0, "{id}");
             let (_, batch) = self.batch(Some((which, true)), ("tx", index));
@@ -194,10 +194,10 @@ impl Workload {
         };
         const MEMBER_ID_REQUIRED: i16 = 79;
         let mut named = None;
-        let code = patiently(|| {
-            let answer = broker.question(5, &join);
-            named = Some(answer.member_id);
-            answer.error_code
+        let code = with_retries(|| {
+            let response = broker.question(5, &join);
+            named = Some(response.member_id);
+            response.error_code
         });
         assert_eq!(code, MEMBER_ID_REQUIRED);
         join.member_id = named.expect("it was answered");
@@ -231,10 +231,10 @@ impl Workload {
                 topic_partitions: (beat == 0).then(Vec::new),
                 ..ConsumerGroupHeartbeatRequest::default()
             };
-            let code = patiently(|| {
-                let answer = broker.question(1, &request);
-                epoch = answer.member_epoch;
-                answer.error_code
+            let code = with_retries(|| {
+                let response = broker.question(1, &request);
+                epoch = response.member_epoch;
+                response.error_code
             });
             assert_eq!(code, 0, "{name}");
         }
@@ -245,9 +245,9 @@ impl Workload {
         let request = OffsetCommitRequest {
             generation_id_or_member_epoch: generation,
             member_id: member.into(),
-            ..commit(group, self.place(Some("plain")), self.rng.below(100) as i64)
+            ..commit(group, self.target(Some("plain")), self.rng.below(100) as i64)
         };
-        let code = patiently(|| broker.question(9, &request).topics[0].partitions[0].error_code);
+        let code = with_retries(|| broker.question(9, &request).topics[0].partitions[0].error_code);
         assert_eq!(code, 0, "{group}");
     }
 }
@@ -259,36 +259,36 @@ const ASSIGNMENT: &[u8] = b"\0\0\0\0\0\x01\0\x05plain\0\0\0\x01\0\0\0\0\xff\xff\
 pub fn add_partition<'a>(
     id: &'a str,
     producer: &Producer,
-    place: (&'a str, i32),
+    target: (&'a str, i32),
 ) -> AddPartitionsToTxnRequest<'a> {
     AddPartitionsToTxnRequest {
         v3_and_below_transactional_id: id.into(),
         v3_and_below_producer_id: producer.id.0,
         v3_and_below_producer_epoch: producer.epoch.0,
         v3_and_below_topics: vec![AddPartitionsToTxnTopic {
-            name: place.0.into(),
-            partitions: vec![place.1],
+            name: target.0.into(),
+            partitions: vec![target.1],
         }],
         ..AddPartitionsToTxnRequest::default()
     }
 }
 
 /// Of somebody who is no member.
-pub fn commit<'a>(group: &'a str, place: (&'a str, i32), offset: i64) -> OffsetCommitRequest<'a> {
+pub fn commit<'a>(group: &'a str, target: (&'a str, i32), offset: i64) -> OffsetCommitRequest<'a> {
     let partitions = vec![OffsetCommitRequestPartition {
-        partition_index: place.1,
+        partition_index: target.1,
         committed_offset: offset,
         committed_leader_epoch: -1,
         committed_metadata: Some(format!("at {offset}").into()),
     }];
-    let topics = vec![OffsetCommitRequestTopic { name: place.0.into(), partitions, ..Default::default() }];
+    let topics = vec![OffsetCommitRequestTopic { name: target.0.into(), partitions, ..Default::default() }];
     OffsetCommitRequest { group_id: group.into(), topics, ..OffsetCommitRequest::default() }
 }
 
-pub fn delete_records(place: (&str, i32), offset: i64) -> DeleteRecordsRequest<'_> {
-    let partitions = vec![DeleteRecordsPartition { partition_index: place.1, offset }];
+pub fn delete_records(target: (&str, i32), offset: i64) -> DeleteRecordsRequest<'_> {
+    let partitions = vec![DeleteRecordsPartition { partition_index: target.1, offset }];
     DeleteRecordsRequest {
-        topics: vec![DeleteRecordsTopic { name: place.0.into(), partitions }],
+        topics: vec![DeleteRecordsTopic { name: target.0.into(), partitions }],
         timeout_ms: 30_000,
     }
 }
@@ -314,9 +314,9 @@ pub fn now() -> Timestamp {
 }
 
 /// Asks again while a coordinator is being found or loaded, or the transaction before is still ending.
-pub fn patiently(mut ask: impl FnMut() -> i16) -> i16 {
+pub fn with_retries(mut call: impl FnMut() -> i16) -> i16 {
     for _ in 0..400 {
-        match ask() {
+        match call() {
             14 | 15 | 16 | 51 => std::thread::sleep(Duration::from_millis(50)),
             code => return code,
         }
@@ -327,7 +327,7 @@ pub fn patiently(mut ask: impl FnMut() -> i16) -> i16 {
 /// Takes an id. What was open under a transactional one is aborted first.
 pub fn producer(broker: &mut Client, id: Option<&str>) -> Producer {
     let mut given = None;
-    let code = patiently(|| {
+    let code = with_retries(|| {
         let request = InitProducerIdRequest {
             transactional_id: id.map(|id| id.to_owned().into()),
             transaction_timeout_ms: 900_000,
@@ -335,9 +335,9 @@ pub fn producer(broker: &mut Client, id: Option<&str>) -> Producer {
             producer_epoch: -1,
             ..InitProducerIdRequest::default()
         };
-        let answer = broker.question(4, &request);
-        given = Some((ProducerId(answer.producer_id), ProducerEpoch(answer.producer_epoch)));
-        answer.error_code
+        let response = broker.question(4, &request);
+        given = Some((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch)));
+        response.error_code
     });
     assert_eq!(code, 0, "{id:?}");
     let (id, epoch) = given.expect("it was answered");
@@ -345,13 +345,13 @@ pub fn producer(broker: &mut Client, id: Option<&str>) -> Producer {
 }
 
 /// Appends a batch; its offset.
-fn produce(broker: &mut Client, id: Option<&str>, place: (&'static str, i32), batch: Vec<u8>) -> i64 {
-    let partition_data = vec![PartitionProduceData { index: place.1, records: Some(batch.into()) }];
-    let topic_data = vec![TopicProduceData { name: place.0.into(), partition_data, ..Default::default() }];
+fn produce(broker: &mut Client, id: Option<&str>, target: (&'static str, i32), batch: Vec<u8>) -> i64 {
+    let partition_data = vec![PartitionProduceData { index: target.1, records: Some(batch.into()) }];
+    let topic_data = vec![TopicProduceData { name: target.0.into(), partition_data, ..Default::default() }];
     let transactional_id = id.map(|id| id.to_owned().into());
     let request = ProduceRequest { transactional_id, acks: -1, timeout_ms: 30_000, topic_data };
-    let answer = broker.question(9, &request);
-    let row = &answer.responses[0].partition_responses[0];
-    assert_eq!(row.error_code, 0, "{place:?}");
+    let response = broker.question(9, &request);
+    let row = &response.responses[0].partition_responses[0];
+    assert_eq!(row.error_code, 0, "{target:?}");
     row.base_offset
 }

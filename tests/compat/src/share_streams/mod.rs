@@ -4,7 +4,7 @@
 //! members, and deliver exactly the records that are left. `mixed` runs one broker of each, with the group coordinator, the
 //! partition leader and the share coordinator on either.
 
-mod bed;
+mod fixture;
 mod share;
 mod streams;
 
@@ -15,7 +15,7 @@ use it::cluster::{BOTH, BROKER};
 
 use crate::host::Broker::{self, Corelog};
 use crate::report::Report;
-use bed::{Bed, GROUP};
+use fixture::{Fixture, GROUP};
 use share::ShareGroup;
 use streams::StreamsGroup;
 
@@ -38,47 +38,48 @@ pub fn run(only: &[&str]) -> u32 {
 }
 
 fn handover() {
-    let mut bed = Bed::up("handover", &[(BOTH, Broker::KAFKA)]);
-    let mut share = ShareGroup::join(&bed, "queue");
-    let mut streams = StreamsGroup::join(&bed, "application");
+    let mut fixture = Fixture::up("handover", &[(BOTH, Broker::KAFKA)]);
+    let mut share = ShareGroup::join(&fixture, "queue");
+    let mut streams = StreamsGroup::join(&fixture, "application");
     for next in [Corelog, Broker::KAFKA] {
         // The second broker to load the state finds a pruned log.
         for _ in 0..2 {
-            bed.produce();
-            share.consume(&bed);
+            fixture.produce();
+            share.consume(&fixture);
         }
-        bed.await_pruning();
-        share.replace_member(&bed);
-        streams.replace_member(&bed);
-        streams.commit(&bed);
-        let before = (share.describe(&bed), streams.describe(&bed));
-        bed.cluster[1].kill();
-        bed.start(1, next);
+        fixture.await_pruning();
+        share.replace_member(&fixture);
+        streams.replace_member(&fixture);
+        streams.commit(&fixture);
+        let before = (share.describe(&fixture), streams.describe(&fixture));
+        fixture.cluster[1].kill();
+        fixture.start(1, next);
         // The members go on in their epochs.
-        share.heartbeat(&bed);
-        streams.settle(&bed);
+        share.heartbeat(&fixture);
+        streams.settle(&fixture);
         assert_eq!(
-            (share.describe(&bed), streams.describe(&bed)),
+            (share.describe(&fixture), streams.describe(&fixture)),
             before,
             "{next:?} describes them otherwise"
         );
     }
-    bed.produce();
-    share.consume(&bed);
-    streams.commit(&bed);
-    share.delete(&bed);
+    fixture.produce();
+    share.consume(&fixture);
+    streams.commit(&fixture);
+    share.delete(&fixture);
 }
 
 fn mixed() {
-    let mut bed = Bed::up("mixed", &[(BOTH, Broker::KAFKA), (BROKER, Corelog)]);
+    let mut fixture = Fixture::up("mixed", &[(BOTH, Broker::KAFKA), (BROKER, Corelog)]);
     let (mut placements, mut shares) = (BTreeSet::new(), Vec::new());
     for name in (0..200).map(|number| format!("queue-{number}")) {
-        let coordinator = bed.coordinator(GROUP, &name);
-        let parties = [0, 1]
-            .map(|partition| (coordinator, bed.leader(partition), bed.share_coordinator(&name, partition)));
+        let coordinator = fixture.coordinator(GROUP, &name);
+        let parties = [0, 1].map(|partition| {
+            (coordinator, fixture.leader(partition), fixture.share_coordinator(&name, partition))
+        });
         if parties.iter().any(|parties| !placements.contains(parties)) {
             placements.extend(parties);
-            shares.push(ShareGroup::join(&bed, &name));
+            shares.push(ShareGroup::join(&fixture, &name));
         }
         if placements.len() == 8 {
             break;
@@ -88,26 +89,26 @@ fn mixed() {
     let mut streams = [1, 2].map(|broker| {
         let mut names = (0..200).map(|number| format!("application-{number}"));
         StreamsGroup::join(
-            &bed,
-            &names.find(|name| bed.coordinator(GROUP, name) == broker).expect("it coordinates some"),
+            &fixture,
+            &names.find(|name| fixture.coordinator(GROUP, name) == broker).expect("it coordinates some"),
         )
     });
     for restarted in [Some((2, Corelog)), Some((1, Broker::KAFKA)), None] {
-        bed.produce();
-        shares.iter_mut().for_each(|group| group.consume(&bed));
+        fixture.produce();
+        shares.iter_mut().for_each(|group| group.consume(&fixture));
         for group in &mut streams {
-            group.replace_member(&bed);
-            group.commit(&bed);
+            group.replace_member(&fixture);
+            group.commit(&fixture);
         }
         // The leaders on that broker read their state again.
         if let Some((id, broker)) = restarted {
-            bed.cluster[id].stop();
-            bed.start(id, broker);
+            fixture.cluster[id].stop();
+            fixture.start(id, broker);
         }
     }
     for mut group in shares {
-        group.rewind(&bed);
-        group.consume(&bed);
-        group.delete(&bed);
+        group.rewind(&fixture);
+        group.consume(&fixture);
+        group.delete(&fixture);
     }
 }

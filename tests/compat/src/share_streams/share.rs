@@ -18,7 +18,7 @@ use protocol::client::share_fetch::{FetchPartition, FetchTopic, ShareFetchReques
 use protocol::client::share_group_describe::ShareGroupDescribeRequest;
 use protocol::client::share_group_heartbeat::ShareGroupHeartbeatRequest;
 
-use super::bed::{Bed, TOPIC, is_handled};
+use super::fixture::{Fixture, TOPIC, is_handled};
 
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
@@ -36,11 +36,11 @@ pub struct ShareGroup {
 }
 
 impl ShareGroup {
-    pub fn join(bed: &Bed, name: &str) -> Self {
+    pub fn join(fixture: &Fixture, name: &str) -> Self {
         let config = format!(
             "--alter --entity-type groups --entity-name {name} --add-config share.auto.offset.reset=earliest"
         );
-        bed.cluster.tool("configs", &config).expect("the config is set");
+        fixture.cluster.tool("configs", &config).expect("the config is set");
         let mut group = Self {
             name: name.to_owned(),
             member_number: 0,
@@ -49,13 +49,13 @@ impl ShareGroup {
             open: Default::default(),
             end: 0,
         };
-        group.heartbeat(bed);
+        group.heartbeat(fixture);
         group
     }
 
     /// Heartbeats until the member has both partitions. A coordinator that has lost the member fails it.
-    pub fn heartbeat(&mut self, bed: &Bed) {
-        bed.at_coordinator(&self.name.clone(), "the member has both partitions", |connection| {
+    pub fn heartbeat(&mut self, fixture: &Fixture) {
+        fixture.at_coordinator(&self.name.clone(), "the member has both partitions", |connection| {
             let response = connection.call(&self.heartbeat_request(self.member_epoch), 1).ok()?;
             is_handled(response.error_code).then_some(())?;
             self.member_epoch = response.member_epoch;
@@ -67,21 +67,21 @@ impl ShareGroup {
         });
     }
 
-    pub fn replace_member(&mut self, bed: &Bed) {
-        self.leave(bed);
-        self.heartbeat(bed);
+    pub fn replace_member(&mut self, fixture: &Fixture) {
+        self.leave(fixture);
+        self.heartbeat(fixture);
     }
 
     /// Acquires exactly the open records, each with the next delivery count. Some are released, so that the stored state has holes.
-    pub fn consume(&mut self, bed: &Bed) {
-        self.heartbeat(bed);
+    pub fn consume(&mut self, fixture: &Fixture) {
+        self.heartbeat(fixture);
         for partition in [0, 1] {
-            self.open[partition as usize].extend((self.end..bed.end).map(|offset| (offset, 0)));
-            self.consume_partition(bed, partition);
+            self.open[partition as usize].extend((self.end..fixture.end).map(|offset| (offset, 0)));
+            self.consume_partition(fixture, partition);
         }
-        self.end = bed.end;
+        self.end = fixture.end;
         assert_eq!(
-            Vec::from_iter(self.offsets(bed).iter().map(|row| row.2)),
+            Vec::from_iter(self.offsets(fixture).iter().map(|row| row.2)),
             self.open.each_ref().map(|open| open.len() as i64),
             "the lags of {}",
             self.name
@@ -89,10 +89,10 @@ impl ShareGroup {
     }
 
     /// The group, its offsets, and the stored state of its partitions.
-    pub fn describe(&self, bed: &Bed) -> String {
+    pub fn describe(&self, fixture: &Fixture) -> String {
         let request =
             ShareGroupDescribeRequest { group_ids: vec![self.name.as_str().into()], ..Default::default() };
-        let group = bed.at_coordinator(&self.name, "it is described", |connection| {
+        let group = fixture.at_coordinator(&self.name, "it is described", |connection| {
             let mut group = connection.call(&request, 1).ok()?.groups.remove(0);
             for member in &mut group.members {
                 member
@@ -103,13 +103,17 @@ impl ShareGroup {
             }
             is_handled(group.error_code).then(|| format!("{group:?}"))
         });
-        format!("{group}\n{:?}\n{:?}", self.offsets(bed), [0, 1].map(|partition| self.state(bed, partition)))
+        format!(
+            "{group}\n{:?}\n{:?}",
+            self.offsets(fixture),
+            [0, 1].map(|partition| self.state(fixture, partition))
+        )
     }
 
     /// Moves the start of the empty group back by five records.
-    pub fn rewind(&mut self, bed: &Bed) {
-        self.leave(bed);
-        (self.open, self.end) = (Default::default(), bed.end - 5);
+    pub fn rewind(&mut self, fixture: &Fixture) {
+        self.leave(fixture);
+        (self.open, self.end) = (Default::default(), fixture.end - 5);
         let partition = |partition_index| AlterShareGroupOffsetsRequestPartition {
             partition_index,
             start_offset: self.end,
@@ -119,7 +123,7 @@ impl ShareGroup {
             partitions: [0, 1].map(partition).into(),
         }];
         let request = AlterShareGroupOffsetsRequest { group_id: self.name.as_str().into(), topics };
-        bed.at_coordinator(&self.name, "its offsets are altered", |connection| {
+        fixture.at_coordinator(&self.name, "its offsets are altered", |connection| {
             let response = connection.call(&request, 0).ok()?;
             let mut rows = response.responses.iter().flat_map(|topic| &topic.partitions);
             (is_handled(response.error_code) && rows.all(|row| is_handled(row.error_code))).then_some(())
@@ -127,13 +131,13 @@ impl ShareGroup {
     }
 
     /// The share coordinators forget it too.
-    pub fn delete(mut self, bed: &Bed) {
-        self.leave(bed);
+    pub fn delete(mut self, fixture: &Fixture) {
+        self.leave(fixture);
         let request = DeleteGroupsRequest { groups_names: vec![self.name.as_str().into()] };
-        bed.at_coordinator(&self.name, "it is deleted", |connection| {
+        fixture.at_coordinator(&self.name, "it is deleted", |connection| {
             is_handled(connection.call(&request, 2).ok()?.results[0].error_code).then_some(())
         });
-        assert_eq!([0, 1].map(|partition| self.state(bed, partition)), [None, None]);
+        assert_eq!([0, 1].map(|partition| self.state(fixture, partition)), [None, None]);
     }
 
     fn member_id(&self) -> String {
@@ -150,15 +154,15 @@ impl ShareGroup {
         }
     }
 
-    fn leave(&mut self, bed: &Bed) {
-        bed.at_coordinator(&self.name, "the member leaves", |connection| {
+    fn leave(&mut self, fixture: &Fixture) {
+        fixture.at_coordinator(&self.name, "the member leaves", |connection| {
             is_handled(connection.call(&self.heartbeat_request(-1), 1).ok()?.error_code).then_some(())
         });
         (self.member_number, self.member_epoch, self.assigned_count) = (self.member_number + 1, 0, 0);
     }
 
-    fn consume_partition(&mut self, bed: &Bed, partition: i32) {
-        let mut connection = eventually("the leader listens", || bed.connect(bed.leader(partition)));
+    fn consume_partition(&mut self, fixture: &Fixture, partition: i32) {
+        let mut connection = eventually("the leader listens", || fixture.connect(fixture.leader(partition)));
         let (group_id, member_id) =
             (Some(self.name.clone().into()), Some(format!("{}-{partition}", self.member_id()).into()));
         let partitions = vec![FetchPartition { partition_index: partition, ..Default::default() }];
@@ -169,7 +173,7 @@ impl ShareGroup {
             min_bytes: 1,
             max_records: 500,
             batch_size: 500,
-            topics: vec![FetchTopic { topic_id: bed.topic_id, partitions }],
+            topics: vec![FetchTopic { topic_id: fixture.topic_id, partitions }],
             ..Default::default()
         };
         let (open, mut acquired) = (&mut self.open[partition as usize], BTreeMap::new());
@@ -208,18 +212,18 @@ impl ShareGroup {
             member_id: fetch.member_id.clone(),
             share_session_epoch: -1,
             is_renew_ack: false,
-            topics: vec![AcknowledgeTopic { topic_id: bed.topic_id, partitions }],
+            topics: vec![AcknowledgeTopic { topic_id: fixture.topic_id, partitions }],
         };
         let response = connection.call(&request, 2).expect("a response");
         assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (0, 0), "{at}");
     }
 
     /// The partition, its start offset and its lag.
-    fn offsets(&self, bed: &Bed) -> Vec<(i32, i64, i64)> {
+    fn offsets(&self, fixture: &Fixture) -> Vec<(i32, i64, i64)> {
         let groups =
             vec![DescribeShareGroupOffsetsRequestGroup { group_id: self.name.as_str().into(), topics: None }];
         let request = DescribeShareGroupOffsetsRequest { groups };
-        bed.at_coordinator(&self.name, "its offsets are described", |connection| {
+        fixture.at_coordinator(&self.name, "its offsets are described", |connection| {
             let group = &connection.call(&request, 1).ok()?.groups[0];
             let rows =
                 group.topics.iter().flat_map(|topic| &topic.partitions).filter(|row| row.error_code == 0);
@@ -230,13 +234,13 @@ impl ShareGroup {
     }
 
     /// What the share coordinator returns to the partition's leader; `None` if it has no state.
-    fn state(&self, bed: &Bed, partition: i32) -> Option<String> {
+    fn state(&self, fixture: &Fixture, partition: i32) -> Option<String> {
         eventually("the share state is read", || {
             let partitions =
-                vec![read::PartitionData { partition, leader_epoch: bed.leader_and_epoch(partition).1 }];
-            let topics = vec![read::ReadStateData { topic_id: bed.topic_id, partitions }];
+                vec![read::PartitionData { partition, leader_epoch: fixture.leader_and_epoch(partition).1 }];
+            let topics = vec![read::ReadStateData { topic_id: fixture.topic_id, partitions }];
             let request = ReadShareGroupStateRequest { group_id: self.name.as_str().into(), topics };
-            let mut connection = bed.connect(bed.share_coordinator(&self.name, partition))?;
+            let mut connection = fixture.connect(fixture.share_coordinator(&self.name, partition))?;
             let row = &connection.call(&request, 0).ok()?.results[0].partitions[0];
             if row.error_code == 42 {
                 return Some(None);

@@ -10,7 +10,7 @@ use protocol::client::streams_group_heartbeat::{
     Endpoint, StreamsGroupHeartbeatRequest, Subtopology, TaskIds, TopicInfo, Topology,
 };
 
-use super::bed::{Bed, TOPIC, is_handled};
+use super::fixture::{Fixture, TOPIC, is_handled};
 
 pub struct StreamsGroup {
     name: String,
@@ -28,17 +28,17 @@ struct Member {
 
 impl StreamsGroup {
     /// The coordinator creates the internal topics.
-    pub fn join(bed: &Bed, name: &str) -> Self {
+    pub fn join(fixture: &Fixture, name: &str) -> Self {
         let members = vec![Member::default(), Member { number: 1, ..Member::default() }];
         let mut group = Self { name: name.to_owned(), members };
-        group.settle(bed);
+        group.settle(fixture);
         group
     }
 
     /// Heartbeats until the tasks are spread evenly in one epoch. A coordinator that has lost a member fails it.
-    pub fn settle(&mut self, bed: &Bed) {
+    pub fn settle(&mut self, fixture: &Fixture) {
         let Self { name, members } = self;
-        bed.at_coordinator(name, "the tasks are assigned", |connection| {
+        fixture.at_coordinator(name, "the tasks are assigned", |connection| {
             for member in members.iter_mut() {
                 member.heartbeat(connection, name, member.epoch)?;
             }
@@ -54,22 +54,22 @@ impl StreamsGroup {
         assert_eq!(active, [("0", 0), ("0", 1), ("1", 0), ("1", 1)]);
     }
 
-    pub fn replace_member(&mut self, bed: &Bed) {
+    pub fn replace_member(&mut self, fixture: &Fixture) {
         let mut oldest = self.members.remove(0);
-        bed.at_coordinator(&self.name, "a member leaves", |connection| {
+        fixture.at_coordinator(&self.name, "a member leaves", |connection| {
             oldest.heartbeat(connection, &self.name, -1)
         });
         self.members.push(Member { number: oldest.number + 2, ..Member::default() });
-        self.settle(bed);
+        self.settle(fixture);
     }
 
     /// Each member commits the end of the partitions that it reads.
-    pub fn commit(&self, bed: &Bed) {
+    pub fn commit(&self, fixture: &Fixture) {
         for member in &self.members {
             let partitions = tasks(&member.active).into_iter().filter(|task| task.0 == "0").map(|task| {
                 OffsetCommitRequestPartition {
                     partition_index: task.1,
-                    committed_offset: bed.end,
+                    committed_offset: fixture.end,
                     ..Default::default()
                 }
             });
@@ -84,20 +84,20 @@ impl StreamsGroup {
                 }],
                 ..Default::default()
             };
-            bed.at_coordinator(&self.name, "a member commits", |connection| {
+            fixture.at_coordinator(&self.name, "a member commits", |connection| {
                 let response = connection.call(&request, 9).ok()?;
                 let mut rows = response.topics.iter().flat_map(|topic| &topic.partitions);
                 rows.all(|row| is_handled(row.error_code)).then_some(())
             });
         }
-        assert_eq!(self.offsets(bed), [bed.end; 2]);
+        assert_eq!(self.offsets(fixture), [fixture.end; 2]);
     }
 
     /// The group and its offsets, with all lists sorted.
-    pub fn describe(&self, bed: &Bed) -> String {
+    pub fn describe(&self, fixture: &Fixture) -> String {
         let request =
             StreamsGroupDescribeRequest { group_ids: vec![self.name.as_str().into()], ..Default::default() };
-        let group = bed.at_coordinator(&self.name, "it is described", |connection| {
+        let group = fixture.at_coordinator(&self.name, "it is described", |connection| {
             let mut group = connection.call(&request, 1).ok()?.groups.remove(0);
             group.members.sort_by_key(|member| member.member_id.to_string());
             for member in &mut group.members {
@@ -114,17 +114,17 @@ impl StreamsGroup {
             }
             is_handled(group.error_code).then(|| format!("{group:?}"))
         });
-        format!("{group}\n{:?}", self.offsets(bed))
+        format!("{group}\n{:?}", self.offsets(fixture))
     }
 
-    fn offsets(&self, bed: &Bed) -> Vec<i64> {
+    fn offsets(&self, fixture: &Fixture) -> Vec<i64> {
         let groups = vec![OffsetFetchRequestGroup {
             group_id: self.name.as_str().into(),
             topics: None,
             ..Default::default()
         }];
         let request = OffsetFetchRequest { groups, ..Default::default() };
-        bed.at_coordinator(&self.name, "its offsets are fetched", |connection| {
+        fixture.at_coordinator(&self.name, "its offsets are fetched", |connection| {
             let group = &connection.call(&request, 9).ok()?.groups[0];
             let rows = group.topics.iter().flat_map(|topic| &topic.partitions);
             is_handled(group.error_code).then(|| rows.map(|row| row.committed_offset).collect())

@@ -87,7 +87,7 @@ fn mixed(tiered: &mut Tiered) {
         tiered.write_and_tier();
         let setting = format!("follower.fetch.last.tiered.offset.enable={starts_at_last_tiered}");
         let args = format!("--alter --entity-type brokers --entity-default --add-config {setting}");
-        tiered.cluster.tool("configs", &args).unwrap_or_else(|said| panic!("{said}"));
+        tiered.cluster.tool("configs", &args).unwrap_or_else(|printed| panic!("{printed}"));
         for (old, new) in [(KAFKA, CORELOG), (CORELOG, KAFKA)] {
             add_replica(tiered, old, new, starts_at_last_tiered);
             let responses = Responses::record(tiered);

@@ -12,14 +12,14 @@ fn a_broker_judges_its_own_config_and_one_that_is_cordoned_gets_no_replica() {
     let cordon = format!("--alter --broker 2 --add-config cordoned.log.dirs={}", cluster[2].data().display());
     cluster.tool("configs", &cordon).expect("it is a log dir of the broker");
     let mut count = 0;
-    let said = eventually("the controller knows", || {
+    let printed = eventually("the controller knows", || {
         count += 1;
         cluster.tool("topics", &format!("--create --topic t{count} --replica-assignment 2")).err()
     });
-    assert!(said.contains("all its log directories are cordoned"), "{said}");
+    assert!(printed.contains("all its log directories are cordoned"), "{printed}");
 
     direct("--alter --broker-logger 1 --add-config kafka=DEBUG").expect("a controller has loggers");
-    assert!(direct("--describe --broker-logger 1").is_ok_and(|said| said.contains(" kafka=DEBUG")));
+    assert!(direct("--describe --broker-logger 1").is_ok_and(|printed| printed.contains(" kafka=DEBUG")));
 }
 
 #[test]
@@ -48,8 +48,8 @@ fn a_throttled_move_between_log_dirs_goes_on_when_the_throttle_is_lifted() {
     let plan = folder.file("plan.json", &plan);
     node.tool(&format!("reassign-partitions --execute --reassignment-json-file {}", plan.display()));
     eventually("the first bytes are copied", || {
-        let said = node.tool("log-dirs --describe --topic-list t");
-        (said.contains(r#""isFuture":true"#) && !said.contains(r#""size":0"#)).then_some(())
+        let printed = node.tool("log-dirs --describe --topic-list t");
+        (printed.contains(r#""isFuture":true"#) && !printed.contains(r#""size":0"#)).then_some(())
     });
     node.tool(&format!("configs --alter --broker 1 --delete-config {RATE}"));
     eventually("it has moved", || to.join("t-0").exists().then_some(()));

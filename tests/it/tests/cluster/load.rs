@@ -1,8 +1,8 @@
 //! An idempotent producer with `acks=all` for each partition of the topic `t`, which follows its leader as Kafka's clients do.
 
 use client::Connection;
-use it::book::Book;
 use it::cluster::{Cluster, connect, eventually, partitions};
+use it::ledger::Ledger;
 use protocol::ErrorCode;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -21,17 +21,17 @@ const RETRIABLE: [ErrorCode; 5] = [
 ];
 
 /// Of each producer the rounds that were acknowledged. It ends when nobody looks at them any more.
-pub struct Load(Vec<(Arc<AtomicU64>, JoinHandle<Book>)>);
+pub struct Load(Vec<(Arc<AtomicU64>, JoinHandle<Ledger>)>);
 
 impl Load {
     /// Makes the topic, with three replicas.
     pub fn start(cluster: &Cluster, count: i32) -> Self {
         cluster.create("t", count, 3);
         let producer = |partition| {
-            let book = Book::open(cluster.brokers()[0], "t", partition, -1, true, 11);
+            let ledger = Ledger::open(cluster.brokers()[0], "t", partition, -1, true, 11);
             let nodes: Vec<SocketAddr> = cluster.ids().map(|id| cluster[id].address()).collect();
             let rounds = Arc::new(AtomicU64::new(0));
-            (Arc::clone(&rounds), std::thread::spawn(move || produce(book, &nodes, &rounds)))
+            (Arc::clone(&rounds), std::thread::spawn(move || produce(ledger, &nodes, &rounds)))
         };
         let load = Self((0..count).map(producer).collect());
         load.wait_for_progress();
@@ -52,11 +52,11 @@ impl Load {
     pub fn check(self, cluster: &Cluster) {
         let threads: Vec<_> = self.0.into_iter().map(|(_, thread)| thread).collect();
         for thread in threads {
-            let mut book = thread.join().expect("no producer has failed");
+            let mut ledger = thread.join().expect("no producer has failed");
             let all = cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);
-            let partition = &all[book.partition as usize];
-            book.check(cluster[partition.leader].address(), true);
-            let log = |id: i32| segments(&cluster[id].data().join(format!("t-{}", book.partition)));
+            let partition = &all[ledger.partition as usize];
+            ledger.check(cluster[partition.leader].address(), true);
+            let log = |id: i32| segments(&cluster[id].data().join(format!("t-{}", ledger.partition)));
             eventually("all replicas are the same", || {
                 partition.replicas.iter().all(|id| log(*id) == log(partition.leader)).then_some(())
             });
@@ -73,16 +73,16 @@ fn segments(dir: &Path) -> Vec<u8> {
     files.iter().map(|file| std::fs::read(file).expect("it is there")).collect::<Vec<_>>().concat()
 }
 
-fn produce(mut book: Book, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>) -> Book {
-    let (mut kept, mut asked): (Option<Connection>, usize) = (None, 0);
+fn produce(mut ledger: Ledger, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>) -> Ledger {
+    let (mut kept, mut requested): (Option<Connection>, usize) = (None, 0);
     while Arc::strong_count(rounds) > 1 {
         eventually("a round is acknowledged", || {
             let mut connection = kept.take().or_else(|| {
-                let known = partitions(nodes[asked % nodes.len()], "t");
-                asked += 1;
-                connect(nodes[usize::try_from(known?[book.partition as usize].leader - 1).ok()?])
+                let known = partitions(nodes[requested % nodes.len()], "t");
+                requested += 1;
+                connect(nodes[usize::try_from(known?[ledger.partition as usize].leader - 1).ok()?])
             })?;
-            if let Err(error) = book.write_round(&mut connection) {
+            if let Err(error) = ledger.write_round(&mut connection) {
                 assert!(
                     error.code().is_none_or(|code| RETRIABLE.map(ErrorCode::code).contains(&code)),
                     "{error}"
@@ -95,5 +95,5 @@ fn produce(mut book: Book, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>) -> Boo
         rounds.fetch_add(1, Ordering::Relaxed);
         std::thread::sleep(Duration::from_millis(10));
     }
-    book
+    ledger
 }

@@ -41,12 +41,13 @@ fn a_cluster_on_one_machine_starts_stops_and_goes_on_with_what_it_had() {
         );
         let mut lines = BufReader::new(process.stdout.take().expect("it is piped")).lines();
         assert_eq!(lines.next().and_then(Result::ok).as_deref(), Some("A cluster of 4 nodes is ready."));
-        let said = corelog(&format!("topics --bootstrap-server 127.0.0.1:{} {action} --topic t", port + 30));
-        assert!(said.as_ref().is_ok_and(|said| said.contains(words)), "{said:?}");
+        let printed =
+            corelog(&format!("topics --bootstrap-server 127.0.0.1:{} {action} --topic t", port + 30));
+        assert!(printed.as_ref().is_ok_and(|printed| printed.contains(words)), "{printed:?}");
         assert!(Command::new("kill").arg(process.id().to_string()).status().is_ok_and(|done| done.success()));
         assert!(eventually("it ends", || process.try_wait().expect("it was started here")).success());
     }
-    assert!(corelog(&format!("{start} -n 2")).is_err_and(|said| said.contains("nothing was touched")));
+    assert!(corelog(&format!("{start} -n 2")).is_err_and(|printed| printed.contains("nothing was touched")));
 }
 
 #[test]
@@ -82,11 +83,12 @@ fn under_load_a_broker_is_drained_and_restored_and_a_new_one_is_filled() {
     load.wait_for_progress();
     load.check(&cluster);
 
-    let said = cluster.tool("cluster check-downgrade", "--release-version 4.2").expect_err("it is forbidden");
+    let printed =
+        cluster.tool("cluster check-downgrade", "--release-version 4.2").expect_err("it is forbidden");
     assert!(
-        said.contains("have changed with 4.3-IV0, 4.4-IV1, 4.4-IV2.")
-            && said.contains("share.version from 2 to 1: possible."),
-        "{said}"
+        printed.contains("have changed with 4.3-IV0, 4.4-IV1, 4.4-IV2.")
+            && printed.contains("share.version from 2 to 1: possible."),
+        "{printed}"
     );
 }
 
@@ -95,12 +97,12 @@ fn a_lost_quorum_goes_on_with_a_survivor_that_knows_less_than_its_broker() {
     let mut cluster = Cluster::up("lost", &[CONTROLLER, CONTROLLER, CONTROLLER, BROKER], &SHORT_SESSIONS);
     cluster.create("kept", 1, 1);
     let address = cluster[4].address();
-    let mut book = it::book::Book::open(address, "kept", 0, -1, true, 1);
+    let mut ledger = it::ledger::Ledger::open(address, "kept", 0, -1, true, 1);
     let mut write =
-        || eventually("it is written", || book.write_round(&mut it::cluster::connect(address)?).ok());
+        || eventually("it is written", || ledger.write_round(&mut it::cluster::connect(address)?).ok());
     write();
     let recover = format!("cluster recover {}", cluster[1].properties().display());
-    assert!(corelog(&recover).is_err_and(|said| said.contains("Stop all nodes")));
+    assert!(corelog(&recover).is_err_and(|printed| printed.contains("Stop all nodes")));
     let log = cluster[1].data().join("__cluster_metadata-0/00000000000000000000.log");
     let read = || std::fs::read(&log).expect("it is there");
     eventually("the survivor has the topic", || {
@@ -115,8 +117,11 @@ fn a_lost_quorum_goes_on_with_a_survivor_that_knows_less_than_its_broker() {
     (2..=4).for_each(|id| cluster[id].kill());
     std::fs::write(&log, [read(), vec![7; 100]].concat()).expect("it is ours");
 
-    let (before, said) = (read(), corelog(&recover).expect("it can be read"));
-    assert!(["has 1 topics", "it is corrupt", "WARNING"].iter().all(|words| said.contains(words)), "{said}");
+    let (before, printed) = (read(), corelog(&recover).expect("it can be read"));
+    assert!(
+        ["has 1 topics", "it is corrupt", "WARNING"].iter().all(|words| printed.contains(words)),
+        "{printed}"
+    );
     assert_eq!(read(), before);
     corelog(&format!("{recover} --force")).expect("it is done");
     std::fs::remove_dir_all(cluster[2].data().join("__cluster_metadata-0")).expect("it is there");
@@ -125,7 +130,7 @@ fn a_lost_quorum_goes_on_with_a_survivor_that_knows_less_than_its_broker() {
     cluster.start([1, 2, 4]);
     add_controller(&cluster, 2);
     write();
-    book.check(address, true);
+    ledger.check(address, true);
     assert_eq!(partitions(address, "lost"), None);
     assert!(cluster[1].stop().success());
     cluster.start([1]);

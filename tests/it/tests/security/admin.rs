@@ -42,7 +42,7 @@ fn metrics_need_tls_and_a_password_while_probes_need_neither() {
     let mut node = started(crate::node("SSL", &settings));
     let (user, url) = (Some("prometheus:scrape-secret"), |path: &str| format!("https://{admin}{path}"));
     let status = |path: &str, credentials| https(&ca, &url(path), credentials, None).unwrap().0;
-    eventually("it is ready", || it::http::ask(admin, "GET", "/ready", "").ok().filter(|it| it.0 == 200));
+    eventually("it is ready", || it::http::call(admin, "GET", "/ready", "").ok().filter(|it| it.0 == 200));
     assert_eq!([status("/live", None), status("/ready", None)], [200; 2]);
     for path in ["/metrics", "/jolokia/list", "/other"] {
         assert_eq!([status(path, None), status(path, Some("prometheus:wrong-secret"))], [401; 2]);
@@ -88,7 +88,7 @@ fn the_metrics_listener_has_its_own_tls_and_users_and_no_console() {
         ("corelog.metrics.users", "prometheus:scrape-secret"),
     ];
     let node = started(crate::node("PLAINTEXT", &settings));
-    eventually("it is ready", || it::http::ask(metrics, "GET", "/ready", "").ok().filter(|it| it.0 == 200));
+    eventually("it is ready", || it::http::call(metrics, "GET", "/ready", "").ok().filter(|it| it.0 == 200));
     let user = Some("prometheus:scrape-secret");
     let status = |url: String, user| https(&ca, &url, user, None).unwrap().0;
     for (path, expected) in [("/metrics", 200), ("/jolokia/version", 200), ("/console/", 404)] {

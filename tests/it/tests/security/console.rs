@@ -111,7 +111,7 @@ fn up(protocol: &str, settings: &[(&str, &str)]) -> (Node, Browser) {
     let address = admin.to_string();
     let own = [("corelog.admin.listener", address.as_str()), ("offsets.topic.num.partitions", "1")];
     let node = started(crate::node(protocol, &[&own, settings].concat()));
-    eventually("it is ready", || it::http::ask(admin, "GET", "/ready", "").ok().filter(|it| it.0 == 200));
+    eventually("it is ready", || it::http::call(admin, "GET", "/ready", "").ok().filter(|it| it.0 == 200));
     (node, Browser::new(admin))
 }
 

@@ -143,8 +143,8 @@ fn the_offered_format_command_can_be_pasted_whatever_the_file_is_called() {
     std::fs::remove_dir_all(node.data()).expect("it is formatted");
     let file = node.folder().join("bob's $node.properties");
     std::fs::rename(node.properties(), &file).expect("writable");
-    let refused = Command::new(binary()).arg("start").arg(&file).args(["--log-format", "human"]).output();
-    let message = stderr(&refused.expect("it runs"));
+    let rejected = Command::new(binary()).arg("start").arg(&file).args(["--log-format", "human"]).output();
+    let message = stderr(&rejected.expect("it runs"));
     let offered = &message[message.find("corelog storage format").expect("a command is offered")..];
     let pasted = Command::new("sh")
         .args(["-c", &format!("corelog() {{ \"$0\" \"$@\"; }}; {offered}")])

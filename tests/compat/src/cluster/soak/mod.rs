@@ -17,11 +17,11 @@ use it::mount::Mount;
 use protocol::Rng;
 
 use super::evidence::Evidence;
-use super::{security, stage};
-use crate::programs::Playing;
+use super::{deployment, security};
+use crate::client_history;
+use crate::programs::RunningProgram;
 use crate::report::Report;
 use crate::secured::append;
-use crate::told;
 use usage::Usage;
 
 /// Segments are small and delays short, so that every kind of file is deleted many times within a run.
@@ -52,7 +52,7 @@ const DISK_MIB: u32 = 256;
 
 /// The fields are dropped in this order.
 struct Soak {
-    clients: Vec<Playing>,
+    clients: Vec<RunningProgram>,
     evidence: Evidence,
     cluster: Cluster,
     /// The log dirs of each node. The first also holds the metadata log.
@@ -76,7 +76,7 @@ pub fn run() -> u32 {
 impl Soak {
     fn start(seed: u64) -> Result<Self, String> {
         let store = Folder::new("soak-store");
-        let mut cluster = Cluster::format("soak", &[BOTH; 3], Voters::Static, &stage::SETTINGS);
+        let mut cluster = Cluster::format("soak", &[BOTH; 3], Voters::Static, &deployment::SETTINGS);
         security::configure(&mut cluster);
         let mut disks = Vec::new();
         for node in cluster.ids().map(|id| &cluster[id]) {
@@ -101,7 +101,7 @@ impl Soak {
         for program in PROGRAMS {
             let mut words = Vec::from_iter(program.split(' ').map(str::to_owned));
             let name = std::mem::replace(&mut words[0], bootstrap.clone());
-            let client = Playing::start(&name, &words, &env)?;
+            let client = RunningProgram::start(&name, &words, &env)?;
             soak.evidence.client_errors.push(Arc::clone(&client.errors));
             soak.clients.push(client);
         }
@@ -128,9 +128,9 @@ impl Soak {
             let local_starts = self.admin("get-offsets", &format!("--topic {topic} --time earliest-local"));
             assert!(!local_starts.contains(":0\n"), "a partition was never offloaded: {local_starts}");
         }
-        self.clients.iter_mut().for_each(Playing::tell_to_end);
+        self.clients.iter_mut().for_each(RunningProgram::request_stop);
         for client in std::mem::take(&mut self.clients) {
-            remarks.push(told::judge(&client.finish(|| Ok(()))?)?);
+            remarks.push(client_history::check_history(&client.finish(|| Ok(()))?)?);
         }
         for node in 0..3 {
             usage::check_level(&Vec::from_iter(samples.iter().map(|sample| sample[node])))
@@ -146,11 +146,11 @@ impl Soak {
     }
 
     fn await_recovery(&self) {
-        stage::await_preferred_leaders(&self.cluster);
+        deployment::await_preferred_leaders(&self.cluster);
         self.await_progress();
     }
 
     fn await_progress(&self) {
-        stage::await_commits(&self.clients[..self.clients.len().saturating_sub(1)]);
+        deployment::await_commits(&self.clients[..self.clients.len().saturating_sub(1)]);
     }
 }

@@ -16,14 +16,14 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// Requests in flight, as many as Kafka's producers have.
 const IN_FLIGHT: usize = 5;
-const PATIENCE: Duration = Duration::from_secs(20);
+const WAIT_MAX: Duration = Duration::from_secs(20);
 /// The last version that names topics.
 const PRODUCE_VERSION: i16 = 12;
 const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 
 /// Some records that were sent together.
 #[derive(Debug)]
-struct Sent {
+struct SentBatch {
     /// The number of the first; records are numbered as they are made, and bear their number.
     first: u64,
     count: u64,
@@ -36,9 +36,9 @@ struct Sent {
 
 /// What a broker knows, after a restart, of the batches that an idempotent producer had in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Memory {
+pub enum ProducerState {
     /// All five.
-    Whole,
+    AllInFlight,
     /// Of those before the newest producer snapshot only the last one, which is Kafka's way. The others, sent again, are
     /// out of order to it.
     SinceTheSnapshot,
@@ -46,12 +46,12 @@ pub enum Memory {
 
 /// See the module's comment.
 #[derive(Debug)]
-pub struct Book {
+pub struct Ledger {
     topic: &'static str,
     pub partition: i32,
     acks: i16,
     producer: Option<ProducerId>,
-    batches: Vec<Sent>,
+    batches: Vec<SentBatch>,
     next: u64,
     /// In a cluster: the batches from this one on are still to be acknowledged.
     open_from: usize,
@@ -67,22 +67,22 @@ pub struct Book {
 }
 
 fn connect(address: SocketAddr) -> Result<Connection, Error> {
-    Connection::connect(address, "book", PATIENCE)
+    Connection::connect(address, "book", WAIT_MAX)
 }
 
 /// Asks again until there is an answer other than that the partition has no leader yet.
-fn persist<T>(address: SocketAddr, ask: impl Fn(&mut Connection) -> Result<T, Error>) -> T {
-    let end = Instant::now() + PATIENCE;
+fn retry<T>(address: SocketAddr, call: impl Fn(&mut Connection) -> Result<T, Error>) -> T {
+    let end = Instant::now() + WAIT_MAX;
     loop {
-        match connect(address).and_then(|mut connection| ask(&mut connection)) {
-            Ok(answer) => return answer,
+        match connect(address).and_then(|mut connection| call(&mut connection)) {
+            Ok(response) => return response,
             Err(error) if Instant::now() > end => panic!("{error}"),
             Err(_) => std::thread::sleep(Duration::from_millis(10)),
         }
     }
 }
 
-impl Book {
+impl Ledger {
     /// A book of a partition that nobody else writes to.
     pub fn open(
         address: SocketAddr,
@@ -93,19 +93,19 @@ impl Book {
         seed: u64,
     ) -> Self {
         let producer = idempotent.then(|| {
-            persist(address, |connection| {
+            retry(address, |connection| {
                 let request = InitProducerIdRequest {
                     transactional_id: None,
                     producer_id: -1,
                     producer_epoch: -1,
                     ..Default::default()
                 };
-                let answer = connection.call_highest(&request)?;
-                if answer.error_code != 0 {
-                    return Err(Error::Kafka { code: answer.error_code, message: None });
+                let response = connection.call_highest(&request)?;
+                if response.error_code != 0 {
+                    return Err(Error::Kafka { code: response.error_code, message: None });
                 }
-                assert_eq!(answer.producer_epoch, 0);
-                Ok(ProducerId(answer.producer_id))
+                assert_eq!(response.producer_epoch, 0);
+                Ok(ProducerId(response.producer_id))
             })
         });
         let rng = Rng::new(seed ^ (partition as u64) << 32);
@@ -128,16 +128,16 @@ impl Book {
         }
     }
 
-    fn make(&mut self) -> usize {
+    fn add_batch(&mut self) -> usize {
         let count = 1 + self.rng.below(20);
         let size = if self.rng.one_in(30) { 20_000 } else { 10 + self.rng.below(500) as usize };
         let codec = CODECS[self.rng.below(CODECS.len() as u64) as usize];
-        self.batches.push(Sent { first: self.next, count, size, codec, at: None });
+        self.batches.push(SentBatch { first: self.next, count, size, codec, at: None });
         self.next += count;
         self.batches.len() - 1
     }
 
-    fn request(&self, batch: &Sent) -> ProduceRequest<'static> {
+    fn request(&self, batch: &SentBatch) -> ProduceRequest<'static> {
         let mut builder = BatchBuilder::new(Offset(0)).compression(Compression::new(batch.codec));
         if let Some(id) = self.producer {
             builder = builder.producer(id, ProducerEpoch(0), batch.first as i32);
@@ -162,9 +162,9 @@ impl Book {
     }
 
     /// Takes one answer; the base offset.
-    fn answer(connection: &mut Connection) -> Result<i64, Error> {
-        let answer = connection.recv::<ProduceRequest<'_>>()?;
-        let row = &answer.responses[0].partition_responses[0];
+    fn receive_offset(connection: &mut Connection) -> Result<i64, Error> {
+        let response = connection.recv::<ProduceRequest<'_>>()?;
+        let row = &response.responses[0].partition_responses[0];
         match row.error_code {
             0 => Ok(row.base_offset),
             code => Err(Error::Kafka { code, message: row.error_message.as_deref().map(str::to_owned) }),
@@ -172,7 +172,7 @@ impl Book {
     }
 
     /// Writes, several requests in flight, until the node is gone.
-    pub fn write_until_it_is_gone(&mut self, address: SocketAddr) {
+    pub fn write_until_disconnected(&mut self, address: SocketAddr) {
         self.write(address, None);
     }
 
@@ -180,8 +180,8 @@ impl Book {
     pub fn write_for(&mut self, address: SocketAddr, how_long: Duration) {
         let made_before = self.batches.len();
         self.write(address, Some(Instant::now() + how_long));
-        let made = &self.batches[made_before..];
-        assert!(made.iter().all(|batch| batch.at.is_some()), "partition {}", self.partition);
+        let added = &self.batches[made_before..];
+        assert!(added.iter().all(|batch| batch.at.is_some()), "partition {}", self.partition);
     }
 
     fn write(&mut self, address: SocketAddr, end: Option<Instant>) {
@@ -193,17 +193,17 @@ impl Book {
                 return;
             }
             while !is_over && waiting.len() < IN_FLIGHT {
-                let made = self.make();
-                let request = self.request(&self.batches[made]);
-                waiting.push_back(made);
+                let added = self.add_batch();
+                let request = self.request(&self.batches[added]);
+                waiting.push_back(added);
                 if connection.send(&request, PRODUCE_VERSION).is_err() {
                     return;
                 }
             }
-            match Self::answer(&mut connection) {
+            match Self::receive_offset(&mut connection) {
                 Ok(offset) => {
-                    let made = waiting.pop_front().expect("it was answered");
-                    self.batches[made].at = Some(offset);
+                    let added = waiting.pop_front().expect("it was answered");
+                    self.batches[added].at = Some(offset);
                     self.acknowledged += 1;
                 }
                 Err(error) if error.code().is_some() => panic!("partition {}: {error}", self.partition),
@@ -217,13 +217,13 @@ impl Book {
     pub fn write_round(&mut self, connection: &mut Connection) -> Result<(), Error> {
         let is_again = self.open_from < self.batches.len();
         while !is_again && self.batches.len() < self.open_from + IN_FLIGHT {
-            self.make();
+            self.add_batch();
         }
         for batch in &self.batches[self.open_from..] {
             connection.send(&self.request(batch), PRODUCE_VERSION)?;
         }
         while self.open_from < self.batches.len() {
-            match Self::answer(connection) {
+            match Self::receive_offset(connection) {
                 Ok(offset) => self.batches[self.open_from].at = Some(offset),
                 // See `Memory::SinceTheSnapshot`. That it is there all the same is for `check` to find.
                 Err(error) if error.code() == Some(ErrorCode::OutOfOrderSequenceNumber.code()) => {
@@ -244,24 +244,29 @@ impl Book {
     }
 
     /// Sends again what was not answered, if that does no harm.
-    pub fn settle(&mut self, address: SocketAddr, memory: Memory) {
+    pub fn resend_pending(&mut self, address: SocketAddr, memory: ProducerState) {
         if self.producer.is_none() {
             return;
         }
         for at in 0..self.batches.len() {
             if self.batches[at].at.is_none() {
                 let request = self.request(&self.batches[at]);
-                let answer = persist(address, |connection| {
+                let response = retry(address, |connection| {
                     connection.send(&request, PRODUCE_VERSION)?;
-                    match Self::answer(connection) {
+                    match Self::receive_offset(connection) {
                         Err(error) if error.code() == Some(ErrorCode::OutOfOrderSequenceNumber.code()) => {
                             Ok(None)
                         }
-                        answer => answer.map(Some),
+                        response => response.map(Some),
                     }
                 });
-                let offset = answer.or_else(|| {
-                    assert_eq!(memory, Memory::SinceTheSnapshot, "{:?} is out of order", self.batches[at]);
+                let offset = response.or_else(|| {
+                    assert_eq!(
+                        memory,
+                        ProducerState::SinceTheSnapshot,
+                        "{:?} is out of order",
+                        self.batches[at]
+                    );
                     self.read_to_end(address);
                     self.found.iter().position(|number| *number == self.batches[at].first).map(|at| at as i64)
                 });
@@ -306,11 +311,11 @@ impl Book {
     }
 
     fn read_to_end(&mut self, address: SocketAddr) {
-        let (end, _) = persist(address, |c| c.list_offset(self.topic, self.partition, Timestamp(-1)));
+        let (end, _) = retry(address, |c| c.list_offset(self.topic, self.partition, Timestamp(-1)));
         let options = FetchOptions { max_bytes: 4 << 20, ..FetchOptions::default() };
         while (self.found.len() as i64) < end.0 {
             let from = Offset(self.found.len() as i64);
-            let fetched = persist(address, |c| c.fetch(self.topic, self.partition, from, &options));
+            let fetched = retry(address, |c| c.fetch(self.topic, self.partition, from, &options));
             assert!(
                 !fetched.records.is_empty(),
                 "partition {}: nothing at {from:?} of {end:?}",

@@ -62,13 +62,13 @@ fn kafkas_stock_file_is_formatted_and_serves() {
         std::thread::sleep(Duration::from_millis(50));
         probe::serves(address)
     });
-    let said = end(node);
-    assert!(serves, "{said}");
+    let printed = end(node);
+    assert!(serves, "{printed}");
     assert!(
-        lacks(&said, "unknown setting")
-            && lacks(&said, "unsupported settings")
-            && lacks(&said, "may not work as intended"),
-        "{said}"
+        lacks(&printed, "unknown setting")
+            && lacks(&printed, "unsupported settings")
+            && lacks(&printed, "may not work as intended"),
+        "{printed}"
     );
 }
 

@@ -1,14 +1,14 @@
 //! Histories that programs tell of their client libraries, a line for each event; `programs/README.md` says how.
 
 use crate::host::{Broker, Host, Kills};
-use crate::programs::{Played, play};
+use crate::programs::{ProgramResult, run_program};
 use crate::proxy::Proxy;
 use history::{Decision, Event};
 use it::node::free_ports;
 use std::time::Duration;
 
 /// How long a node lives, which its clients need to find it again.
-const LIFE: Duration = Duration::from_secs(5);
+const UPTIME: Duration = Duration::from_secs(5);
 
 /// Runs such a program while the node is killed, through a network that does not treat requests to end a transaction well.
 pub fn history(
@@ -22,20 +22,20 @@ pub fn history(
     let mut host = Host::up(broker, program, &[("advertised.listeners", &advertised)])?;
     let proxy = Proxy::start(port, host.address(), may_be_late).map_err(|e| e.to_string())?;
     let words = [format!("127.0.0.1:{port}"), transactions.to_string()];
-    let played = play(program, &words, &mut host, Some(Kills::new(broker, LIFE)))?;
-    Ok(format!("{}, {} troubled ends, {} kills", judge(&played)?, proxy.troubles(), played.kills))
+    let finished = run_program(program, &words, &mut host, Some(Kills::new(broker, UPTIME)))?;
+    Ok(format!("{}, {} troubled ends, {} kills", check_history(&finished)?, proxy.faults(), finished.kills))
 }
 
 /// Whether what a program has told can have been right.
-pub fn judge(played: &Played) -> Result<String, String> {
+pub fn check_history(finished: &ProgramResult) -> Result<String, String> {
     let (mut events, mut remark) = (Vec::new(), String::new());
-    for line in played.said.lines() {
+    for line in finished.printed.lines() {
         match event(line) {
             Some(event) => events.push(event),
             None => remark.push_str(line),
         }
     }
-    if !played.is_well {
+    if !finished.has_passed {
         return Err(remark);
     }
     let found = history::check(&events);

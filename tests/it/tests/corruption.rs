@@ -38,11 +38,11 @@ fn with_topic(settings: &[(&str, &str)]) -> Node {
     node
 }
 
-fn refused<T: std::fmt::Debug>(result: Result<T, Error>) {
+fn assert_storage_error<T: std::fmt::Debug>(result: Result<T, Error>) {
     assert_eq!(result.expect_err("it is refused").code(), Some(KAFKA_STORAGE_ERROR));
 }
 
-fn damage_is_measured_and_the_rest_served(runtime: &str) {
+fn fetch_around_corruption(runtime: &str) {
     let mut node = with_topic(&[("corelog.runtime", runtime), ("corelog.shards", "4")]);
     let mut connection = connect(&node);
     for partition in 0..PARTITIONS {
@@ -69,7 +69,7 @@ fn damage_is_measured_and_the_rest_served(runtime: &str) {
         for connection in &mut connections {
             let before = connection.fetch("t", partition, Offset(0), &options).expect("the first are sound");
             assert_eq!(before.next_offset, Offset(7), "partition {partition}");
-            refused(connection.fetch("t", partition, Offset(7), &options));
+            assert_storage_error(connection.fetch("t", partition, Offset(7), &options));
             let behind = connection.fetch("t", partition, Offset(8), &options).expect("the rest is sound");
             assert_eq!((behind.records.len() as i64, behind.next_offset), (BATCHES - 8, Offset(BATCHES)));
             let inside = connection.fetch("t", partition, Offset(3), &options).expect("they are sound");
@@ -86,7 +86,7 @@ fn damage_is_measured_and_the_rest_served(runtime: &str) {
     node.wait_for_leaders("t", PARTITIONS);
     let mut connection = connect(&node);
     for partition in 0..PARTITIONS {
-        refused(connection.fetch("t", partition, Offset(7), &options));
+        assert_storage_error(connection.fetch("t", partition, Offset(7), &options));
         let behind = connection.fetch("t", partition, Offset(8), &options).expect("the rest is sound");
         assert_eq!(behind.next_offset, Offset(BATCHES + 1));
     }
@@ -94,12 +94,12 @@ fn damage_is_measured_and_the_rest_served(runtime: &str) {
 
 #[test]
 fn damage_is_measured_and_the_rest_served_on_the_ring() {
-    damage_is_measured_and_the_rest_served("ring");
+    fetch_around_corruption("ring");
 }
 
 #[test]
 fn damage_is_measured_and_the_rest_served_on_epoll() {
-    damage_is_measured_and_the_rest_served("epoll");
+    fetch_around_corruption("epoll");
 }
 
 #[test]
@@ -143,8 +143,8 @@ fn a_failed_dir_takes_its_own_partitions_with_it_and_the_last_one_the_node() {
     let dirs: Vec<PathBuf> = ["one", "two"].iter().map(|name| folder.join(name)).collect();
     let both = format!("{},{}", dirs[0].display(), dirs[1].display());
     let mut node = with_topic(&[("log.dirs", &both), ("corelog.shards", "2")]);
-    let lies_in = |dir: &Path, partition: i32| dir.join(format!("t-{partition}")).is_dir();
-    let of_two: Vec<i32> = (0..PARTITIONS).filter(|partition| lies_in(&dirs[1], *partition)).collect();
+    let is_stored_in = |dir: &Path, partition: i32| dir.join(format!("t-{partition}")).is_dir();
+    let of_two: Vec<i32> = (0..PARTITIONS).filter(|partition| is_stored_in(&dirs[1], *partition)).collect();
     assert!((1..PARTITIONS as usize).contains(&of_two.len()), "{of_two:?}");
     let mut connection = connect(&node);
     let mut ends = [0; PARTITIONS as usize];
@@ -253,7 +253,7 @@ fn a_dir_that_was_taken_away_fails_and_does_not_come_back_empty() {
     node.wait_until("the dir has failed", |node| node.times_logged("is offline until restart") > 0);
     assert!(!dirs[1].exists());
     for partition in of_two {
-        refused(produce(&mut connection, partition));
+        assert_storage_error(produce(&mut connection, partition));
     }
     node.wait_until("the other goes on", |node| {
         (0..8).any(|partition| probe::end_offset_of(node.address(), "u", partition).is_some())

@@ -32,9 +32,9 @@ fn new_producer(address: SocketAddr) -> ProducerId {
         ..Default::default()
     };
     let mut connection = connect(address);
-    let answer = connection.call_highest(&request).expect("it answers");
-    assert_eq!(answer.error_code, 0);
-    ProducerId(answer.producer_id)
+    let response = connection.call_highest(&request).expect("it answers");
+    assert_eq!(response.error_code, 0);
+    ProducerId(response.producer_id)
 }
 
 fn request(id: ProducerId, partition: i32, number: i32) -> ProduceRequest<'static> {
@@ -51,10 +51,10 @@ fn request(id: ProducerId, partition: i32, number: i32) -> ProduceRequest<'stati
     ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 30_000, topic_data: vec![topic] }
 }
 
-fn answer(connection: &mut Connection) -> Result<i64, i16> {
-    let answer = connection.recv::<ProduceRequest<'_>>();
-    let answer = answer.unwrap_or_else(|error: Error| panic!("{error}"));
-    let row = &answer.responses[0].partition_responses[0];
+fn receive_offset(connection: &mut Connection) -> Result<i64, i16> {
+    let response = connection.recv::<ProduceRequest<'_>>();
+    let response = response.unwrap_or_else(|error: Error| panic!("{error}"));
+    let row = &response.responses[0].partition_responses[0];
     if row.error_code == 0 { Ok(row.base_offset) } else { Err(row.error_code) }
 }
 
@@ -92,7 +92,7 @@ fn resend_five(node: &Node, producers: &[ProducerId; 2], first: i32, after: &str
             for number in first..first + IN_FLIGHT {
                 let expected = i64::from((number * 2 + which as i32) * RECORDS);
                 assert_eq!(
-                    answer(&mut connection),
+                    receive_offset(&mut connection),
                     Ok(expected),
                     "batch {number} of producer {which} in partition {partition} after {after}"
                 );

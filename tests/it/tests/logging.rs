@@ -29,17 +29,17 @@ fn checkpoints_that_cannot_be_read_are_begun_anew_and_odd_folders_left_alone() {
         std::fs::write(node.data().join(file), "junk\n").expect("it can be written");
     }
     std::fs::create_dir(node.data().join("lost+found")).expect("it can be made");
-    let said = node.log().len();
+    let printed = node.log().len();
     node.start();
     node.wait_until_it_serves();
     assert!(node.stop().success());
     let log = node.log();
     for file in CHECKPOINTS {
-        assert!(log[said..].contains(file), "{file} is not told of: {}", &log[said..]);
+        assert!(log[printed..].contains(file), "{file} is not told of: {}", &log[printed..]);
         let text = std::fs::read_to_string(node.data().join(file)).expect("it is there");
         assert!(text.starts_with("0\n"), "{file}: {text}");
     }
-    assert!(log[said..].contains("lost+found"), "{}", &log[said..]);
+    assert!(log[printed..].contains("lost+found"), "{}", &log[printed..]);
     assert!(node.data().join("lost+found").is_dir());
 }
 
@@ -87,8 +87,8 @@ fn a_logger_can_be_made_louder_while_the_node_runs() {
         configs: vec![config],
     };
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    let answer = connection.call_highest(&request).expect("it answers");
-    assert_eq!(answer.responses[0].error_code, 0, "{answer:?}");
+    let response = connection.call_highest(&request).expect("it answers");
+    assert_eq!(response.responses[0].error_code, 0, "{response:?}");
     // A frame that is none.
     let mut hostile = std::net::TcpStream::connect(node.address()).expect("it listens");
     std::io::Write::write_all(&mut hostile, b"\0\0\0\x04\x7f\xff\0\0").expect("it is taken");

@@ -45,7 +45,7 @@ pub fn produce_payload(id: i32, codec: u8, count: i32, payload: &[u8]) -> Vec<u8
 
 /// The error code in the answer to such a Produce.
 pub fn produced(outcome: &Outcome) -> i16 {
-    let Outcome::Answered(body) = outcome else { panic!("not answered: {outcome:?}") };
+    let Outcome::Response(body) = outcome else { panic!("not answered: {outcome:?}") };
     i16::from_be_bytes([body[19], body[20]])
 }
 

@@ -7,8 +7,8 @@ use super::denied::DeniedClients;
 use super::evidence::Evidence;
 use super::security;
 use crate::host::{Broker, kafka_tool};
-use crate::programs::Playing;
-use crate::{here, told};
+use crate::programs::RunningProgram;
+use crate::{client_history, here};
 use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, eventually};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -37,9 +37,9 @@ pub enum End {
     Kill,
 }
 
-pub struct Stage {
+pub struct Deployment {
     /// Those that tell histories, then the pipeline.
-    clients: Vec<Playing>,
+    clients: Vec<RunningProgram>,
     /// In a secured cluster.
     denied: Option<DeniedClients>,
     /// Dropped before the cluster, whose files it copies.
@@ -49,7 +49,7 @@ pub struct Stage {
     pub kills_count: u32,
 }
 
-impl Stage {
+impl Deployment {
     pub fn up(
         word: &str,
         nodes: &[(&'static str, Broker)],
@@ -63,7 +63,7 @@ impl Stage {
         }
         let evidence =
             Evidence::new(word, cluster.ids().map(|id| (cluster[id].log_file(), cluster[id].data())));
-        let mut stage = Self {
+        let mut deployment = Self {
             clients: Vec::new(),
             denied: None,
             evidence,
@@ -71,26 +71,26 @@ impl Stage {
             nodes: nodes.to_vec(),
             kills_count: 0,
         };
-        stage.cluster.ids().for_each(|id| stage.prepare(id, voters));
-        stage.cluster.ids().for_each(|id| stage.start(id));
-        stage.settle();
-        let (mut brokers, mut env) = (stage.cluster.brokers(), Vec::new());
+        deployment.cluster.ids().for_each(|id| deployment.prepare(id, voters));
+        deployment.cluster.ids().for_each(|id| deployment.start(id));
+        deployment.settle();
+        let (mut brokers, mut env) = (deployment.cluster.brokers(), Vec::new());
         if is_secured {
-            (brokers, env) = security::add_users(&stage.cluster);
-            stage.denied = Some(DeniedClients::start(&stage.cluster));
+            (brokers, env) = security::add_users(&deployment.cluster);
+            deployment.denied = Some(DeniedClients::start(&deployment.cluster));
         }
         let brokers: Vec<String> = brokers.iter().map(ToString::to_string).collect();
         for (name, more) in [("history", None), ("history-librdkafka", None), ("pipeline", Some("classic"))] {
             let words = more.into_iter().chain(["endless"]).map(str::to_owned);
             let words: Vec<String> = [brokers.join(",")].into_iter().chain(words).collect();
-            let client = Playing::start(name, &words, &env)?;
-            stage.evidence.client_errors.push(Arc::clone(&client.errors));
-            stage.clients.push(client);
+            let client = RunningProgram::start(name, &words, &env)?;
+            deployment.evidence.client_errors.push(Arc::clone(&client.errors));
+            deployment.clients.push(client);
         }
         // The groups' topic needs three brokers to be made.
-        stage.cluster.wait_for("__consumer_offsets", "it is there", |_| true);
-        stage.settle();
-        Ok(stage)
+        deployment.cluster.wait_for("__consumer_offsets", "it is there", |_| true);
+        deployment.settle();
+        Ok(deployment)
     }
 
     /// The active one.
@@ -129,10 +129,10 @@ impl Stage {
 
     /// Hears the clients, and compares the replicas.
     pub fn finish(mut self) -> Result<String, String> {
-        self.clients.iter_mut().for_each(Playing::tell_to_end);
+        self.clients.iter_mut().for_each(RunningProgram::request_stop);
         let mut remarks = vec![format!("{} kills", self.kills_count)];
         for client in std::mem::take(&mut self.clients) {
-            remarks.push(told::judge(&client.finish(|| Ok(()))?)?);
+            remarks.push(client_history::check_history(&client.finish(|| Ok(()))?)?);
         }
         let is_unnoticed = remarks[1..=2].iter().all(|remark| remark.contains(" 0 failed, 0 restarts"));
         if self.kills_count == 0 && !is_unnoticed {
@@ -232,7 +232,7 @@ pub fn await_preferred_leaders(cluster: &Cluster) {
 }
 
 /// Waits for more commits of each client than can have been in flight.
-pub fn await_commits(clients: &[Playing]) {
+pub fn await_commits(clients: &[RunningProgram]) {
     let targets: Vec<u64> = clients.iter().map(|client| client.commits() + 5).collect();
     for (index, (client, target)) in clients.iter().zip(targets).enumerate() {
         eventually(&format!("client {index} commits"), || (client.commits() >= target).then_some(()));

@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 
-const PATIENCE: Duration = Duration::from_secs(600);
+const WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// A broker that runs.
-pub struct Hand {
+pub struct BrokerProcess {
     side: Broker,
     process: Process,
     log: PathBuf,
@@ -44,8 +44,8 @@ pub fn format(version: &str, settings: &[(&str, &str)], is_standalone: bool) -> 
     node
 }
 
-impl Hand {
-    pub fn start(side: Broker, node: &Node, log_name: &str) -> Hand {
+impl BrokerProcess {
+    pub fn start(side: Broker, node: &Node, log_name: &str) -> BrokerProcess {
         let mut command = match side {
             Broker::Kafka(version) => {
                 let mut command = kafka_tool(version);
@@ -60,7 +60,7 @@ impl Hand {
         let file = File::create(&log).expect("a writable folder");
         command.arg(node.properties()).stdin(Stdio::null());
         command.stdout(file.try_clone().expect("a descriptor")).stderr(file);
-        Hand { side, process: Process::start(&mut command), log }
+        BrokerProcess { side, process: Process::start(&mut command), log }
     }
 
     /// How long it took.
@@ -70,7 +70,7 @@ impl Hand {
             let end = self.process.try_wait().expect("it was started here");
             let (side, log) = (self.side, self.log.display());
             assert!(
-                end.is_none() && began.elapsed() < PATIENCE,
+                end.is_none() && began.elapsed() < WAIT_MAX,
                 "{side:?} does not serve ({end:?}, {log}):\n{}",
                 self.complaints()
             );
@@ -91,7 +91,7 @@ impl Hand {
     pub fn wait(&mut self) {
         let began = Instant::now();
         while self.process.try_wait().expect("it was started here").is_none() {
-            assert!(began.elapsed() < PATIENCE, "it does not end:\n{}", self.log_end());
+            assert!(began.elapsed() < WAIT_MAX, "it does not end:\n{}", self.log_end());
             std::thread::sleep(Duration::from_millis(10));
         }
     }

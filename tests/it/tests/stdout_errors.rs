@@ -37,8 +37,8 @@ fn a_node_whose_outputs_nobody_reads_serves_and_ends_when_it_is_asked_to() {
         }
     };
     until("it serves", &mut || probe::serves(SocketAddr::from(([127, 0, 0, 1], broker))));
-    let asked = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
-    assert!(asked.success());
+    let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
+    assert!(stopped.success());
     let mut status = None;
     until("it ends", &mut || {
         status = node.try_wait().expect("it was started here");
@@ -53,9 +53,9 @@ fn an_answer_that_cannot_be_written_is_an_error() {
     {
         let full =
             || Stdio::from(std::fs::File::options().write(true).open("/dev/full").expect("it is there"));
-        let said = Command::new(binary()).args(args).stdout(full()).output().expect("the binary runs");
-        let text = String::from_utf8_lossy(&said.stderr);
-        assert_eq!(said.status.code(), Some(1), "{args:?}: {text}");
+        let printed = Command::new(binary()).args(args).stdout(full()).output().expect("the binary runs");
+        let text = String::from_utf8_lossy(&printed.stderr);
+        assert_eq!(printed.status.code(), Some(1), "{args:?}: {text}");
         assert_eq!(text, "corelog: standard output: No space left on device (os error 28)\n", "{args:?}");
         let silent = Command::new(binary()).args(args).stdout(full()).stderr(full()).status();
         assert_eq!(silent.expect("the binary runs").code(), Some(1), "{args:?}");

@@ -37,7 +37,7 @@ const SETTINGS: [(&str, &str); 17] = [
     ("share.coordinator.state.topic.prune.interval.ms", "500"),
 ];
 
-pub struct Bed {
+pub struct Fixture {
     pub cluster: Cluster,
     pub topic_id: Uuid,
     /// The end offset of both partitions.
@@ -46,27 +46,28 @@ pub struct Bed {
     pruned: i64,
 }
 
-impl Bed {
+impl Fixture {
     pub fn up(word: &str, nodes: &[(&'static str, Broker)]) -> Self {
         let roles = Vec::from_iter(nodes.iter().map(|(roles, _)| *roles));
         // An odd count, or the hash that picks the group coordinator would pick the share coordinator too.
         let count = if nodes.len() == 1 { "1" } else { "3" };
         let settings = [&SETTINGS[..], &[("share.coordinator.state.topic.num.partitions", count)]].concat();
         let cluster = Cluster::format(word, &roles, Voters::Static, &settings);
-        let mut bed = Self { cluster, topic_id: Uuid::ZERO, end: 0, pruned: 0 };
+        let mut fixture = Self { cluster, topic_id: Uuid::ZERO, end: 0, pruned: 0 };
         for (id, (_, broker)) in (1..).zip(nodes) {
-            bed.start(id, *broker);
+            fixture.start(id, *broker);
         }
-        for id in bed.cluster.ids() {
+        for id in fixture.cluster.ids() {
             eventually("all brokers know each other", || {
-                (bed.connect(id)?.metadata(None).ok()?.brokers.len() == nodes.len()).then_some(())
+                (fixture.connect(id)?.metadata(None).ok()?.brokers.len() == nodes.len()).then_some(())
             });
         }
-        bed.cluster.create(TOPIC, 2, 1);
-        bed.topic_id = eventually("the topic has an id", || {
-            Some(bed.connect(1)?.metadata(Some(&[TOPIC])).ok()?.topics[0].topic_id).filter(|id| !id.is_zero())
+        fixture.cluster.create(TOPIC, 2, 1);
+        fixture.topic_id = eventually("the topic has an id", || {
+            Some(fixture.connect(1)?.metadata(Some(&[TOPIC])).ok()?.topics[0].topic_id)
+                .filter(|id| !id.is_zero())
         });
-        bed
+        fixture
     }
 
     /// Starts a node, and waits until every partition has a leader.
