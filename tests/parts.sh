@@ -163,7 +163,7 @@ long_part() {
     it:kills-*) CLUSTER_KILLS=500 CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
     it:queue) QUEUE_KILLS=100 it --test cluster a_share_group;;
     # One test is about a kernel that rejects what glommio needs.
-    it:glommio) CORELOG_RUNTIME=glommio it -- --skip refuses_io_uring;;
+    it:glommio) CORELOG_RUNTIME=glommio it -- --skip falls_back_to_epoll;;
     smoke:scram | smoke:mtls) compat smoke "$2";;
     cases:* | smoke:* | transactions:*) compat "$1" --full;;
     # The number of kills is also the seed.

@@ -76,7 +76,7 @@ pub fn run() -> u32 {
 
 fn open(node: &Node) -> Vec<Ledger> {
     let made = client(node).and_then(|mut c| c.create_topic("t", PARTITIONS, 1, &[]));
-    made.expect("a topic can be made");
+    made.expect("the topic is created");
     wait_for_leaders(node);
     (0..PARTITIONS)
         .map(|partition| {

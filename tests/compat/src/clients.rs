@@ -240,7 +240,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_read_from_either_spelling() {
+    fn field_parses_json_with_and_without_spaces() {
         assert_eq!(field("{\"client\": \"x\", \"sent\": 17, \"ok\": true}", "sent"), Some(17));
         assert_eq!(field("{\"acked\":3,\"sent\":17}", "acked"), Some(3));
         assert_eq!(field("{}", "sent"), None);

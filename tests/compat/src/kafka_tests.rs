@@ -224,7 +224,7 @@ fn list(results: &Results) -> String {
     let mut text = String::new();
     for ((_, class, test), Outcome { word, reason }) in results {
         let gap = if reason.is_empty() { "" } else { " " };
-        writeln!(text, "{word} {class}#{test}{gap}{reason}").expect("a string takes all");
+        writeln!(text, "{word} {class}#{test}{gap}{reason}").expect("writing to a String cannot fail");
     }
     text
 }

@@ -303,7 +303,7 @@ pub fn section() -> String {
     );
     for (title, how) in notes.lines().filter_map(|line| line.split_once('\t')) {
         let how = if how.starts_with("passes") { "passes" } else { how };
-        writeln!(text, "| {title} | {how} |").expect("a string takes all");
+        writeln!(text, "| {title} | {how} |").expect("writing to a String cannot fail");
     }
     text + "\n"
 }

@@ -82,7 +82,9 @@ pub struct Client(Connection);
 
 impl Client {
     fn at(node: &Node) -> Client {
-        Client(Connection::connect(node.address(), "rounds", Duration::from_secs(60)).expect("it serves"))
+        Client(
+            Connection::connect(node.address(), "rounds", Duration::from_secs(60)).expect("the node serves"),
+        )
     }
 
     fn partitions(&mut self) -> Vec<(String, i32)> {
@@ -134,9 +136,9 @@ impl Peer for Client {
         let mut frame = Vec::new();
         put_request_header(&mut frame, Q::KEY, version, 1, Some("rounds")).expect("a small header");
         request.encode(&mut frame, version).expect("it can be encoded");
-        self.0.send_frame(&frame).expect("it listens");
+        self.0.send_frame(&frame).expect("the node listens");
         // Never freed, which a test can afford.
-        let response = self.0.recv_frame().expect("an answer").to_vec().leak();
+        let response = self.0.recv_frame().expect("a response").to_vec().leak();
         let mut reader = Reader::new(response);
         read_response_header(&mut reader, Q::KEY, version).expect("a header");
         Q::Response::decode(&mut reader, version).expect("an answer of that version")
@@ -328,7 +330,7 @@ fn everything(broker: &mut Client) -> Tables {
     for (name, index) in
         broker.partitions().into_iter().filter(|(name, _)| !name.starts_with(traffic::PREFIX))
     {
-        let end = broker.offset(&name, index, -1).expect("it leads");
+        let end = broker.offset(&name, index, -1).expect("the broker is the leader");
         all.add("records", format!("{name}\t{index}\t{end}"));
         if !name.starts_with("__") {
             all.add("offsets", format!("{name}\t{index}"));

@@ -24,7 +24,7 @@ pub fn run(report: &mut Report, kafka: &str, is_recording: bool) {
             cluster[id].start_program(command, |_| {});
         }
         for address in cluster.brokers() {
-            eventually("it serves", || probe::serves(address).then_some(()));
+            eventually("the node serves", || probe::serves(address).then_some(()));
         }
     };
     let (folder, mut words) = (Folder::new("tools"), vec![("BOOT", cluster[1].address().to_string())]);

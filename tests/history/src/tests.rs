@@ -26,7 +26,7 @@ fn found(parts: &[&[Event]]) -> Vec<Violation> {
 }
 
 #[test]
-fn commits_and_aborts_that_do_as_they_say_are_fine() {
+fn correct_commits_and_aborts_are_no_violation() {
     let history: [&[Event]; 8] = [
         &wrote(10, 0, Some(1)),
         &wrote(11, 1, Some(1)),
@@ -41,7 +41,7 @@ fn commits_and_aborts_that_do_as_they_say_are_fine() {
 }
 
 #[test]
-fn what_was_never_answered_may_be_there_or_not() {
+fn unacknowledged_write_or_commit_may_or_may_not_apply() {
     let write = Write { value: 10, partition: 0, producer: 1, transaction: None };
     assert_eq!(found(&[&[write.clone(), drained(&[])]]), []);
     assert_eq!(found(&[&[write, drained(&[(0, 10)])]]), []);
@@ -83,7 +83,7 @@ fn an_offset_has_one_record_for_ever() {
 }
 
 #[test]
-fn what_one_producer_sends_stays_in_order() {
+fn reordered_records_of_a_producer_are_a_violation() {
     let history: [&[Event]; 3] = [&wrote(10, 1, None), &wrote(11, 0, None), &[drained(&[(0, 11), (1, 10)])]];
     assert_eq!(found(&history), [Violation::Reordered { partition: 0, first: 10, later: 11 }]);
 }
@@ -97,14 +97,14 @@ fn an_aborted_record_is_never_read() {
 }
 
 #[test]
-fn nothing_is_read_before_its_commit_is_asked_for() {
+fn read_before_end_txn_is_a_violation() {
     let history: [&[Event]; 4] =
         [&wrote(10, 0, Some(1)), &[read(&[(0, 10)])], &ended(1, Commit), &[drained(&[(0, 10)])]];
     assert_eq!(found(&history), [Violation::EarlyRead { value: 10, transaction: 1 }]);
 }
 
 #[test]
-fn a_reader_goes_on_and_past_nothing() {
+fn consumer_that_rewinds_or_skips_is_a_violation() {
     let three: [&[Event]; 3] = [&wrote(10, 0, None), &wrote(11, 1, None), &wrote(12, 2, None)];
     let all = drained(&[(0, 10), (1, 11), (2, 12)]);
     let after = |reads: &[Event]| found(&[three[0], three[1], three[2], reads, std::slice::from_ref(&all)]);
@@ -116,7 +116,7 @@ fn a_reader_goes_on_and_past_nothing() {
 }
 
 #[test]
-fn a_record_nobody_sent_there_is_unknown() {
+fn record_that_was_never_produced_is_a_violation() {
     let history: [&[Event]; 2] = [&wrote(10, 0, None), &[drained(&[(0, 10), (1, 99)])]];
     assert_eq!(found(&history), [Violation::Unknown { value: 99, partition: 0 }]);
 }

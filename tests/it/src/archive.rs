@@ -21,9 +21,9 @@ pub fn unpack(archive: &Path, folder: &Folder, options: &[&str]) {
         .args(options)
         .stdin(Stdio::piped())
         .spawn()
-        .expect("tar is everywhere");
+        .expect("tar is installed");
     child.stdin.take().expect("it is piped").write_all(&tar).expect("tar reads it");
-    assert!(child.wait().expect("it was started here").success());
+    assert!(child.wait().expect("a child process").success());
 }
 
 /// Unpacks an archive into a folder of its own and makes a node of it, with the `server.properties` that Kafka ran with. Only its

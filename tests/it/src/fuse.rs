@@ -95,7 +95,7 @@ impl Fuse {
     }
 
     pub fn fail(&self, what: Failing) {
-        *self.failing.lock().expect("nobody panicked") = what;
+        *self.failing.lock().expect("the lock is not poisoned") = what;
     }
 }
 
@@ -116,7 +116,7 @@ impl Server {
                 Err(error) if matches!(error.raw_os_error(), Some(libc::EINTR | libc::ENOENT)) => continue,
                 Err(_) => return,
             };
-            let (code, failing) = (u32_at(&request, 4), *failing.lock().expect("nobody panicked"));
+            let (code, failing) = (u32_at(&request, 4), *failing.lock().expect("the lock is not poisoned"));
             let response = match (failing, code) {
                 (_, FORGET | BATCH_FORGET | INTERRUPT) => continue,
                 (Failing::Writes, WRITE) | (Failing::Syncs, FSYNC | FSYNCDIR) | (Failing::Everything, _) => {

@@ -202,7 +202,7 @@ impl Ledger {
             }
             match Self::receive_offset(&mut connection) {
                 Ok(offset) => {
-                    let added = waiting.pop_front().expect("it was answered");
+                    let added = waiting.pop_front().expect("a response arrived");
                     self.batches[added].at = Some(offset);
                     self.acknowledged += 1;
                 }

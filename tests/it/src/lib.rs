@@ -54,7 +54,7 @@ pub fn binary() -> PathBuf {
 /// found would show nothing.
 pub fn lacks(log: &str, text: &str) -> bool {
     let known = Command::new("grep").args(["-qF", "--", text]).arg(binary()).status();
-    assert!(known.expect("grep is everywhere").success(), "{text:?} is never said");
+    assert!(known.expect("grep is installed").success(), "the binary has no message with {text:?}");
     !log.contains(text)
 }
 

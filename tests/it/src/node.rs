@@ -165,7 +165,7 @@ impl Node {
 
     /// Waits until it serves clients.
     pub fn wait_until_it_serves(&mut self) {
-        self.wait_until("it serves", |node| probe::serves(node.address()));
+        self.wait_until("the node serves", |node| probe::serves(node.address()));
     }
 
     /// Waits until the node serves clients and leads the first `count` partitions of the topic.
@@ -196,7 +196,7 @@ impl Node {
     /// Sends a signal by name.
     pub fn signal(&self, name: &str) {
         let pid = self.pid().expect("it runs").to_string();
-        let done = Command::new("kill").args(["-s", name, &pid]).status().expect("kill is everywhere");
+        let done = Command::new("kill").args(["-s", name, &pid]).status().expect("kill is installed");
         assert!(done.success());
     }
 
@@ -211,7 +211,7 @@ impl Node {
         let mut child = self.child.take().expect("it runs");
         let end = Instant::now() + Duration::from_secs(30);
         loop {
-            if let Some(status) = child.try_wait().expect("it was started here") {
+            if let Some(status) = child.try_wait().expect("a child process") {
                 return status;
             }
             if Instant::now() > end {
@@ -230,7 +230,7 @@ impl Node {
     pub fn resident_bytes_peak(&self) -> u64 {
         let peak = self.memory("VmHWM:");
         let pid = self.pid().expect("it runs");
-        std::fs::write(format!("/proc/{pid}/clear_refs"), "5").expect("it is ours");
+        std::fs::write(format!("/proc/{pid}/clear_refs"), "5").expect("the file is writable");
         peak
     }
 

@@ -48,11 +48,11 @@ impl Proxy {
 
     /// For what one node sends to another, requests and answers alike.
     pub fn set(&self, from: i32, to: i32, fault: Fault) {
-        self.0.lock().expect("nobody panics with it").insert((from, to), fault);
+        self.0.lock().expect("the lock is not poisoned").insert((from, to), fault);
     }
 
     pub fn heal(&self) {
-        self.0.lock().expect("nobody panics with it").clear();
+        self.0.lock().expect("the lock is not poisoned").clear();
     }
 }
 

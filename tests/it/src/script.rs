@@ -64,7 +64,7 @@ fn perform(file: &Path, runner: &Runner) -> (String, String) {
                 .args(["-c", shell])
                 .current_dir(runner.folder.path())
                 .status()
-                .expect("sh is everywhere");
+                .expect("sh is installed");
             assert!(done.success(), "{shell}");
             actual += &format!("{line}\n");
         } else if line.is_empty() || line.starts_with('#') {
@@ -87,7 +87,7 @@ fn run(line: &str, input: &str, runner: &Runner) -> String {
     let mut child = command.spawn().unwrap_or_else(|e| panic!("{}: {e}", program[0]));
     // A command that reads nothing may be gone by now.
     let _ = child.stdin.take().expect("it is piped").write_all(input.as_bytes());
-    let done = child.wait_with_output().expect("it was started here");
+    let done = child.wait_with_output().expect("a child process");
     let mut text = String::new();
     for (lead, bytes) in [("out: ", &done.stdout), ("err: ", &done.stderr)] {
         let printed = String::from_utf8_lossy(bytes);

@@ -164,13 +164,13 @@ mod tests {
     use super::plain;
 
     #[test]
-    fn sets_have_no_order() {
+    fn option_sets_are_sorted() {
         let line = |set: &str| plain(&format!("Option [delete] takes one of these options: {set}"));
         assert_eq!(line("[all-groups], [group]"), line("[group], [all-groups]"));
     }
 
     #[test]
-    fn how_fast_a_producer_was_never_shows() {
+    fn producer_throughput_is_masked() {
         let line = |speed: &str| {
             format!(
                 "1500 steady state records sent, {speed} records/sec ({speed} MB/sec), 0.3 ms avg latency, 1 ms 99.9th."

@@ -49,7 +49,7 @@ struct Log(Mutex<Vec<Event>>);
 
 impl Log {
     fn put(&self, event: Event) {
-        self.0.lock().expect("nobody falls while writing").push(event);
+        self.0.lock().expect("the lock is not poisoned").push(event);
     }
 }
 
@@ -77,7 +77,7 @@ pub fn run(address: SocketAddr, plan: &Plan, mut disturb: impl FnMut()) -> Vec<E
     for partition in 0..plan.partitions {
         log.put(Event::Drained { partition: partition as u32, records: drain(address, plan, partition) });
     }
-    log.0.into_inner().expect("nobody fell while writing")
+    log.0.into_inner().expect("the lock is not poisoned")
 }
 
 struct Done<'a>(&'a AtomicUsize);

@@ -33,7 +33,7 @@ impl Outcome {
 
 /// Connects, with all waits bounded.
 pub fn connect(address: SocketAddr) -> TcpStream {
-    let stream = TcpStream::connect_timeout(&address, WAIT_MAX).expect("it listens");
+    let stream = TcpStream::connect_timeout(&address, WAIT_MAX).expect("the node listens");
     stream.set_nodelay(true).expect("a socket option");
     stream.set_read_timeout(Some(WAIT_MAX)).expect("a socket option");
     stream.set_write_timeout(Some(WAIT_MAX)).expect("a socket option");

@@ -149,7 +149,7 @@ fn compare(listener: &str, address: SocketAddr, adapt: impl Fn(&mut Response, &m
 }
 
 #[test]
-fn every_version_answers_what_kafka_answers_on_both_listeners() {
+fn api_versions_matches_kafka_on_both_listeners() {
     let mut node = Node::format_standalone("api-versions", &[]);
     node.start();
     node.wait_until_it_serves();
@@ -160,7 +160,7 @@ fn every_version_answers_what_kafka_answers_on_both_listeners() {
 }
 
 #[test]
-fn a_quorum_in_the_properties_has_no_level_of_its_feature() {
+fn static_quorum_has_no_finalized_kraft_version() {
     let node = Node::up("api-versions-static", &[("corelog.runtime", "epoll"), ("corelog.shards", "4")]);
     let without = |want: &mut Response, have: &mut Response| {
         want.finalized.retain(|(name, ..)| name != "kraft.version");

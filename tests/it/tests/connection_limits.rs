@@ -17,7 +17,7 @@ const SET: i8 = 0;
 const DELETE: i8 = 1;
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "admin", Duration::from_secs(20)).expect("it listens")
+    Connection::connect(node.address(), "admin", Duration::from_secs(20)).expect("the node listens")
 }
 
 /// Sets a key of the broker, or of all brokers where it is named ``, or takes it away.
@@ -34,7 +34,7 @@ fn alter(admin: &mut Connection, broker: &str, key: &str, value: Option<&str>) {
         }],
         validate_only: false,
     };
-    let response = admin.call_highest(&request).expect("it answers");
+    let response = admin.call_highest(&request).expect("a response");
     assert_eq!(response.responses[0].error_code, 0, "{:?}", response.responses[0].error_message);
 }
 
@@ -43,7 +43,7 @@ fn set_quota(admin: &mut Connection, (kind, name): (&str, &str), key: &str, valu
     let entity = vec![EntityData { entity_type: kind.into(), entity_name: Some(name.into()) }];
     let request =
         AlterClientQuotasRequest { entries: vec![RequestEntryData { entity, ops }], validate_only: false };
-    assert_eq!(admin.call_highest(&request).expect("it answers").entries[0].error_code, 0);
+    assert_eq!(admin.call_highest(&request).expect("a response").entries[0].error_code, 0);
 }
 
 fn is_rejected(node: &Node) -> bool {
@@ -51,7 +51,7 @@ fn is_rejected(node: &Node) -> bool {
 }
 
 #[test]
-fn a_limit_of_addresses_is_set_and_taken_away_without_a_restart() {
+fn max_connections_per_ip_is_dynamic() {
     const KEY: &str = "max.connections.per.ip";
     let mut node = Node::up("per-ip", &[]);
     let mut admin = connect(&node);
@@ -72,14 +72,14 @@ fn a_limit_of_addresses_is_set_and_taken_away_without_a_restart() {
 }
 
 #[test]
-fn a_limit_that_was_set_at_run_time_holds_for_the_first_client_of_the_next_start() {
+fn dynamic_max_connections_per_ip_applies_right_after_restart() {
     let mut node = Node::up("stored-limit", &[]);
     let mut admin = connect(&node);
     // Nobody may come only where somebody else may.
     alter(&mut admin, "1", "max.connections.per.ip.overrides", Some("127.0.0.2:5"));
     alter(&mut admin, "1", "max.connections.per.ip", Some("0"));
-    node.wait_until("nobody is let in", is_rejected);
-    admin.metadata(Some(&[])).expect("whoever is there stays");
+    node.wait_until("all connections are rejected", is_rejected);
+    admin.metadata(Some(&[])).expect("open connections stay open");
     drop(admin);
     assert!(node.stop().success());
     node.start();
@@ -91,14 +91,16 @@ fn a_limit_that_was_set_at_run_time_holds_for_the_first_client_of_the_next_start
 }
 
 #[test]
-fn a_lowered_limit_of_all_connections_closes_those_that_are_too_many() {
+fn lowering_max_connections_closes_excess_connections() {
     let mut node = Node::up("lowered", &[]);
     let mut admin = connect(&node);
     let mut idle: Vec<Connection> = (0..6)
-        .map(|_| Connection::connect(node.external(), "idle", Duration::from_secs(20)).expect("it listens"))
+        .map(|_| {
+            Connection::connect(node.external(), "idle", Duration::from_secs(20)).expect("the node listens")
+        })
         .collect();
     for connection in &mut idle {
-        connection.versions().expect("it answers");
+        connection.versions().expect("a response");
     }
     alter(&mut admin, "1", "max.connections", Some("3"));
     // The one on the listener between brokers is exempt, and counted.
@@ -111,12 +113,12 @@ fn a_lowered_limit_of_all_connections_closes_those_that_are_too_many() {
 }
 
 #[test]
-fn an_address_over_its_connection_rate_is_turned_away_and_counted() {
+fn connections_over_the_ip_creation_rate_are_rejected() {
     let (mut node, admin) = Node::with_admin("rate", &[("quota.window.num", "2")]);
     let mut connection = connect(&node);
     assert_eq!(Scrape::of(admin).drops("connection", "address-rate"), 0.0);
     set_quota(&mut connection, ("ip", "127.0.0.1"), "connection_creation_rate", Some(1.0));
-    node.wait_until("one is turned away", |node| {
+    node.wait_until("a connection is rejected", |node| {
         is_rejected(node) && Scrape::of(admin).drops("connection", "address-rate") > 0.0
     });
     set_quota(&mut connection, ("ip", "127.0.0.1"), "connection_creation_rate", None);
@@ -130,10 +132,10 @@ fn a_client_over_its_request_percentage_waits_and_others_do_not() {
     // A nanosecond a second: any request takes more.
     set_quota(&mut other, ("client-id", "greedy"), "request_percentage", Some(1e-7));
     let throttle_ms =
-        |connection: &mut Connection| connection.metadata(Some(&[])).expect("it answers").throttle_time_ms;
+        |connection: &mut Connection| connection.metadata(Some(&[])).expect("a response").throttle_time_ms;
     node.wait_until("it is to wait for a whole window", |node| {
         let mut greedy =
-            Connection::connect(node.address(), "greedy", Duration::from_secs(20)).expect("it listens");
+            Connection::connect(node.address(), "greedy", Duration::from_secs(20)).expect("the node listens");
         throttle_ms(&mut greedy) == 1000
     });
     assert_eq!(throttle_ms(&mut other), 0);

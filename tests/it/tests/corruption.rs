@@ -15,7 +15,7 @@ const PARTITIONS: i32 = 8;
 const BATCHES: i64 = 40;
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "damage", Duration::from_secs(20)).expect("it serves")
+    Connection::connect(node.address(), "damage", Duration::from_secs(20)).expect("the node serves")
 }
 
 /// One record; all batches of a partition have the same size.
@@ -33,13 +33,13 @@ fn with_topic(settings: &[(&str, &str)]) -> Node {
         ("log.retention.ms", "-1"),
     ];
     let mut node = Node::up("damage", &[settings, &own].concat());
-    connect(&node).create_topic("t", PARTITIONS, 1, &[]).expect("it is made");
+    connect(&node).create_topic("t", PARTITIONS, 1, &[]).expect("the topic is created");
     node.wait_for_leaders("t", PARTITIONS);
     node
 }
 
 fn assert_storage_error<T: std::fmt::Debug>(result: Result<T, Error>) {
-    assert_eq!(result.expect_err("it is refused").code(), Some(KAFKA_STORAGE_ERROR));
+    assert_eq!(result.expect_err("the request is rejected").code(), Some(KAFKA_STORAGE_ERROR));
 }
 
 fn fetch_around_corruption(runtime: &str) {
@@ -47,7 +47,7 @@ fn fetch_around_corruption(runtime: &str) {
     let mut connection = connect(&node);
     for partition in 0..PARTITIONS {
         for offset in 0..BATCHES {
-            assert_eq!(produce(&mut connection, partition).expect("it is taken"), offset);
+            assert_eq!(produce(&mut connection, partition).expect("the produce succeeds"), offset);
         }
     }
     drop(connection);
@@ -58,7 +58,7 @@ fn fetch_around_corruption(runtime: &str) {
         let mut bytes = std::fs::read(&path).expect("the log is there");
         let size = bytes.len() / BATCHES as usize;
         bytes[7 * size + 500] ^= 4;
-        std::fs::write(&path, bytes).expect("it is ours");
+        std::fs::write(&path, bytes).expect("the file is writable");
     }
     node.start();
     node.wait_for_leaders("t", PARTITIONS);
@@ -67,17 +67,20 @@ fn fetch_around_corruption(runtime: &str) {
     let options = FetchOptions::default();
     for partition in 0..PARTITIONS {
         for connection in &mut connections {
-            let before = connection.fetch("t", partition, Offset(0), &options).expect("the first are sound");
+            let before =
+                connection.fetch("t", partition, Offset(0), &options).expect("earlier batches are intact");
             assert_eq!(before.next_offset, Offset(7), "partition {partition}");
             assert_storage_error(connection.fetch("t", partition, Offset(7), &options));
-            let behind = connection.fetch("t", partition, Offset(8), &options).expect("the rest is sound");
+            let behind =
+                connection.fetch("t", partition, Offset(8), &options).expect("later batches are intact");
             assert_eq!((behind.records.len() as i64, behind.next_offset), (BATCHES - 8, Offset(BATCHES)));
-            let inside = connection.fetch("t", partition, Offset(3), &options).expect("they are sound");
+            let inside =
+                connection.fetch("t", partition, Offset(3), &options).expect("the batches are intact");
             assert_eq!((inside.records.len(), inside.next_offset), (4, Offset(7)));
         }
         assert_eq!(produce(&mut connections[0], partition).expect("produce goes on"), BATCHES);
     }
-    node.wait_until("each hole is told of once", |node| {
+    node.wait_until("each hole is logged once", |node| {
         node.times_logged("found corrupt batches; fetches of these offsets fail") == PARTITIONS as usize
     });
     // No checkpoint speaks of the holes yet, and they are no torn tails all the same.
@@ -87,23 +90,23 @@ fn fetch_around_corruption(runtime: &str) {
     let mut connection = connect(&node);
     for partition in 0..PARTITIONS {
         assert_storage_error(connection.fetch("t", partition, Offset(7), &options));
-        let behind = connection.fetch("t", partition, Offset(8), &options).expect("the rest is sound");
+        let behind = connection.fetch("t", partition, Offset(8), &options).expect("later batches are intact");
         assert_eq!(behind.next_offset, Offset(BATCHES + 1));
     }
 }
 
 #[test]
-fn damage_is_measured_and_the_rest_served_on_the_ring() {
+fn fetch_fails_only_at_the_corrupt_batch_on_io_uring() {
     fetch_around_corruption("ring");
 }
 
 #[test]
-fn damage_is_measured_and_the_rest_served_on_epoll() {
+fn fetch_fails_only_at_the_corrupt_batch_on_epoll() {
     fetch_around_corruption("epoll");
 }
 
 #[test]
-fn a_hole_and_a_torn_tail_are_told_by_log_and_metrics() {
+fn corruption_and_a_torn_tail_appear_in_log_and_metrics() {
     let admin = std::net::SocketAddr::from(([127, 0, 0, 1], free_ports::<1>()[0]));
     let mut node = with_topic(&[("corelog.admin.listener", &admin.to_string())]);
     let counts = || {
@@ -111,13 +114,14 @@ fn a_hole_and_a_torn_tail_are_told_by_log_and_metrics() {
             .map(|name| Scrape::of(admin).value(name, &[]))
     };
     let mut connection = connect(&node);
-    (0..BATCHES).for_each(|offset| assert_eq!(produce(&mut connection, 0).expect("it is taken"), offset));
+    (0..BATCHES)
+        .for_each(|offset| assert_eq!(produce(&mut connection, 0).expect("the produce succeeds"), offset));
     assert_eq!(counts(), [0.0; 3]);
     assert!(node.stop().success());
     let path = node.data().join("t-0/00000000000000000000.log");
     let mut bytes = std::fs::read(&path).expect("the log is there");
     bytes[1500] ^= 4;
-    std::fs::write(&path, &bytes[..bytes.len() - 37]).expect("it is ours");
+    std::fs::write(&path, &bytes[..bytes.len() - 37]).expect("the file is writable");
     node.start();
     node.wait_for_leaders("t", PARTITIONS);
     assert_eq!(counts(), [1.0; 3]);
@@ -138,7 +142,7 @@ fn break_dir(dir: &Path) {
 }
 
 #[test]
-fn a_failed_dir_takes_its_own_partitions_with_it_and_the_last_one_the_node() {
+fn failed_log_dir_takes_only_its_partitions_offline() {
     let folder = it::folder::Folder::new("two-dirs");
     let dirs: Vec<PathBuf> = ["one", "two"].iter().map(|name| folder.join(name)).collect();
     let both = format!("{},{}", dirs[0].display(), dirs[1].display());
@@ -149,7 +153,7 @@ fn a_failed_dir_takes_its_own_partitions_with_it_and_the_last_one_the_node() {
     let mut connection = connect(&node);
     let mut ends = [0; PARTITIONS as usize];
     for partition in 0..PARTITIONS {
-        ends[partition as usize] = produce(&mut connection, partition).expect("it is taken") + 1;
+        ends[partition as usize] = produce(&mut connection, partition).expect("the produce succeeds") + 1;
     }
     break_dir(&dirs[1]);
     for partition in 0..PARTITIONS {
@@ -206,11 +210,11 @@ fn a_failed_dir_takes_its_own_partitions_with_it_and_the_last_one_the_node() {
 }
 
 #[test]
-fn a_directory_whose_topic_cannot_be_read_is_served_and_one_of_another_topic_is_set_aside() {
+fn partition_dir_becomes_stray_only_with_another_topic_id() {
     let mut node = with_topic(&[]);
     let mut connection = connect(&node);
     for partition in 0..PARTITIONS {
-        assert_eq!(produce(&mut connection, partition).expect("it is taken"), 0);
+        assert_eq!(produce(&mut connection, partition).expect("the produce succeeds"), 0);
     }
     drop(connection);
     assert!(node.stop().success());
@@ -240,7 +244,7 @@ fn a_directory_whose_topic_cannot_be_read_is_served_and_one_of_another_topic_is_
 }
 
 #[test]
-fn a_dir_that_was_taken_away_fails_and_does_not_come_back_empty() {
+fn deleted_log_dir_goes_offline_and_is_not_recreated() {
     let folder = it::folder::Folder::new("taken-away");
     let dirs: Vec<PathBuf> = ["one", "two"].iter().map(|name| folder.join(name)).collect();
     let both = format!("{},{}", dirs[0].display(), dirs[1].display());

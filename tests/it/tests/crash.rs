@@ -28,8 +28,8 @@ fn node(runtime: &str, shards: &str) -> Node {
 
 fn leader_epochs(node: &Node) -> Vec<i32> {
     let mut connection =
-        Connection::connect(node.address(), "epochs", Duration::from_secs(10)).expect("it serves");
-    let response = connection.metadata(Some(&["t"])).expect("it answers");
+        Connection::connect(node.address(), "epochs", Duration::from_secs(10)).expect("the node serves");
+    let response = connection.metadata(Some(&["t"])).expect("a response");
     let mut epochs: Vec<(i32, i32)> =
         response.topics[0].partitions.iter().map(|row| (row.partition_index, row.leader_epoch)).collect();
     epochs.sort_unstable();
@@ -43,8 +43,8 @@ fn crash_again_and_again(runtime: &str, shards: &str) {
     let mut rng = Rng::new(seed);
     let mut node = node(runtime, shards);
     let mut connection =
-        Connection::connect(node.address(), "make", Duration::from_secs(10)).expect("it serves");
-    connection.create_topic("t", PARTITIONS, 1, &[]).expect("it is made");
+        Connection::connect(node.address(), "make", Duration::from_secs(10)).expect("the node serves");
+    connection.create_topic("t", PARTITIONS, 1, &[]).expect("the topic is created");
     drop(connection);
     node.wait_for_leaders("t", PARTITIONS);
     let mut books: Vec<Ledger> = (0..PARTITIONS)
@@ -98,21 +98,21 @@ fn crash_again_and_again(runtime: &str, shards: &str) {
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_on_one_ring() {
+fn nothing_acknowledged_is_lost_on_one_io_uring_shard() {
     crash_again_and_again("ring", "1");
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_on_four_rings() {
+fn nothing_acknowledged_is_lost_on_four_io_uring_shards() {
     crash_again_and_again("ring", "4");
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_on_one_epoll() {
+fn nothing_acknowledged_is_lost_on_one_epoll_shard() {
     crash_again_and_again("epoll", "1");
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_on_four_epolls() {
+fn nothing_acknowledged_is_lost_on_four_epoll_shards() {
     crash_again_and_again("epoll", "4");
 }

@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 const KAFKA_STORAGE_ERROR: i16 = 56;
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "full", Duration::from_secs(20)).expect("it serves")
+    Connection::connect(node.address(), "full", Duration::from_secs(20)).expect("the node serves")
 }
 
 fn wait_for_leader(connection: &mut Connection, topic: &str) {
@@ -124,11 +124,11 @@ fn full_and_back(runtime: &str) {
     );
     let mut connection = connect(&node);
     for topic in ["a", "b"] {
-        connection.create_topic(topic, 1, 1, &[]).expect("it is made");
+        connection.create_topic(topic, 1, 1, &[]).expect("the topic is created");
     }
     wait_for_leader(&mut connection, "b");
     for number in 0..1_000 {
-        connection.produce("b", 0, &batch(number, 10_000), &Default::default()).expect("there is room");
+        connection.produce("b", 0, &batch(number, 10_000), &Default::default()).expect("there is free space");
     }
     let end = fill(&mut connection, "a", 0, 100_000);
     assert!(end > 200, "{end}");
@@ -161,7 +161,7 @@ fn full_and_back(runtime: &str) {
 }
 
 #[test]
-fn a_full_disk_refuses_produce_and_service_resumes_by_itself() {
+fn a_full_disk_rejects_produce_and_service_resumes_by_itself() {
     for runtime in ["ring", "epoll"] {
         full_and_back(runtime);
     }
@@ -183,7 +183,7 @@ fn a_node_killed_on_a_full_disk_starts_on_it_and_serves_what_it_has() {
         ],
     );
     let mut connection = connect(&node);
-    connection.create_topic("a", 1, 1, &[]).expect("it is made");
+    connection.create_topic("a", 1, 1, &[]).expect("the topic is created");
     wait_for_leader(&mut connection, "a");
     let end = fill(&mut connection, "a", 0, 100_000);
     drop(connection);
@@ -203,17 +203,17 @@ fn a_node_killed_on_a_full_disk_starts_on_it_and_serves_what_it_has() {
 }
 
 #[test]
-fn the_first_produce_without_room_is_refused_and_counted() {
+fn first_produce_on_a_full_disk_returns_storage_error() {
     let Some(mount) = Mount::new("first-full", 32) else { return };
     let dir = mount.at.join("data").display().to_string();
     let (node, admin) = Node::with_admin("first-full", &[("log.dirs", &dir), ("log.retention.ms", "-1")]);
     let mut connection = connect(&node);
-    connection.create_topic("a", 1, 1, &[]).expect("it is made");
+    connection.create_topic("a", 1, 1, &[]).expect("the topic is created");
     assert_eq!(produce_with_retries(&mut connection, "a", 0), 0);
     assert_eq!(Scrape::of(admin).drops("write", "no-room"), 0.0);
     std::fs::write(mount.at.join("rest"), vec![1; 32 << 20]).expect_err("it takes all that is left");
     let options = ProduceOptions { timeout_ms: i32::MAX, ..ProduceOptions::default() };
-    let rejection = connection.produce("a", 0, &batch(1, 500_000), &options).expect_err("there is no room");
+    let rejection = connection.produce("a", 0, &batch(1, 500_000), &options).expect_err("the disk is full");
     assert_eq!(rejection.code(), Some(KAFKA_STORAGE_ERROR));
     // A checkpoint may have found no room either.
     assert!(Scrape::of(admin).drops("write", "no-room") >= 1.0);
@@ -242,7 +242,9 @@ fn full_overnight(nodes_count: usize, full_count: i32) -> Option<(Cluster, Vec<T
     let mut connection = connect(&cluster[1]);
     wait_for_leader(&mut connection, "t");
     for number in 0..16 {
-        connection.produce("t", 0, &batch(number, 500_000), &Default::default()).expect("there is room");
+        connection
+            .produce("t", 0, &batch(number, 500_000), &Default::default())
+            .expect("there is free space");
     }
     disks.iter().for_each(Tmpfs::fill);
     let is_rejected = (0..170).any(|round| {
@@ -303,13 +305,13 @@ fn compaction_needs_space_only_for_the_records_that_it_keeps() {
     node.start();
     node.wait_until_it_serves();
     let mut connection = connect(&node);
-    connection.create_topic("t", 1, 1, &[]).expect("it is made");
+    connection.create_topic("t", 1, 1, &[]).expect("the topic is created");
     wait_for_leader(&mut connection, "t");
     // Nothing can be removed from the first segment, and no copy of it would fit.
     for number in 0..110 {
         let mut builder = BatchBuilder::new(Offset(0));
         builder.append(Timestamp(1_700_000_000_000), Some(&[number.min(20)]), Some(&vec![0; 100_000]), []);
-        connection.produce("t", 0, &builder.finish(), &Default::default()).expect("there is room");
+        connection.produce("t", 0, &builder.finish(), &Default::default()).expect("there is free space");
     }
     disk.fill();
     node.tool("configs --alter --topic t --add-config cleanup.policy=compact");
@@ -324,10 +326,12 @@ fn retention_frees_a_disk_on_which_the_partition_directory_cannot_grow() {
     let node =
         Node::up("full-directory", &[&QUICK_DELETION[..], &[("log.dirs", log_dirs.as_str())]].concat());
     let mut connection = connect(&node);
-    connection.create_topic("t", 1, 1, &[]).expect("it is made");
+    connection.create_topic("t", 1, 1, &[]).expect("the topic is created");
     wait_for_leader(&mut connection, "t");
     for number in 0..6 {
-        connection.produce("t", 0, &batch(number, 500_000), &Default::default()).expect("there is room");
+        connection
+            .produce("t", 0, &batch(number, 500_000), &Default::default())
+            .expect("there is free space");
     }
     std::fs::write(mount.at.join("rest"), vec![1; 24 << 20]).expect_err("it takes what is left");
     let fill_with_files = |dir: &Path, content: &str| {
@@ -369,7 +373,7 @@ impl TwoDisks {
         let mut connection = connect(&node);
         // Log dirs take their turns in the order of their names.
         for topic in ["b", "a"] {
-            connection.create_topic(topic, 1, 1, &[]).expect("it is made");
+            connection.create_topic(topic, 1, 1, &[]).expect("the topic is created");
             (0..10)
                 .for_each(|number| assert_eq!(produce_with_retries(&mut connection, topic, number), number));
         }
@@ -391,9 +395,9 @@ impl TwoDisks {
         assert_eq!(produce_with_retries(&mut connection, "a", self.healthy_end), self.healthy_end);
         self.healthy_end += 1;
         read(&mut connection, "a", self.healthy_end);
-        connection.create_topic(new, 1, 1, &[]).expect("it is made");
+        connection.create_topic(new, 1, 1, &[]).expect("the topic is created");
         assert_eq!(produce_with_retries(&mut connection, new, 0), 0);
-        let dirs = connection.call(&DescribeLogDirsRequest { topics: None }, 4).expect("an answer").results;
+        let dirs = connection.call(&DescribeLogDirsRequest { topics: None }, 4).expect("a response").results;
         assert_eq!(dirs.iter().map(|dir| dir.error_code).collect::<Vec<_>>(), [KAFKA_STORAGE_ERROR, 0]);
         self.node.wait_until("the metrics say so", |_| {
             Scrape::of(self.admin).sum("kafka_log_logmanager_offlinelogdirectorycount", &[]) == 1.0
@@ -409,7 +413,7 @@ impl TwoDisks {
 }
 
 #[test]
-fn a_disk_that_fails_leaves_the_other_serving_over_a_restart_too_and_nothing_is_lost() {
+fn healthy_log_dir_keeps_serving_when_another_disk_fails() {
     for runtime in ["ring", "epoll"] {
         for failing in [Failing::Writes, Failing::Syncs, Failing::Everything] {
             let Some(mut disks) = TwoDisks::new(runtime) else { return };

@@ -244,17 +244,17 @@ impl Member<'_> {
 /// Makes the topic and the coordinators' own.
 fn prepare(node: &Node) -> Uuid {
     let mut connection =
-        Connection::connect(node.address(), "make", Duration::from_secs(10)).expect("it serves");
-    let topic = connection.create_topic("t", PARTITIONS as i32, 1, &[]).expect("it is made");
+        Connection::connect(node.address(), "make", Duration::from_secs(10)).expect("the node serves");
+    let topic = connection.create_topic("t", PARTITIONS as i32, 1, &[]).expect("the topic is created");
     let request = FindCoordinatorRequest { coordinator_keys: vec!["classic".into()], ..Default::default() };
-    while connection.call(&request, 6).expect("it answers").coordinators[0].error_code != 0 {
+    while connection.call(&request, 6).expect("a response").coordinators[0].error_code != 0 {
         std::thread::sleep(PAUSE);
     }
     topic
 }
 
 #[test]
-fn committed_offsets_stay_and_groups_go_on_under_kills() {
+fn committed_offsets_stay_and_groups_continue_under_kills() {
     let seed =
         SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("after 1970").as_nanos() as u64;
     println!("seed {seed}");

@@ -33,20 +33,20 @@ fn up() -> (Node, Uuid) {
     ];
     let node = Node::up("groups", &settings);
     let mut connection = connect(&node);
-    let topic = connection.create_topic("t", 4, 1, &[]).expect("it is made");
+    let topic = connection.create_topic("t", 4, 1, &[]).expect("the topic is created");
     find_coordinator(&mut connection);
     (node, topic)
 }
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "member", Duration::from_secs(30)).expect("it serves")
+    Connection::connect(node.address(), "member", Duration::from_secs(30)).expect("the node serves")
 }
 
 /// Asks until the coordinator is there and has read its log.
 fn find_coordinator(connection: &mut Connection) {
     for _ in 0..BEATS_MAX {
         let request = FindCoordinatorRequest { coordinator_keys: vec![GROUP.into()], ..Default::default() };
-        let found = connection.call(&request, 6).expect("it answers").coordinators[0].error_code;
+        let found = connection.call(&request, 6).expect("a response").coordinators[0].error_code;
         if found == 0 && !matches!(committed(connection), Err(14 | 16)) {
             return;
         }
@@ -69,13 +69,13 @@ fn join(member: &str) -> JoinGroupRequest<'_> {
 
 /// The id that a member is given when it joins for the first time.
 fn member_id(connection: &mut Connection) -> String {
-    let response = connection.call(&join(""), JOIN_VERSION).expect("it answers");
+    let response = connection.call(&join(""), JOIN_VERSION).expect("a response");
     assert_eq!(response.error_code, ErrorCode::MemberIdRequired.code());
     response.member_id.into_owned()
 }
 
 fn joined(connection: &mut Connection) -> JoinGroupResponse<'static> {
-    let response = connection.recv::<JoinGroupRequest<'_>>().expect("it answers").into_owned();
+    let response = connection.recv::<JoinGroupRequest<'_>>().expect("a response").into_owned();
     assert_eq!(response.error_code, 0);
     response
 }
@@ -87,7 +87,7 @@ fn heartbeat(connection: &mut Connection, member: &str, generation_id: i32) -> i
         member_id: member.into(),
         ..Default::default()
     };
-    connection.call(&request, 4).expect("it answers").error_code
+    connection.call(&request, 4).expect("a response").error_code
 }
 
 /// Commits 100 and its number for each of these partitions.
@@ -108,7 +108,7 @@ fn commit(connection: &mut Connection, member: &str, epoch: i32, partitions: &[i
         }],
         ..Default::default()
     };
-    let response = connection.call(&request, COMMIT_VERSION).expect("it answers");
+    let response = connection.call(&request, COMMIT_VERSION).expect("a response");
     assert_eq!(response.topics[0].partitions.len(), partitions.len());
     assert!(response.topics[0].partitions.iter().all(|row| row.error_code == 0), "{response:?}");
 }
@@ -125,7 +125,7 @@ fn committed(connection: &mut Connection) -> Result<Vec<i64>, i16> {
         ..Default::default()
     };
     let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
-    let response = connection.call(&request, 9).expect("it answers");
+    let response = connection.call(&request, 9).expect("a response");
     match response.groups[0].error_code {
         0 => Ok(response.groups[0].topics[0].partitions.iter().map(|row| row.committed_offset).collect()),
         code => Err(code),
@@ -133,7 +133,7 @@ fn committed(connection: &mut Connection) -> Result<Vec<i64>, i16> {
 }
 
 #[test]
-fn two_members_share_four_partitions_and_go_on_after_a_kill() {
+fn two_members_share_four_partitions_and_continue_after_a_kill() {
     let (mut node, _) = up();
     let mut members = [connect(&node), connect(&node)];
     let ids = members.each_mut().map(member_id);
@@ -169,7 +169,7 @@ fn two_members_share_four_partitions_and_go_on_after_a_kill() {
         member.send(&request, 5).expect("it can be sent");
     }
     for ((member, id), share) in members.iter_mut().zip(&ids).zip(shares) {
-        let response = member.recv::<SyncGroupRequest<'_>>().expect("it answers");
+        let response = member.recv::<SyncGroupRequest<'_>>().expect("a response");
         assert_eq!((response.error_code, &*response.assignment), (0, share));
         commit(member, id, 2, &share.iter().map(|index| i32::from(*index)).collect::<Vec<_>>());
     }
@@ -204,13 +204,13 @@ fn beat(
         topic_partitions: Some(if partitions.is_empty() { Vec::new() } else { vec![owned] }),
         ..Default::default()
     };
-    let response = connection.call(&request, 1).expect("it answers").into_owned();
+    let response = connection.call(&request, 1).expect("a response").into_owned();
     assert_eq!(response.error_code, 0, "{response:?}");
     response
 }
 
 #[test]
-fn two_members_of_kip_848_share_four_partitions_and_go_on_after_a_kill() {
+fn two_members_of_kip_848_share_four_partitions_and_continue_after_a_kill() {
     let (mut node, topic) = up();
     let mut connection = connect(&node);
     let mut members = [("a", 0, Vec::new()), ("b", 0, Vec::new())];

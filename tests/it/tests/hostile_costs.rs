@@ -43,7 +43,7 @@ fn records_of_zeros(count: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_batch_that_unpacks_to_gigabytes_costs_others_nothing() {
+fn large_decompression_bomb_does_not_block_other_clients() {
     for (runtime, shards) in [("ring", "1"), ("epoll", "2")] {
         let node = up("bomb", runtime, shards);
         let before = node.resident_bytes();
@@ -67,7 +67,7 @@ fn a_batch_that_unpacks_to_gigabytes_costs_others_nothing() {
 }
 
 #[test]
-fn small_batches_that_unpack_to_much_cost_others_nothing() {
+fn small_decompression_bombs_do_not_block_other_clients() {
     // 1 KB that unpacks to 20 MiB: a core that unpacks these itself would be busy for long.
     let node = up("small-bombs", "ring", "1");
     let control = Control::on(node.address());
@@ -82,7 +82,7 @@ fn small_batches_that_unpack_to_much_cost_others_nothing() {
 }
 
 #[test]
-fn a_frame_of_thirty_megabytes_is_refused_in_its_turn() {
+fn produce_of_30_mib_returns_message_too_large() {
     for (runtime, shards) in [("epoll", "1"), ("ring", "4")] {
         let node = up("thirty", runtime, shards);
         let large = produce(1, 30 << 20);
@@ -93,7 +93,7 @@ fn a_frame_of_thirty_megabytes_is_refused_in_its_turn() {
 }
 
 #[test]
-fn a_stop_waits_for_nobody_who_does_not_read_or_does_not_finish() {
+fn shutdown_does_not_wait_for_stalled_clients() {
     for (runtime, shards) in [("ring", "2"), ("epoll", "4")] {
         let mut node = up("stop-hostile", runtime, shards);
         for _ in 0..2 {
@@ -112,7 +112,7 @@ fn a_stop_waits_for_nobody_who_does_not_read_or_does_not_finish() {
 }
 
 #[test]
-fn unread_answers_of_many_connections_stay_small() {
+fn unread_responses_of_many_connections_stay_small() {
     for (runtime, shards) in [("ring", "1"), ("epoll", "2")] {
         let node = up("unread-many", runtime, shards);
         let before = node.resident_bytes();
@@ -155,7 +155,7 @@ fn no_body_of_any_served_request_ends_the_process() {
     for node in &nodes {
         let control = Control::on(node.address());
         for address in [node.address(), node.controller()] {
-            let Outcome::Response(listed) = wire::call(address, &versions(1)) else { panic!("no answer") };
+            let Outcome::Response(listed) = wire::call(address, &versions(1)) else { panic!("no response") };
             let rows: Vec<&[u8]> = listed[10..].chunks(6).collect();
             let mut batch: Vec<Vec<u8>> = Vec::new();
             for n in 0..800 {

@@ -58,7 +58,7 @@ fn write_recorded(name: &str, what: &str, rows: &[(String, String)]) {
 /// The keys that a listener lists, by ApiVersions version 0.
 fn listed(address: SocketAddr) -> HashSet<i16> {
     let Outcome::Response(body) = call(address, &frame(b"\0\x12\0\0\0\0\0\x01\xff\xff")) else {
-        panic!("no answer")
+        panic!("no response")
     };
     body[10..].chunks(6).map(|row| i16::from_be_bytes([row[0], row[1]])).collect()
 }
@@ -69,7 +69,7 @@ fn key_of(bytes: &[u8]) -> Option<i16> {
 }
 
 #[test]
-fn cut_flipped_and_foreign_bytes_have_the_outcome_they_have_at_kafka() {
+fn malformed_frames_have_the_same_outcome_as_on_kafka() {
     let samples = samples();
     if let Some(peers) = recording() {
         create_topic(peers[0]);
@@ -101,7 +101,7 @@ fn cut_flipped_and_foreign_bytes_have_the_outcome_they_have_at_kafka() {
         let mut differences = String::new();
         for sample in &samples {
             let letters: Vec<char> = recorded.get(&sample.label).expect("recorded").chars().collect();
-            assert_eq!(letters.len(), sample.mutations.len(), "{}: to be recorded anew", sample.label);
+            assert_eq!(letters.len(), sample.mutations.len(), "{}: record it again", sample.label);
             let is_whole = sample.label.ends_with("whole");
             let mine: Vec<usize> =
                 (0..letters.len()).filter(|index| is_whole || all || index % NODES.len() == place).collect();
@@ -150,7 +150,7 @@ fn cut_flipped_and_foreign_bytes_have_the_outcome_they_have_at_kafka() {
 }
 
 #[test]
-fn frames_that_kafka_refuses_or_need_not_serve_end_as_they_do_there() {
+fn invalid_and_unsupported_requests_are_handled_as_on_kafka() {
     let nodes = [
         Node::up("refused", &[("corelog.runtime", "ring")]),
         Node::up("refused", &[("corelog.runtime", "epoll")]),
@@ -185,7 +185,7 @@ fn frames_that_kafka_refuses_or_need_not_serve_end_as_they_do_there() {
 }
 
 #[test]
-fn three_requests_in_one_write_are_answered_in_order_and_the_connection_stays_open() {
+fn three_requests_in_one_write_get_responses_in_order_and_the_connection_stays_open() {
     let node = Node::up("pipelined", &[]);
     let one = |id: u8| frame(&[0, 0x12, 0, 0, 0, 0, 0, id, 0xff, 0xff]);
     for address in [node.address(), node.controller()] {
@@ -195,7 +195,7 @@ fn three_requests_in_one_write_are_answered_in_order_and_the_connection_stays_op
                 stream.write_all(&one(4)).expect("it is open");
             }
             let Outcome::Response(body) = outcome(&mut stream, Instant::now() + WAIT_MAX) else {
-                panic!("no answer")
+                panic!("no response")
             };
             assert_eq!(body[..4], [0, 0, 0, id]);
         }
@@ -203,7 +203,7 @@ fn three_requests_in_one_write_are_answered_in_order_and_the_connection_stays_op
 }
 
 #[test]
-fn a_frame_that_ends_early_ends_the_connection_wherever_it_is_cut() {
+fn truncated_frame_closes_the_connection() {
     let node = Node::up("half", &[BACKLOG]);
     create_topic(node.address());
     for sample in samples().iter().filter(|s| s.label.ends_with("cut")) {
@@ -248,7 +248,7 @@ fn letter(outcome: &Outcome) -> char {
 }
 
 #[test]
-fn damaged_payloads_of_every_codec_get_the_error_that_kafka_gives() {
+fn corrupt_payloads_of_every_codec_get_the_error_that_kafka_gives() {
     const FILE: &str = "batches-kafka-4.4.0.tsv";
     let mut samples = Vec::new();
     for row in table("batches.tsv") {

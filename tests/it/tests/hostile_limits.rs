@@ -113,7 +113,8 @@ struct Neighbour {
 
 impl Neighbour {
     fn of(node: &Node) -> Neighbour {
-        let mut connection = Connection::connect(node.address(), "neighbour", WAIT_MAX).expect("it listens");
+        let mut connection =
+            Connection::connect(node.address(), "neighbour", WAIT_MAX).expect("the node listens");
         connection.create_topic(NEIGHBOURS, 1, 1, &[]).expect("a new topic");
         node_has_topic(node, NEIGHBOURS);
         Neighbour { connection, batch: batch(1), served: 0 }
@@ -121,10 +122,10 @@ impl Neighbour {
 
     fn is_served(&mut self, what: &str) {
         let produced = self.connection.produce(NEIGHBOURS, 0, &self.batch, &ProduceOptions::default());
-        let produced = produced.unwrap_or_else(|e| panic!("nobody else can produce: {e}; {what}"));
+        let produced = produced.unwrap_or_else(|e| panic!("the other client cannot produce: {e}; {what}"));
         assert_eq!(produced.base_offset, Offset(self.served), "{what}");
         let fetched = self.connection.fetch(NEIGHBOURS, 0, produced.base_offset, &FetchOptions::default());
-        let fetched = fetched.unwrap_or_else(|e| panic!("nobody else can fetch: {e}; {what}"));
+        let fetched = fetched.unwrap_or_else(|e| panic!("the other client cannot fetch: {e}; {what}"));
         assert_eq!(fetched.records.len(), 1, "{what}");
         self.served += 1;
     }
@@ -144,8 +145,8 @@ fn make_coordinators(connection: &mut Connection) {
     for key_type in [0, 1] {
         let request =
             FindCoordinatorRequest { key_type, coordinator_keys: vec!["x".into()], ..Default::default() };
-        while connection.call_highest(&request).expect("an answer").coordinators[0].error_code != 0 {
-            assert!(Instant::now() < end, "nobody coordinates");
+        while connection.call_highest(&request).expect("a response").coordinators[0].error_code != 0 {
+            assert!(Instant::now() < end, "no coordinator is available");
             std::thread::sleep(Duration::from_millis(5));
         }
     }
@@ -214,7 +215,7 @@ impl StressTest<'_> {
     /// All that a listener lists.
     fn attack_listener(&mut self, address: SocketAddr) {
         let name = if address == self.node.controller() { "controller" } else { "broker" };
-        let mut connection = Connection::connect(address, "limits", WAIT_MAX).expect("it listens");
+        let mut connection = Connection::connect(address, "limits", WAIT_MAX).expect("the node listens");
         let listed = connection.versions().expect("it says what it serves").clone();
         let all = ApiKey::all().iter().filter_map(|info| Some((info, listed.range(info.key)?)));
         let versions_of = |(info, (min, max)): (&'static ApiInfo, (i16, i16))| {
@@ -301,7 +302,7 @@ impl StressTest<'_> {
     fn restore(&mut self) -> Resources {
         let epoch = self.register_stranger();
         create_topic(self.node.address());
-        let response = self.neighbour.connection.metadata(Some(&["t"])).expect("an answer");
+        let response = self.neighbour.connection.metadata(Some(&["t"])).expect("a response");
         let topic = response.topics[0].topic_id;
         Resources { topic, epoch }
     }
@@ -331,8 +332,8 @@ impl StressTest<'_> {
             ..Default::default()
         };
         let mut connection =
-            Connection::connect(self.node.controller(), "stranger", WAIT_MAX).expect("it listens");
-        let broker_epoch = connection.call_highest(&request).expect("an answer").broker_epoch;
+            Connection::connect(self.node.controller(), "stranger", WAIT_MAX).expect("the node listens");
+        let broker_epoch = connection.call_highest(&request).expect("a response").broker_epoch;
         // An earlier request may have unfenced it, and it is to be given no partition.
         let fence = BrokerHeartbeatRequest {
             broker_id: STRANGER,
@@ -340,7 +341,7 @@ impl StressTest<'_> {
             want_fence: true,
             ..Default::default()
         };
-        connection.call_highest(&fence).expect("an answer");
+        connection.call_highest(&fence).expect("a response");
         broker_epoch
     }
 
@@ -506,7 +507,7 @@ fn run_stress_test(runtime: &str, shards: &str) {
 }
 
 #[test]
-fn no_request_at_a_limit_stops_or_fills_a_node_on_the_ring() {
+fn no_request_at_a_limit_stops_or_fills_a_node_on_io_uring() {
     run_stress_test("ring", "2");
 }
 

@@ -49,7 +49,7 @@ fn descriptors(node: &Node) -> usize {
 }
 
 #[test]
-fn twenty_that_announce_a_hundred_megabytes_and_trickle_change_nothing() {
+fn trickled_100_mb_frames_use_little_memory() {
     for cell in CELLS {
         let node = up("trickle", cell, &[]);
         let before = node.resident_bytes();
@@ -100,7 +100,7 @@ fn clients_that_never_read_hold_little_memory() {
 }
 
 #[test]
-fn a_client_that_has_finished_sending_still_gets_its_answers() {
+fn a_client_that_has_finished_sending_still_gets_its_responses() {
     for cell in CELLS {
         let node = up("finished", cell, &[]);
         for call in [versions(1), produce(1, 100), fetch(1), [produce(1, 10), versions(2), fetch(3)].concat()]
@@ -118,7 +118,7 @@ fn a_client_that_has_finished_sending_still_gets_its_answers() {
 }
 
 #[test]
-fn half_sent_frames_and_silent_connections_hold_nobody_up() {
+fn partial_frames_and_idle_connections_do_not_block_other_clients() {
     for cell in CELLS {
         let node = up("half-open", cell, &[]);
         let before = node.resident_bytes();
@@ -163,7 +163,7 @@ fn a_thousand_connections_that_come_and_go_leave_nothing_behind() {
 }
 
 #[test]
-fn ten_thousand_requests_on_one_connection_are_answered_in_order() {
+fn ten_thousand_requests_on_one_connection_get_responses_in_order() {
     for cell in CELLS {
         let node = up("pipeline", cell, &[]);
         let control = Control::on(node.address());
@@ -215,7 +215,7 @@ fn at_max_connections_a_client_waits_until_another_goes() {
 }
 
 #[test]
-fn a_listener_has_a_limit_of_its_own() {
+fn max_connections_applies_per_listener() {
     for cell in [("epoll", "2"), ("ring", "1")] {
         let node = up("max-listener", cell, &[("listener.name.external.max.connections", "2")]);
         let mut held = fill(node.external(), 2);
@@ -322,7 +322,7 @@ fn idle_connections_are_closed_and_busy_ones_are_not() {
 }
 
 #[test]
-fn a_frame_may_be_as_long_as_is_allowed_and_no_longer() {
+fn frame_over_socket_request_max_bytes_closes_the_connection() {
     for (runtime, shards) in [("ring", "1"), ("epoll", "4")] {
         let mut node = Node::format("longest", &[("corelog.runtime", runtime), ("corelog.shards", shards)]);
         node.start_with(|command| {
@@ -338,7 +338,7 @@ fn a_frame_may_be_as_long_as_is_allowed_and_no_longer() {
 }
 
 #[test]
-fn little_room_for_requests_slows_large_ones_down_and_stops_nobody() {
+fn large_produces_complete_with_small_queued_max_request_bytes() {
     for cell in CELLS {
         let node = up("queued", cell, SMALL_BUDGET);
         let before = node.resident_bytes();
@@ -370,7 +370,7 @@ fn little_room_for_requests_slows_large_ones_down_and_stops_nobody() {
 }
 
 #[test]
-fn unfinished_large_frames_leave_room_for_finished_ones() {
+fn stalled_large_frames_do_not_starve_complete_requests() {
     // Two hold all there is, each with a part of a frame that never ends: they are given up for the rest.
     for cell in [("ring", "1"), ("epoll", "2")] {
         let node = up("holders", cell, SMALL_BUDGET);
@@ -390,7 +390,7 @@ fn unfinished_large_frames_leave_room_for_finished_ones() {
 }
 
 #[test]
-fn an_end_without_reading_answers_is_no_trouble() {
+fn broker_survives_disconnects_with_unread_responses() {
     // The node writes to sockets that are gone: a reset, never a signal.
     let node = up("reset", ("ring", "2"), &[]);
     for _ in 0..50 {

@@ -68,7 +68,7 @@ fn last_code(response: &Outcome) -> i16 {
 }
 
 #[test]
-fn a_long_group_id_is_not_copied_for_every_row() {
+fn long_group_id_is_not_copied_for_every_partition() {
     withstands("long-group", |node| {
         let group = text(&"g".repeat(32_000));
         let rows =
@@ -86,7 +86,7 @@ fn a_long_group_id_is_not_copied_for_every_row() {
 }
 
 #[test]
-fn a_partition_that_a_marker_names_again_and_again_gets_it_once() {
+fn write_txn_markers_ignores_duplicate_partitions() {
     withstands("markers", |node| {
         let topic: &[u8] = &[&[2, 2, b't', 101][..], &[0; 400], &[0]].concat();
         let markers =
@@ -98,7 +98,7 @@ fn a_partition_that_a_marker_names_again_and_again_gets_it_once() {
 }
 
 #[test]
-fn frames_that_come_one_by_one_behind_a_fetch_stay_in_the_socket() {
+fn requests_pipelined_after_a_pending_fetch_stay_in_the_socket() {
     withstands("one-by-one", |node| {
         let mut streams: Vec<_> = (0..300).map(|_| wire::send(node.address(), &endless_fetch(1))).collect();
         streams.iter().for_each(|stream| stream.set_nonblocking(true).expect("a socket option"));
@@ -112,7 +112,7 @@ fn frames_that_come_one_by_one_behind_a_fetch_stay_in_the_socket() {
 }
 
 #[test]
-fn large_answers_that_nobody_reads_are_bounded_over_all_connections() {
+fn unread_large_responses_are_bounded_across_connections() {
     withstands("unread-large", |node| {
         let broker = [&[4][..], &text("1"), &[0xff; 4]].concat();
         let describe = request(ApiKey::DescribeConfigs, 1, &[&int(100), &broker.repeat(100), &[1]]);
@@ -167,7 +167,7 @@ fn a_fetch_does_not_wait_for_a_client_that_has_left() {
 }
 
 #[test]
-fn frames_that_come_drop_by_drop_do_not_keep_the_budget_from_others() {
+fn trickled_frames_do_not_exhaust_the_request_memory_budget() {
     withstands("drops", |node| {
         let beginning = [&int(MIB)[..], &[0; 600_000]].concat();
         for _ in 0..24 {

@@ -21,7 +21,7 @@ const PARTITIONS: i32 = RECORD_BYTES.len() as i32;
 const PRODUCE_VERSION: i16 = 12;
 
 fn connect(address: SocketAddr) -> Connection {
-    Connection::connect(address, "resend", Duration::from_secs(30)).expect("it serves")
+    Connection::connect(address, "resend", Duration::from_secs(30)).expect("the node serves")
 }
 
 fn new_producer(address: SocketAddr) -> ProducerId {
@@ -32,7 +32,7 @@ fn new_producer(address: SocketAddr) -> ProducerId {
         ..Default::default()
     };
     let mut connection = connect(address);
-    let response = connection.call_highest(&request).expect("it answers");
+    let response = connection.call_highest(&request).expect("a response");
     assert_eq!(response.error_code, 0);
     ProducerId(response.producer_id)
 }
@@ -111,7 +111,7 @@ fn five_are_sent_again(runtime: &str) {
         ("broker.heartbeat.interval.ms", "500"),
     ];
     let mut node = Node::up(&format!("resend-{runtime}"), &settings);
-    connect(node.address()).create_topic(TOPIC, PARTITIONS, 1, &[]).expect("it is made");
+    connect(node.address()).create_topic(TOPIC, PARTITIONS, 1, &[]).expect("the topic is created");
     wait_for_ends(&mut node, 0);
     let producers = [new_producer(node.address()), new_producer(node.address())];
     for (round, clean) in [true, false, true, false].into_iter().enumerate() {
@@ -138,11 +138,11 @@ fn five_are_sent_again(runtime: &str) {
 }
 
 #[test]
-fn five_in_flight_keep_their_offsets_across_stops_and_kills_on_a_ring() {
+fn retried_batches_keep_their_offsets_across_stops_and_kills_on_io_uring() {
     five_are_sent_again("ring");
 }
 
 #[test]
-fn five_in_flight_keep_their_offsets_across_stops_and_kills_on_epoll() {
+fn retried_batches_keep_their_offsets_across_stops_and_kills_on_epoll() {
     five_are_sent_again("epoll");
 }

@@ -31,11 +31,11 @@ fn listen(node: &Node, left_out: &str, others: &[(&str, SocketAddr)]) -> i16 {
         validate_only: false,
     };
     let mut admin = connect(node.address());
-    admin.call_highest(&request).expect("it answers").responses[0].error_code
+    admin.call_highest(&request).expect("a response").responses[0].error_code
 }
 
 fn connect(address: SocketAddr) -> Connection {
-    Connection::connect(address, "admin", Duration::from_secs(20)).expect("it listens")
+    Connection::connect(address, "admin", Duration::from_secs(20)).expect("the node listens")
 }
 
 fn listens(address: SocketAddr) -> bool {
@@ -43,7 +43,7 @@ fn listens(address: SocketAddr) -> bool {
 }
 
 #[test]
-fn listeners_come_and_go_without_a_restart_and_are_there_after_one() {
+fn listeners_are_added_and_removed_dynamically() {
     let map = "PLAINTEXT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,NEW:PLAINTEXT,TAKEN:PLAINTEXT";
     let mut node = Node::up("listeners", &[("listener.security.protocol.map", map)]);
     let [new, taken] = free_ports::<2>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
@@ -53,35 +53,35 @@ fn listeners_come_and_go_without_a_restart_and_are_there_after_one() {
     node.wait_until("the other is missed", |node| node.times_logged("failed to open listener") > 0);
     drop(stranger);
     // Clients are told of what the file advertises, and nothing else.
-    let brokers = connect(node.address()).metadata(Some(&[])).expect("it answers").brokers.len();
-    let reported = connect(new).metadata(Some(&[])).expect("it answers").brokers.len();
+    let brokers = connect(node.address()).metadata(Some(&[])).expect("a response").brokers.len();
+    let reported = connect(new).metadata(Some(&[])).expect("a response").brokers.len();
     assert_eq!((brokers, reported), (1, 0));
-    assert_eq!(listen(&node, "EXTERNAL", &[]), INVALID_REQUEST, "clients are told of it");
+    assert_eq!(listen(&node, "EXTERNAL", &[]), INVALID_REQUEST, "the listener is advertised");
     assert!(node.stop().success());
 
     node.start();
     node.wait_until_it_serves();
     node.wait_until("both listen", |_| listens(new) && listens(taken));
     let mut client = connect(new);
-    client.versions().expect("it answers");
+    client.versions().expect("a response");
     assert_eq!(listen(&node, "", &[]), 0);
-    node.wait_until("nobody listens there", |_| !listens(new) && !listens(taken));
-    node.wait_until("whoever came that way is gone", |_| probe::is_closed(client.stream()));
+    node.wait_until("both listeners are closed", |_| !listens(new) && !listens(taken));
+    node.wait_until("their connections are closed", |_| probe::is_closed(client.stream()));
     assert!(probe::responds(node.external()));
     assert!(node.stop().success());
 }
 
 #[test]
-fn clients_are_not_told_of_a_listener_that_is_not_advertised() {
+fn metadata_omits_a_listener_that_is_not_advertised() {
     let mut node = Node::format("unadvertised", &[]);
     let text = std::fs::read_to_string(node.properties()).expect("it is there");
     let external = format!(",EXTERNAL://{}", node.external());
     let (of_listeners, advertised) = text.split_once("advertised.listeners=").expect("test nodes have it");
     let text = format!("{of_listeners}advertised.listeners={}", advertised.replacen(&external, "", 1));
-    std::fs::write(node.properties(), text).expect("it is ours");
+    std::fs::write(node.properties(), text).expect("the file is writable");
     node.start();
     node.wait_until_it_serves();
-    let reported = |address| connect(address).metadata(Some(&[])).expect("it answers").brokers.len();
+    let reported = |address| connect(address).metadata(Some(&[])).expect("a response").brokers.len();
     assert_eq!((reported(node.address()), reported(node.external())), (1, 0));
     assert!(node.stop().success());
 }

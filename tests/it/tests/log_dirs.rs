@@ -28,7 +28,7 @@ impl Dirs {
         let mut node = Node::format_standalone("log-dirs", &[("log.dirs", &both)]);
         node.start();
         node.wait_until_it_serves();
-        connect(&node).create_topic("t", PARTITIONS, 1, &[]).expect("it is made");
+        connect(&node).create_topic("t", PARTITIONS, 1, &[]).expect("the topic is created");
         let mut dirs = Dirs { folder, node };
         dirs.node.wait_for_leaders("t", PARTITIONS);
         for partition in 0..PARTITIONS {
@@ -100,7 +100,9 @@ impl Dirs {
     fn ends(&mut self) -> Vec<i64> {
         self.node.start();
         self.node.wait_for_leaders("t", PARTITIONS);
-        let end = |partition| probe::end_offset_of(self.node.address(), "t", partition).expect("it leads");
+        let end = |partition| {
+            probe::end_offset_of(self.node.address(), "t", partition).expect("the broker is the leader")
+        };
         let ends = (0..PARTITIONS).map(end).collect();
         assert!(self.node.stop().success());
         ends
@@ -111,7 +113,7 @@ impl Dirs {
         batch.append(Timestamp(1_700_000_000_000), None, Some(b"v"), []);
         connect(&self.node)
             .produce("t", partition, &batch.finish(), &Default::default())
-            .expect("it is taken");
+            .expect("the produce succeeds");
     }
 
     fn is_stored_in(&self, dir: &str, partition: i32) -> bool {
@@ -120,7 +122,7 @@ impl Dirs {
 }
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "log-dirs", Duration::from_secs(20)).expect("it serves")
+    Connection::connect(node.address(), "log-dirs", Duration::from_secs(20)).expect("the node serves")
 }
 
 fn rename(from: &Path, to: &Path) {
@@ -130,7 +132,7 @@ fn rename(from: &Path, to: &Path) {
 const WHOLE: [i64; PARTITIONS as usize] = [1; PARTITIONS as usize];
 
 #[test]
-fn settings_that_lead_past_the_metadata_log_are_refused_and_change_nothing() {
+fn startup_fails_if_log_dirs_miss_the_metadata_log() {
     let mut dirs = Dirs::new();
     let set =
         |dir: &Path| format!("This is the metadata log of the node: set metadata.log.dir={}", dir.display());
@@ -186,7 +188,7 @@ fn settings_that_lead_past_the_metadata_log_are_refused_and_change_nothing() {
 }
 
 #[test]
-fn a_log_dir_may_be_added_left_out_or_lie_elsewhere() {
+fn log_dirs_can_be_added_removed_or_moved() {
     let mut dirs = Dirs::new();
     dirs.set(&["a", "b", "c"], None);
     dirs.assert_start_fails("No `meta.properties` found in ");
@@ -216,7 +218,7 @@ fn a_log_dir_may_be_added_left_out_or_lie_elsewhere() {
 }
 
 #[test]
-fn partitions_that_were_set_aside_under_other_metadata_are_taken_back() {
+fn stray_partitions_with_a_known_topic_id_are_restored() {
     let mut dirs = Dirs::new();
     let stray = |partition: i32| format!("t-{partition}.{partition:032x}-stray");
     for partition in 0..PARTITIONS {
@@ -235,7 +237,7 @@ fn partitions_that_were_set_aside_under_other_metadata_are_taken_back() {
 }
 
 #[test]
-fn a_topic_made_again_while_a_log_dir_was_left_out_keeps_its_own_records() {
+fn topic_recreated_without_a_log_dir_keeps_its_new_records() {
     let mut dirs = Dirs::new();
     let in_b: Vec<i32> = (0..PARTITIONS).filter(|partition| dirs.is_stored_in("b", *partition)).collect();
     dirs.set(&["a"], None);
@@ -255,11 +257,11 @@ fn a_topic_made_again_while_a_log_dir_was_left_out_keeps_its_own_records() {
 }
 
 #[test]
-fn damage_in_a_metadata_log_outside_of_the_log_dirs_refuses_the_start_too() {
+fn corrupt_log_in_metadata_log_dir_fails_startup() {
     let folder = Folder::new("metadata-dir");
     let mut node = Node::up("metadata-dir", &[("metadata.log.dir", &folder.join("m").display().to_string())]);
     for topic in ["first", "second", "third"] {
-        connect(&node).create_topic(topic, 1, 1, &[]).expect("it is made");
+        connect(&node).create_topic(topic, 1, 1, &[]).expect("the topic is created");
     }
     node.kill();
     let log = folder.join("m/__cluster_metadata-0/00000000000000000000.log");
@@ -274,7 +276,7 @@ fn damage_in_a_metadata_log_outside_of_the_log_dirs_refuses_the_start_too() {
 }
 
 #[test]
-fn a_deleted_topic_is_brought_back_by_the_tool() {
+fn topics_undelete_restores_a_deleted_topic() {
     let mut dirs = Dirs::new();
     dirs.node.start();
     dirs.node.wait_for_leaders("t", PARTITIONS);

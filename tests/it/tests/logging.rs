@@ -18,11 +18,11 @@ const CHECKPOINTS: [&str; 4] = [
 const BROKER_LOGGER: i8 = 8;
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "told", Duration::from_secs(20)).expect("it serves")
+    Connection::connect(node.address(), "told", Duration::from_secs(20)).expect("the node serves")
 }
 
 #[test]
-fn checkpoints_that_cannot_be_read_are_begun_anew_and_odd_folders_left_alone() {
+fn corrupt_checkpoints_are_logged_and_rewritten() {
     let mut node = Node::up("told", &[]);
     assert!(node.stop().success());
     for file in CHECKPOINTS {
@@ -75,7 +75,7 @@ fn a_steady_produce_and_consume_load_logs_nothing() {
 }
 
 #[test]
-fn a_logger_can_be_made_louder_while_the_node_runs() {
+fn broker_logger_level_is_dynamic() {
     let mut node = Node::up("told", &[]);
     let mut connection = connect(&node);
     // Kafka's name of what serves clients.
@@ -87,11 +87,11 @@ fn a_logger_can_be_made_louder_while_the_node_runs() {
         configs: vec![config],
     };
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    let response = connection.call_highest(&request).expect("it answers");
+    let response = connection.call_highest(&request).expect("a response");
     assert_eq!(response.responses[0].error_code, 0, "{response:?}");
     // A frame that is none.
-    let mut hostile = std::net::TcpStream::connect(node.address()).expect("it listens");
-    std::io::Write::write_all(&mut hostile, b"\0\0\0\x04\x7f\xff\0\0").expect("it is taken");
+    let mut hostile = std::net::TcpStream::connect(node.address()).expect("the node listens");
+    std::io::Write::write_all(&mut hostile, b"\0\0\0\x04\x7f\xff\0\0").expect("the produce succeeds");
     let mut rest = Vec::new();
     let _ = std::io::Read::read_to_end(&mut hostile, &mut rest);
     node.wait_until("it is told", |node| node.times_logged("closing a connection") > 0);

@@ -18,7 +18,7 @@ use std::time::Duration;
 const ADMIN: &str = "corelog.admin.listener";
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "metrics", Duration::from_secs(20)).expect("it serves")
+    Connection::connect(node.address(), "metrics", Duration::from_secs(20)).expect("the node serves")
 }
 
 /// A new topic whose partitions can be written to.
@@ -36,14 +36,16 @@ fn batch(count: i64) -> Vec<u8> {
 }
 
 #[test]
-fn counts_are_what_clients_have_done() {
+fn topic_and_request_metrics_match_client_traffic() {
     let (mut node, admin) = Node::with_admin("counts", &[("corelog.shards", "2")]);
     create_topic(&mut node, "counted", 3);
     let mut connection = connect(&node);
     let (mut messages, mut bytes) = (0, 0);
     for (partition, count) in [(0, 1), (1, 5), (2, 7), (0, 2)] {
         let batch = batch(count);
-        connection.produce("counted", partition, &batch, &ProduceOptions::default()).expect("it is taken");
+        connection
+            .produce("counted", partition, &batch, &ProduceOptions::default())
+            .expect("the produce succeeds");
         (messages, bytes) = (messages + count, bytes + batch.len());
     }
     let mut fetched = 0;
@@ -54,7 +56,7 @@ fn counts_are_what_clients_have_done() {
     assert_eq!(fetched, messages);
     // One of them to a partition that is not there.
     let wrong = connection.produce("counted", 9, &batch(1), &ProduceOptions::default());
-    assert_eq!(wrong.expect_err("it is refused").code(), Some(3));
+    assert_eq!(wrong.expect_err("the request is rejected").code(), Some(3));
 
     let scrape = Scrape::of(admin);
     let of_topic = |name: &str| {
@@ -104,14 +106,16 @@ fn counts_are_what_clients_have_done() {
 }
 
 #[test]
-fn refused_batches_are_counted_by_their_reason() {
+fn rejected_batches_are_counted_by_their_reason() {
     let (mut node, admin) =
         Node::with_admin("refused", &[("message.max.bytes", "1000"), ("log.cleanup.policy", "compact")]);
     create_topic(&mut node, "t", 1);
     let mut flipped = batch(1);
     flipped[100] ^= 1;
     for batch in [batch(20), flipped, batch(3)] {
-        connect(&node).produce("t", 0, &batch, &ProduceOptions::default()).expect_err("it is refused");
+        connect(&node)
+            .produce("t", 0, &batch, &ProduceOptions::default())
+            .expect_err("the request is rejected");
     }
     let scrape = Scrape::of(admin);
     let counts = ["bytesrejected", "invalidmessagecrcrecords", "nokeycompactedtopicrecords"]
@@ -153,7 +157,7 @@ const BESIDE: [&str; 14] = [
 fn names_and_labels_are_those_of_kafka_behind_the_exporter() {
     let (mut node, admin) = Node::with_admin("exporter", &[]);
     create_topic(&mut node, "shown", 1);
-    connect(&node).produce("shown", 0, &batch(1), &ProduceOptions::default()).expect("it is taken");
+    connect(&node).produce("shown", 0, &batch(1), &ProduceOptions::default()).expect("the produce succeeds");
     let recorded: Vec<&str> = include_str!("../dashboards/exporter.txt").lines().collect();
     let scrape = Scrape::of(admin);
     let ours = scrape.0.iter().filter(|series| series.name.starts_with("kafka_"));
@@ -173,7 +177,7 @@ fn names_and_labels_are_those_of_kafka_behind_the_exporter() {
 
 /// Whoever looks at the node is shown what clients measure of themselves, and whatever they send, they say it of themselves alone.
 #[test]
-fn what_clients_measure_stands_beside_what_the_node_does() {
+fn client_telemetry_appears_in_broker_metrics() {
     const CLIENT_METRICS: i8 = 16;
     let (mut node, admin) = Node::with_admin("clients", &[("corelog.client.telemetry", "true")]);
     let config = |name: &'static str, value: &'static str| AlterableConfig {
@@ -187,11 +191,11 @@ fn what_clients_measure_stands_beside_what_the_node_does() {
         configs: vec![config("metrics", "*"), config("interval.ms", "100")],
     };
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    connect(&node).call_highest(&request).expect("it answers");
+    connect(&node).call_highest(&request).expect("a response");
 
     let asks = GetTelemetrySubscriptionsRequest { client_instance_id: Uuid([7; 16]) };
     let call = |connection: &mut Connection| {
-        let requested = connection.call_highest(&asks).expect("it answers");
+        let requested = connection.call_highest(&asks).expect("a response");
         (requested.subscription_id, requested.requested_metrics == ["*"])
     };
     node.wait_until("clients are asked for everything", |node| call(&mut connect(node)).1);
@@ -213,7 +217,7 @@ fn what_clients_measure_stands_beside_what_the_node_does() {
         metrics,
         ..Default::default()
     };
-    assert_eq!(connection.call_highest(&push).expect("it answers").error_code, 0);
+    assert_eq!(connection.call_highest(&push).expect("a response").error_code, 0);
 
     let scrape = Scrape::of(admin);
     let who = [("client_id", "metrics"), ("client_source_address", "127.0.0.1"), ("group_id", "g")];
@@ -234,7 +238,7 @@ fn what_clients_measure_stands_beside_what_the_node_does() {
         let metrics =
             measured(&[("group_id", "g")], &[gauge("org.apache.kafka.consumer.lag", &[(hostile, lag)])]);
         let push = PushTelemetryRequest { metrics: metrics.into(), ..push.clone() };
-        assert_eq!(successor.call_highest(&push).expect("it answers").error_code, 0);
+        assert_eq!(successor.call_highest(&push).expect("a response").error_code, 0);
         assert_eq!(Scrape::of(admin).sum("org_apache_kafka_consumer_lag", &who), lag);
         successor
     });
@@ -245,10 +249,10 @@ fn what_clients_measure_stands_beside_what_the_node_does() {
 }
 
 #[test]
-fn who_speaks_jolokia_reads_kafkas_beans() {
+fn jolokia_serves_kafkas_mbeans() {
     let (mut node, admin) = Node::with_admin("jolokia", &[]);
     create_topic(&mut node, "t", 1);
-    connect(&node).produce("t", 0, &batch(3), &ProduceOptions::default()).expect("it is taken");
+    connect(&node).produce("t", 0, &batch(3), &ProduceOptions::default()).expect("the produce succeeds");
     let version = get(admin, "/jolokia/version");
     assert!(version.contains("\"protocol\":\"7.2\""), "{version}");
     let one =
@@ -256,7 +260,7 @@ fn who_speaks_jolokia_reads_kafkas_beans() {
     assert!(one.contains("\"value\":3,") || one.contains("\"value\":3}"), "{one}");
     let body = r#"[{"type":"read","mbean":"kafka.log:name=LogEndOffset,type=Log,*","attribute":"Value"},
         {"type":"read","mbean":"kafka.server:type=Nothing"}]"#;
-    let (status, many) = call(admin, "POST", "/jolokia/", body).expect("it answers");
+    let (status, many) = call(admin, "POST", "/jolokia/", body).expect("a response");
     assert_eq!(status, 200);
     assert!(
         many.contains(r#""kafka.log:name=LogEndOffset,partition=0,topic=t,type=Log":{"Value":3}"#),
@@ -265,7 +269,7 @@ fn who_speaks_jolokia_reads_kafkas_beans() {
     assert!(many.contains("javax.management.InstanceNotFoundException"), "{many}");
     // Telegraf's path, and Metricbeat's parameter.
     let body = r#"{"type":"read","mbean":"kafka.log:name=LogDirectoryOffline,*"}"#;
-    let (_, dirs) = call(admin, "POST", "/jolokia/read?canonicalNaming=false", body).expect("it answers");
+    let (_, dirs) = call(admin, "POST", "/jolokia/read?canonicalNaming=false", body).expect("a response");
     assert!(
         dirs.contains(r#""kafka.log:type=LogManager,name=LogDirectoryOffline,logDirectory=\"/"#),
         "{dirs}"
@@ -275,18 +279,18 @@ fn who_speaks_jolokia_reads_kafkas_beans() {
 }
 
 #[test]
-fn health_says_whether_the_node_serves_and_whether_it_moves() {
+fn running_node_passes_readiness_and_liveness_probes() {
     let (mut node, admin) = Node::with_admin("health", &[]);
     node.wait_until("it is ready", |_| {
         call(admin, "GET", "/ready", "").is_ok_and(|(status, _)| status == 200)
     });
     assert_eq!(get(admin, "/live"), "live\n");
-    assert_eq!(call(admin, "GET", "/other", "").expect("it answers").0, 404);
+    assert_eq!(call(admin, "GET", "/other", "").expect("a response").0, 404);
     assert!(node.stop().success());
 }
 
 #[test]
-fn a_taken_port_is_a_line_in_the_log_and_nothing_more() {
+fn admin_port_in_use_only_logs_an_error() {
     let (_first, admin) = Node::with_admin("taken", &[]);
     let mut second = Node::up("taken", &[(ADMIN, &admin.to_string())]);
     assert!(second.stop().success());
@@ -297,9 +301,9 @@ fn a_taken_port_is_a_line_in_the_log_and_nothing_more() {
 }
 
 #[test]
-fn silent_connections_give_way_to_a_probe() {
+fn idle_admin_connections_do_not_block_a_probe() {
     let (_node, admin) = Node::with_admin("silent", &[]);
     get(admin, "/live");
-    let _silent = [(); 192].map(|()| std::net::TcpStream::connect(admin).expect("it listens"));
+    let _silent = [(); 192].map(|()| std::net::TcpStream::connect(admin).expect("the node listens"));
     assert_eq!(get(admin, "/live").trim(), "live");
 }

@@ -18,7 +18,7 @@ fn create(connection: &mut Connection, name: &str) -> i16 {
     let topic =
         CreatableTopic { name: name.into(), num_partitions: 1, replication_factor: 1, ..Default::default() };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false };
-    connection.call_highest(&request).expect("it answers").topics[0].error_code
+    connection.call_highest(&request).expect("a response").topics[0].error_code
 }
 
 fn set_min_isr(connection: &mut Connection, name: &str, value: &str) -> i16 {
@@ -30,7 +30,7 @@ fn set_min_isr(connection: &mut Connection, name: &str, value: &str) -> i16 {
     let resource =
         AlterConfigsResource { resource_type: TOPIC, resource_name: name.into(), configs: vec![config] };
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    connection.call_highest(&request).expect("it answers").responses[0].error_code
+    connection.call_highest(&request).expect("a response").responses[0].error_code
 }
 
 /// How long a producer is to wait after a record.
@@ -40,11 +40,11 @@ fn throttled_ms(connection: &mut Connection, topic: &str) -> i32 {
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
     let topic_data = vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
     let request = ProduceRequest { acks: 1, timeout_ms: 1000, topic_data, ..Default::default() };
-    connection.call(&request, 9).expect("it answers").throttle_time_ms
+    connection.call(&request, 9).expect("a response").throttle_time_ms
 }
 
 #[test]
-fn topics_keep_to_policies_and_producers_to_the_room_that_is_left() {
+fn topic_policy_and_static_quota_plugin_settings_are_enforced() {
     const POLICY: &str = "fr.syalioune.kafka.policy.TopicPolicyEvaluator";
     let settings = [
         ("create.topic.policy.class.name", POLICY),
@@ -59,7 +59,7 @@ fn topics_keep_to_policies_and_producers_to_the_room_that_is_left() {
     ];
     let mut node = Node::up("plugins", &settings);
     let mut connection =
-        Connection::connect(node.address(), "it", Duration::from_secs(20)).expect("it listens");
+        Connection::connect(node.address(), "it", Duration::from_secs(20)).expect("the node listens");
     assert_eq!(create(&mut connection, "Upper"), POLICY_VIOLATION);
     assert_eq!(create(&mut connection, "lower"), 0);
     assert_eq!(set_min_isr(&mut connection, "lower", "1"), POLICY_VIOLATION);

@@ -20,7 +20,7 @@ const NOT_LEADER: i16 = 6;
 const ROUNDING: u64 = 128 << 10;
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "space", Duration::from_secs(20)).expect("it serves")
+    Connection::connect(node.address(), "space", Duration::from_secs(20)).expect("the node serves")
 }
 
 /// Segments that end an hour of record time after they began.
@@ -76,7 +76,7 @@ fn keeps_space() -> bool {
     let path = folder.join("file");
     let mut file = File::create(&path).expect("a writable folder");
     for _ in 0..18 {
-        file.write_all(&[b'.'; 100_000]).expect("there is room");
+        file.write_all(&[b'.'; 100_000]).expect("there is free space");
     }
     let by_itself = kept(&path);
     // SAFETY: the descriptor is open for as long as the call takes.
@@ -89,7 +89,7 @@ fn keeps_space() -> bool {
 }
 
 #[test]
-fn space_is_given_back_at_a_stop_and_by_recovery() {
+fn preallocated_space_is_freed_by_shutdown_and_recovery() {
     if !keeps_space() {
         return;
     }
@@ -113,7 +113,7 @@ fn space_is_given_back_at_a_stop_and_by_recovery() {
 }
 
 #[test]
-fn space_is_given_back_when_a_segment_is_rolled() {
+fn preallocated_space_is_freed_when_a_segment_rolls() {
     if !keeps_space() {
         return;
     }
@@ -127,7 +127,7 @@ fn space_is_given_back_when_a_segment_is_rolled() {
 }
 
 #[test]
-fn a_whole_segment_is_kept_once_its_topic_says_preallocate() {
+fn preallocate_reserves_a_whole_segment() {
     if !keeps_space() {
         return;
     }

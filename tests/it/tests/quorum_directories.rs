@@ -17,13 +17,13 @@ use std::process::Command;
 use std::time::Duration;
 
 fn connect(node: &Node) -> Connection {
-    Connection::connect(node.address(), "directories", Duration::from_secs(20)).expect("it serves")
+    Connection::connect(node.address(), "directories", Duration::from_secs(20)).expect("the node serves")
 }
 
 /// Topics with their ids and numbers of partitions.
 fn topics(node: &Node) -> BTreeMap<String, (String, usize)> {
     let mut connection = connect(node);
-    let response = connection.metadata(None).expect("an answer");
+    let response = connection.metadata(None).expect("a response");
     let topic = |topic: &protocol::client::metadata::MetadataResponseTopic<'_>| {
         assert_eq!(topic.error_code, 0);
         assert!(topic.partitions.iter().all(|partition| partition.leader_id == 1), "{:?}", topic.name);
@@ -67,11 +67,11 @@ fn row(record: &FetchedRecord) -> String {
 
 /// All records of a partition, each as a line.
 fn records(connection: &mut Connection, topic: &str, partition: i32) -> Vec<String> {
-    let mut at = connection.list_offset(topic, partition, protocol::Timestamp(-2)).expect("an answer").0;
+    let mut at = connection.list_offset(topic, partition, protocol::Timestamp(-2)).expect("a response").0;
     let mut rows = Vec::new();
     let options = FetchOptions { max_wait_ms: 0, ..FetchOptions::default() };
     loop {
-        let fetched = connection.fetch(topic, partition, at, &options).expect("an answer");
+        let fetched = connection.fetch(topic, partition, at, &options).expect("a response");
         rows.extend(fetched.records.iter().map(row));
         if fetched.next_offset == at {
             assert_eq!(at, fetched.high_watermark, "{topic}-{partition}");
@@ -211,7 +211,7 @@ fn a_commit_that_was_decided_when_the_node_was_killed_is_seen_in_every_partition
         for (partition, seen) in (0..).zip(&mut seen) {
             for _ in 0..60 {
                 let fetched =
-                    connection.fetch("t.storm-tx", partition, Offset(0), &options).expect("an answer");
+                    connection.fetch("t.storm-tx", partition, Offset(0), &options).expect("a response");
                 *seen = fetched.records.len();
                 if fetched.last_stable_offset == fetched.high_watermark {
                     break;
@@ -250,7 +250,7 @@ fn inspect(args: &[&Path]) -> (i32, String) {
 }
 
 #[test]
-fn inspect_names_damaged_files_of_the_quorum_and_refuses_what_is_no_log_dir() {
+fn inspect_names_corrupt_files_of_the_quorum_and_rejects_what_is_no_log_dir() {
     let node = unpacked("static-clean");
     let data = node.folder().join("data");
     let names = ["quorum-state", "00000000000000000001-0000000001.checkpoint"];
@@ -264,7 +264,7 @@ fn inspect_names_damaged_files_of_the_quorum_and_refuses_what_is_no_log_dir() {
 
 /// A start would end there too: it applies what lies behind the newest snapshot.
 #[test]
-fn a_metadata_log_with_a_record_that_does_not_fit_is_refused_before_a_start() {
+fn inspect_takeover_rejects_an_invalid_metadata_record() {
     let node = unpacked("static-clean");
     let data = node.folder().join("data");
     let metadata = std::fs::read_dir(data.join("__cluster_metadata-0")).expect("a folder").flatten();
@@ -283,14 +283,14 @@ fn a_metadata_log_with_a_record_that_does_not_fit_is_refused_before_a_start() {
 
 /// Kafka leaves the indexes at full size then, and a start makes them anew.
 #[test]
-fn the_indexes_of_a_killed_node_are_no_damage() {
+fn inspect_accepts_untrimmed_indexes_after_a_crash() {
     let node = unpacked("static-killed-3");
     let (_, text) = inspect(&[&node.folder().join("data")]);
     assert!(text.contains("no clean stop") && !text.contains("indexes that do not fit"), "{text}");
 }
 
 #[test]
-fn what_lies_in_kafkas_directory_is_told_and_stays_as_it_is() {
+fn inspect_reports_a_kafka_log_dir_without_changing_it() {
     let node = unpacked("static-clean");
     let data = node.folder().join("data");
     let (before, takeover) = (listing(&data), Path::new("--takeover"));
@@ -349,7 +349,7 @@ fn inspect_takeover_warns_of_records_that_a_start_would_truncate() {
 }
 
 #[test]
-fn damaged_meta_properties_refuse_the_start_as_they_do_kafkas() {
+fn invalid_meta_properties_fails_startup() {
     for (name, words) in [
         ("damaged-meta-properties-missing", "No readable meta.properties files found."),
         ("damaged-meta-properties-node-id", "Stored node id 7 doesn't match previous node id 1"),

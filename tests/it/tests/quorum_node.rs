@@ -13,7 +13,7 @@ use std::path::Path;
 use std::time::Duration;
 
 fn connect(address: SocketAddr) -> Connection {
-    Connection::connect(address, "quorum", Duration::from_secs(20)).expect("it serves")
+    Connection::connect(address, "quorum", Duration::from_secs(20)).expect("the node serves")
 }
 
 /// Leader, epoch and number of voters.
@@ -25,7 +25,7 @@ fn described(address: SocketAddr) -> (i32, i32, usize) {
         }],
     };
     let mut connection = connect(address);
-    let response: DescribeQuorumResponse<'_> = connection.call(&request, 2).expect("an answer");
+    let response: DescribeQuorumResponse<'_> = connection.call(&request, 2).expect("a response");
     let row = &response.topics[0].partitions[0];
     assert!(row.high_watermark > 0 && row.error_code == 0);
     (row.leader_id, row.leader_epoch, row.current_voters.len())
@@ -67,12 +67,12 @@ fn a_clean_restart_costs_a_partition_two_leader_epochs() {
     connect(node.address()).create_topic("t", 1, 1, &[]).expect("it is created");
     let epoch = |node: &Node| {
         let mut connection = connect(node.address());
-        let response = connection.metadata(Some(&["t"])).expect("an answer");
+        let response = connection.metadata(Some(&["t"])).expect("a response");
         let row = &response.topics[0].partitions[0];
         (row.leader_id, row.leader_epoch)
     };
     for expected in [0, 2, 4] {
-        node.wait_until("it leads", |node| epoch(node).0 == 1);
+        node.wait_until("the broker is the leader", |node| epoch(node).0 == 1);
         assert_eq!(epoch(&node), (1, expected));
         assert!(node.stop().success());
         node.start();
@@ -81,7 +81,7 @@ fn a_clean_restart_costs_a_partition_two_leader_epochs() {
 }
 
 #[test]
-fn a_stop_asks_the_controller_unless_it_is_set_not_to() {
+fn shutdown_honours_controlled_shutdown_enable() {
     for (setting, requested) in [("true", 1), ("false", 0)] {
         let mut node = Node::up("leaving", &[("controlled.shutdown.enable", setting)]);
         assert!(node.stop().success());
@@ -93,7 +93,7 @@ fn a_stop_asks_the_controller_unless_it_is_set_not_to() {
 }
 
 #[test]
-fn snapshots_by_time_are_made_and_a_killed_node_goes_on_from_them() {
+fn killed_node_restarts_from_periodic_metadata_snapshots() {
     let mut node = Node::up("snapshots", &[("metadata.log.max.snapshot.interval.ms", "1000")]);
     connect(node.address()).create_topic("t", 3, 1, &[]).expect("it is created");
     let log = node.data().join("__cluster_metadata-0");
@@ -103,7 +103,7 @@ fn snapshots_by_time_are_made_and_a_killed_node_goes_on_from_them() {
     node.start();
     node.wait_until_it_serves();
     let mut connection = connect(node.address());
-    let response = connection.metadata(Some(&["t"])).expect("an answer");
+    let response = connection.metadata(Some(&["t"])).expect("a response");
     assert_eq!(response.topics[0].partitions.len(), 3);
 }
 
@@ -126,5 +126,5 @@ fn replicas_are_spread_over_log_dirs_and_the_metadata_says_where_each_is() {
     node.start();
     node.wait_until_it_serves();
     assert_eq!(in_dir(&one) + in_dir(&two), 8, "each is found where it was");
-    assert_eq!(reported(&log), 8, "nothing is told twice");
+    assert_eq!(reported(&log), 8, "no directory is assigned twice");
 }

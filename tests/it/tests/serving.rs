@@ -15,7 +15,7 @@ const BACKENDS: [&str; 2] = ["ring", "epoll"];
 const FRAME: &[u8] = b"\0\0\0\x0f\0\x03\0\x01\0\0\0\x01\0\x01p\xff\xff\xff\xff";
 
 fn connect(node: &Node) -> TcpStream {
-    let stream = TcpStream::connect(node.address()).expect("it listens");
+    let stream = TcpStream::connect(node.address()).expect("the node listens");
     stream.set_read_timeout(Some(Duration::from_secs(5))).expect("a socket option");
     stream
 }
@@ -46,14 +46,15 @@ fn every_listener_opens() {
 
 /// Host and port of the only broker, as a listener tells them.
 fn advertised_address(address: SocketAddr) -> (String, i32) {
-    let mut connection = Connection::connect(address, "told", Duration::from_secs(20)).expect("it serves");
-    let response = connection.metadata(Some(&[])).expect("an answer");
+    let mut connection =
+        Connection::connect(address, "told", Duration::from_secs(20)).expect("the node serves");
+    let response = connection.metadata(Some(&[])).expect("a response");
     assert_eq!(response.brokers.len(), 1);
     (response.brokers[0].host.to_string(), response.brokers[0].port)
 }
 
 #[test]
-fn each_listener_tells_its_own_address() {
+fn metadata_returns_the_address_of_each_listener() {
     let node = Node::up("addresses", &[("corelog.shards", "2")]);
     for address in [node.address(), node.external()] {
         assert_eq!(advertised_address(address), ("127.0.0.1".to_string(), i32::from(address.port())));
@@ -61,7 +62,7 @@ fn each_listener_tells_its_own_address() {
 }
 
 #[test]
-fn a_listener_without_a_host_is_told_by_the_machines_name() {
+fn listener_without_a_host_advertises_the_hostname() {
     let mut node = Node::format("no-host", &[]);
     let (client, controller) = (node.address().port(), node.controller().port());
     node.start_with(|command| {
@@ -96,7 +97,7 @@ fn any_number_of_shards_serves_on_either_backend() {
 }
 
 #[test]
-fn a_kernel_that_refuses_io_uring_gets_epoll_and_one_line_that_says_why() {
+fn runtime_falls_back_to_epoll_without_io_uring() {
     let mut node = Node::format("seccomp", &[]);
     node.start_with(seccomp::without_io_uring);
     node.wait_until_it_serves();
@@ -108,7 +109,7 @@ fn a_kernel_that_refuses_io_uring_gets_epoll_and_one_line_that_says_why() {
 }
 
 #[test]
-fn a_ring_that_was_asked_for_and_is_refused_stops_the_start() {
+fn runtime_ring_fails_startup_if_io_uring_is_denied() {
     let mut node = Node::format("ring-only", &[("corelog.runtime", "ring")]);
     node.start_with(seccomp::without_io_uring);
     assert_eq!(node.wait().code(), Some(1));
@@ -116,7 +117,7 @@ fn a_ring_that_was_asked_for_and_is_refused_stops_the_start() {
 }
 
 #[test]
-fn twenty_announcements_of_a_hundred_megabytes_change_nothing() {
+fn size_prefixes_of_100_mb_use_little_memory() {
     for backend in BACKENDS {
         let node = Node::up("announce", &[("corelog.runtime", backend)]);
         let before = node.resident_bytes();
@@ -136,7 +137,7 @@ fn twenty_announcements_of_a_hundred_megabytes_change_nothing() {
 }
 
 #[test]
-fn any_flipped_bit_of_a_frame_harms_nobody_else() {
+fn corrupt_frame_does_not_affect_other_connections() {
     let node = Node::up("flips", &[]);
     let mut other = connect(&node);
     for bit in 0..FRAME.len() * 8 {
@@ -155,7 +156,7 @@ fn any_flipped_bit_of_a_frame_harms_nobody_else() {
 }
 
 #[test]
-fn every_cut_of_a_frame_ends_quietly() {
+fn truncated_frame_gets_no_response() {
     let node = Node::up("cuts", &[]);
     for n in 0..FRAME.len() {
         let mut stream = connect(&node);
@@ -167,7 +168,7 @@ fn every_cut_of_a_frame_ends_quietly() {
 }
 
 #[test]
-fn signals_that_come_together_ask_for_one_stop() {
+fn simultaneous_signals_cause_one_clean_shutdown() {
     // Both are there before the process sees either.
     let mut node = Node::up("together", &[]);
     for name in ["STOP", "TERM", "INT", "CONT"] {
@@ -178,7 +179,7 @@ fn signals_that_come_together_ask_for_one_stop() {
 }
 
 #[test]
-fn a_signal_after_a_second_forces_the_end_of_a_stop() {
+fn repeated_signal_forces_exit_during_shutdown() {
     let mut node = Node::up("forced", &[]);
     // The stop cannot end: its last step does not get at the file of the clean marker.
     let marker = node.data().join(".kafka_cleanshutdown");

@@ -28,7 +28,7 @@ fn has_lock(node: &Node) -> bool {
 }
 
 #[test]
-fn a_second_node_on_the_same_directory_refuses_to_start() {
+fn second_node_on_a_locked_log_dir_fails_startup() {
     let mut node = Node::format("lock", &[]);
     node.start();
     node.wait_until("it has the lock", has_lock);
@@ -57,7 +57,7 @@ fn a_killed_node_leaves_no_lock_behind() {
 }
 
 #[test]
-fn a_directory_of_another_node_or_cluster_or_none_is_refused_by_name() {
+fn wrong_node_id_or_missing_meta_properties_fails_startup() {
     let mut node = Node::format("identity", &[]);
     let meta = node.data().join("meta.properties");
     let text = std::fs::read_to_string(&meta).expect("it is formatted");
@@ -74,7 +74,7 @@ fn a_directory_of_another_node_or_cluster_or_none_is_refused_by_name() {
 }
 
 #[test]
-fn what_is_not_formatted_is_named_with_the_command_that_formats_it() {
+fn unformatted_log_dir_error_suggests_storage_format() {
     let folder = Folder::new("unformatted");
     std::fs::create_dir(folder.join("empty")).expect("writable");
     let text = "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n\
@@ -125,8 +125,8 @@ fn development_mode_formats_its_folder_once_and_says_what_to_try() {
             std::thread::sleep(Duration::from_millis(if serves { 0 } else { 50 }));
             serves
         });
-        let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
-        let status = node.wait().expect("it was started here");
+        let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is installed");
+        let status = node.wait().expect("a child process");
         assert!(stopped.success() && is_serving && status.success(), "{is_serving} {status}");
         let meta = std::fs::read_to_string(folder.join("data/meta.properties")).expect("it is formatted");
         meta.lines().find(|line| line.starts_with("cluster.id=")).expect("it has one").to_string()
@@ -165,7 +165,7 @@ fn development_mode_touches_no_folder_of_others() {
 }
 
 #[test]
-fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
+fn unsupported_settings_fail_startup_before_locking() {
     let node = Node::format("not-built", &[]);
     for (overrides, key, reason) in [
         (
@@ -191,7 +191,7 @@ fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
 }
 
 #[test]
-fn a_cpu_that_is_not_there_is_refused_with_those_that_are() {
+fn unusable_cpu_in_corelog_cpus_fails_startup() {
     let mut node = Node::format("cpus", &[("corelog.cpus", "0,1023")]);
     node.start();
     assert_eq!(node.wait().code(), Some(1));
@@ -203,7 +203,7 @@ fn a_cpu_that_is_not_there_is_refused_with_those_that_are() {
 }
 
 #[test]
-fn what_is_set_without_effect_is_named_at_the_start() {
+fn ineffective_settings_are_logged_at_startup() {
     let settings = [
         ("num.io.threads", "9"),
         ("remote.log.storage.manager.class.path", "libs"),
@@ -226,7 +226,7 @@ fn what_is_set_without_effect_is_named_at_the_start() {
 }
 
 #[test]
-fn a_controller_that_is_no_voter_and_knows_no_other_is_refused_by_name() {
+fn controller_without_any_voters_fails_startup() {
     let mut node = Node::format_standalone("voters", &[]);
     std::fs::remove_dir_all(node.data()).expect("it is there");
     let format = ["storage", "format", "--no-initial-controllers", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c"];
@@ -238,7 +238,7 @@ fn a_controller_that_is_no_voter_and_knows_no_other_is_refused_by_name() {
 }
 
 #[test]
-fn a_log_that_goes_nowhere_near_a_terminal_is_logfmt_or_json() {
+fn redirected_log_is_logfmt_or_json() {
     for (format, begin) in [(None, "time="), (Some("json"), "{\"time\":\"")] {
         let mut node = Node::format("log", &[]);
         node.start_with(|command| {
@@ -255,7 +255,7 @@ fn a_log_that_goes_nowhere_near_a_terminal_is_logfmt_or_json() {
 }
 
 #[test]
-fn a_fault_in_the_file_is_told_with_its_line_and_column() {
+fn config_error_names_its_line_and_column() {
     let folder = Folder::new("fault");
     let file = folder.file("f", "process.roles=broker,controller\nnode.id=one\n");
     let rejected = corelog(&folder, &["start", &file.display().to_string()]);
@@ -336,14 +336,14 @@ fn kafkas_scripts_format_start_in_the_background_and_stop() {
             std::thread::sleep(Duration::from_millis(10));
         }
     };
-    until("it serves", &|| probe::serves(([127, 0, 0, 1], broker).into()));
+    until("the node serves", &|| probe::serves(([127, 0, 0, 1], broker).into()));
     done(&mut link("kafka-server-stop.sh"), &["--node-id", &node_id.to_string()]);
     until("it has stopped", &|| output().contains("msg=stopped"));
     assert!(folder.join("data/.kafka_cleanshutdown").exists());
 }
 
 #[test]
-fn the_stop_script_ends_the_node_that_is_meant() {
+fn stop_selects_the_node_by_id() {
     let mut node = Node::format("stop", &[]);
     let text = std::fs::read_to_string(node.properties()).expect("there");
     std::fs::write(node.properties(), text.replace("node.id=1\n", "node.id=4712\n").replace("=1@", "=4712@"))
@@ -387,7 +387,7 @@ fn the_stop_script_finds_a_node_whose_executable_was_replaced() {
     for (number, upgrade) in upgrades.iter().enumerate() {
         for file in [&old, &new] {
             // Not copied here: a file that this process has open for writing cannot be run, and tests beside this one fork.
-            let copied = Command::new("cp").arg(binary()).arg(file).status().expect("cp is everywhere");
+            let copied = Command::new("cp").arg(binary()).arg(file).status().expect("cp is installed");
             assert!(copied.success());
         }
         let _ = std::fs::remove_file(&called);
@@ -437,12 +437,12 @@ fn the_stop_script_finds_a_node_of_development_mode_by_its_number() {
         assert!(stopped.as_ref().is_ok_and(|stopped| stopped.status.success()), "{stopped:?}");
         // The rest of the greeting has to find a reader.
         let _ = std::io::copy(&mut printed, &mut std::io::sink());
-        assert!(node.wait().expect("it was started here").success());
+        assert!(node.wait().expect("a child process").success());
     }
 }
 
 #[test]
-fn development_mode_says_what_is_wrong_with_a_place_and_names_another() {
+fn development_mode_explains_an_unusable_log_dir() {
     let folder = Folder::new("places");
     folder.file("data", "mine");
     for (options, words) in [
@@ -472,8 +472,8 @@ fn development_mode_takes_an_empty_file_system_and_names_an_address_to_connect_t
     let mut greeting = String::new();
     while !greeting.ends_with("Ctrl-C stops it.\n") && printed.read_line(&mut greeting).is_ok_and(|n| n > 0) {
     }
-    let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
-    assert!(node.wait().expect("it was started here").success() && stopped.success());
+    let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is installed");
+    assert!(node.wait().expect("a child process").success() && stopped.success());
     assert!(greeting.contains(&format!("listens on   0.0.0.0:{broker}")), "{greeting}");
     assert!(
         greeting.contains(&format!("console-producer --bootstrap-server 127.0.0.1:{broker} ")),
@@ -482,7 +482,7 @@ fn development_mode_takes_an_empty_file_system_and_names_an_address_to_connect_t
 }
 
 #[test]
-fn a_wrong_word_about_the_log_is_refused_with_the_choices() {
+fn invalid_log_level_or_format_lists_the_valid_values() {
     let folder = Folder::new("log-choice");
     for (name, choices) in
         [("CORELOG_LOG", "error, warn, info, debug"), ("CORELOG_LOG_FORMAT", "human, logfmt, json, kafka")]
@@ -496,7 +496,7 @@ fn a_wrong_word_about_the_log_is_refused_with_the_choices() {
 }
 
 #[test]
-fn a_link_named_like_another_of_kafkas_scripts_says_which_there_are() {
+fn unsupported_script_link_lists_the_supported_scripts() {
     let rejected = Command::new(binary()).arg0("kafka-jmx.sh").arg("--list").output().expect("runs");
     assert_eq!(rejected.status.code(), Some(1));
     let printed = String::from_utf8_lossy(&rejected.stderr);
@@ -504,7 +504,7 @@ fn a_link_named_like_another_of_kafkas_scripts_says_which_there_are() {
 }
 
 #[test]
-fn systemd_hears_that_the_node_is_ready_lives_and_stops() {
+fn systemd_receives_ready_watchdog_and_stopping() {
     use std::os::linux::net::SocketAddrExt;
     use std::os::unix::net::{SocketAddr, UnixDatagram};
 
@@ -533,7 +533,7 @@ fn systemd_hears_that_the_node_is_ready_lives_and_stops() {
 }
 
 #[test]
-fn an_unstable_metadata_version_is_taken_only_where_the_file_allows_it() {
+fn unstable_metadata_version_needs_unstable_feature_versions_enable() {
     for is_allowed in [false, true] {
         let node = Node::up("unstable", &[("unstable.feature.versions.enable", &is_allowed.to_string())]);
         let mut upgrade = std::process::Command::new(it::binary());

@@ -15,12 +15,12 @@ fn full_pipe() -> (PipeReader, PipeWriter) {
     let (reader, mut writer) = pipe().expect("a pipe");
     // SAFETY: the descriptor is open, and no memory is involved.
     let size = unsafe { libc::fcntl(writer.as_raw_fd(), libc::F_SETPIPE_SZ, 4096) };
-    writer.write_all(&vec![b'x'; usize::try_from(size).expect("a size")]).expect("there is room");
+    writer.write_all(&vec![b'x'; usize::try_from(size).expect("a size")]).expect("there is free space");
     (reader, writer)
 }
 
 #[test]
-fn a_node_whose_outputs_nobody_reads_serves_and_ends_when_it_is_asked_to() {
+fn node_serves_and_stops_with_blocked_stdout_and_stderr() {
     let folder = Folder::new("stalled");
     let [broker, controller] = free_ports();
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{broker},CONTROLLER://127.0.0.1:{controller}");
@@ -36,19 +36,19 @@ fn a_node_whose_outputs_nobody_reads_serves_and_ends_when_it_is_asked_to() {
             std::thread::sleep(Duration::from_millis(10));
         }
     };
-    until("it serves", &mut || probe::serves(SocketAddr::from(([127, 0, 0, 1], broker))));
-    let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
+    until("the node serves", &mut || probe::serves(SocketAddr::from(([127, 0, 0, 1], broker))));
+    let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is installed");
     assert!(stopped.success());
     let mut status = None;
     until("it ends", &mut || {
-        status = node.try_wait().expect("it was started here");
+        status = node.try_wait().expect("a child process");
         status.is_some()
     });
     assert!(status.is_some_and(|status| status.success()), "{status:?}");
 }
 
 #[test]
-fn an_answer_that_cannot_be_written_is_an_error() {
+fn failed_write_to_stdout_exits_with_1() {
     for args in [&["--help"][..], &["--version"], &["storage", "random-uuid"], &["stop", "--node-id", "4711"]]
     {
         let full =

@@ -48,7 +48,7 @@ fn acls_are_added_enforced_listed_and_removed() {
     assert_eq!(run("topics --list").1.trim(), "");
     assert!(!run("configs --alter --topic payments --add-config retention.ms=1").0);
 
-    assert!(!run(&format!("acls --remove {acl}")).0, "nobody confirms");
+    assert!(!run(&format!("acls --remove {acl}")).0, "the prompt is not confirmed");
     assert!(run(&format!("acls --remove --force {acl}")).0);
     assert_eq!(run("topics --list").1.trim(), "payments");
 

@@ -19,8 +19,8 @@ fn no_history_has_a_violation(protocol: Protocol, runtime: &str, shards: &str) {
     ];
     let mut node = Node::up(&format!("transactions-{runtime}-{shards}"), &settings);
     let mut connection =
-        Connection::connect(node.address(), "make", Duration::from_secs(10)).expect("it serves");
-    connection.create_topic("t", PARTITIONS, 1, &[]).expect("it is made");
+        Connection::connect(node.address(), "make", Duration::from_secs(10)).expect("the node serves");
+    connection.create_topic("t", PARTITIONS, 1, &[]).expect("the topic is created");
     drop(connection);
     node.wait_for_leaders("t", PARTITIONS);
     let plan =

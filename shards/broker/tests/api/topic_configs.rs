@@ -74,7 +74,7 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("min.cleanable.dirty.ratio", By(|rig| holds_the_cleaner_back(rig, "min.cleanable.dirty.ratio", "1.0"))),
     ("min.compaction.lag.ms", By(|rig| holds_the_cleaner_back(rig, "min.compaction.lag.ms", "3600000"))),
     ("min.insync.replicas", By(too_few_replicas_refuse_a_write)),
-    ("preallocate", In(PREALLOCATION, "a_whole_segment_is_kept_once_its_topic_says_preallocate")),
+    ("preallocate", In(PREALLOCATION, "preallocate_reserves_a_whole_segment")),
     ("remote.copy.lag.bytes", In(TIERING, "a_segment_waits_for_either_copy_lag")),
     ("remote.copy.lag.ms", In(TIERING, "a_segment_waits_for_either_copy_lag")),
     ("remote.log.copy.disable", In(TIERING, "with_copying_disabled_the_remote_segments_stay_readable")),

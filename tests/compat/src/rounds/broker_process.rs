@@ -32,7 +32,7 @@ fn kafka_tool(version: &str) -> Command {
 pub fn format(version: &str, settings: &[(&str, &str)], is_standalone: bool) -> Node {
     let format = if is_standalone { Node::format_standalone } else { Node::format };
     let node = format("rounds", settings);
-    fs::remove_dir_all(node.data()).expect("it is ours");
+    fs::remove_dir_all(node.data()).expect("the file is writable");
     let mut format = kafka_tool(version);
     format.args(["storage", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c"]).arg(node.properties());
     format.args(is_standalone.then_some("--standalone"));
@@ -67,7 +67,7 @@ impl BrokerProcess {
     pub fn wait_until_it_serves(&mut self, node: &Node) -> Duration {
         let began = Instant::now();
         while !probe::serves(node.address()) {
-            let end = self.process.try_wait().expect("it was started here");
+            let end = self.process.try_wait().expect("a child process");
             let (side, log) = (self.side, self.log.display());
             assert!(
                 end.is_none() && began.elapsed() < WAIT_MAX,
@@ -81,16 +81,16 @@ impl BrokerProcess {
 
     pub fn terminate(&self) {
         let done = Command::new("kill").arg(self.process.id().to_string()).status();
-        assert!(done.expect("kill is everywhere").success());
+        assert!(done.expect("kill is installed").success());
     }
 
     pub fn kill(&mut self) {
-        self.process.kill().expect("it was started here");
+        self.process.kill().expect("a child process");
     }
 
     pub fn wait(&mut self) {
         let began = Instant::now();
-        while self.process.try_wait().expect("it was started here").is_none() {
+        while self.process.try_wait().expect("a child process").is_none() {
             assert!(began.elapsed() < WAIT_MAX, "it does not end:\n{}", self.log_end());
             std::thread::sleep(Duration::from_millis(10));
         }

@@ -95,7 +95,7 @@ impl Traffic {
                 RETAINED => configs.push(("retention.bytes", &retention)),
                 _ => {}
             }
-            broker.0.create_topic(topic, 1, 1, &configs).expect("a topic can be made");
+            broker.0.create_topic(topic, 1, 1, &configs).expect("the topic is created");
         }
         Traffic {
             rng,
@@ -376,7 +376,7 @@ fn or_done_before(result: Result<(), Error>, code: i16) -> Result<(), Error> {
 /// The log start, and all that a committed reader sees from there.
 fn read(broker: &mut Client, topic: &str) -> (i64, Vec<FetchedRecord>) {
     const OFFSET_OUT_OF_RANGE: i16 = 1;
-    let start = broker.offset(topic, 0, -2).expect("it leads");
+    let start = broker.offset(topic, 0, -2).expect("the broker is the leader");
     let options = FetchOptions { max_wait_ms: 0, read_committed: true, ..FetchOptions::default() };
     let (mut records, mut at) = (Vec::new(), Offset(start));
     loop {

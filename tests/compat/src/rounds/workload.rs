@@ -57,7 +57,7 @@ impl Workload {
         for (topic, partitions) in TOPICS {
             let configs: &[(&str, &str)] =
                 if topic == "small" { &[("segment.index.bytes", "48")] } else { &[] };
-            broker.0.create_topic(topic, partitions, 1, configs).expect("a topic can be made");
+            broker.0.create_topic(topic, partitions, 1, configs).expect("the topic is created");
         }
         // Those of coordinators are made for the first who asks.
         for key_type in [0, 1] {
@@ -127,7 +127,7 @@ impl Workload {
         self.groups(broker);
         if !is_doomed_kafka {
             let target = self.target(Some("plain"));
-            let end = broker.offset(target.0, target.1, -1).expect("it leads");
+            let end = broker.offset(target.0, target.1, -1).expect("the broker is the leader");
             let request = delete_records(target, self.rng.below(1 + end as u64 / 2) as i64);
             assert_eq!(broker.question(2, &request).topics[0].partitions[0].error_code, 0);
         }
@@ -200,7 +200,7 @@ impl Workload {
             response.error_code
         });
         assert_eq!(code, MEMBER_ID_REQUIRED);
-        join.member_id = named.expect("it was answered");
+        join.member_id = named.expect("a response arrived");
         let joined = broker.question(5, &join);
         assert_eq!(joined.error_code, 0);
         let assignment =
@@ -340,7 +340,7 @@ pub fn producer(broker: &mut Client, id: Option<&str>) -> Producer {
         response.error_code
     });
     assert_eq!(code, 0, "{id:?}");
-    let (id, epoch) = given.expect("it was answered");
+    let (id, epoch) = given.expect("a response arrived");
     Producer { id, epoch, next: BTreeMap::new() }
 }
 

@@ -5,7 +5,7 @@ use it::folder::Folder;
 use it::node::Node;
 
 #[test]
-fn a_broker_judges_its_own_config_and_one_that_is_cordoned_gets_no_replica() {
+fn broker_with_cordoned_log_dirs_gets_no_replica() {
     let cluster = Cluster::up("cordon", &[CONTROLLER, BROKER], &[]);
     let direct =
         |args: &str| corelog(&format!("configs --bootstrap-controller {} {args}", cluster[1].controller()));
@@ -32,7 +32,7 @@ fn the_log_names_the_setting_that_keeps_groups_waiting_for_more_brokers() {
 }
 
 #[test]
-fn a_throttled_move_between_log_dirs_goes_on_when_the_throttle_is_lifted() {
+fn a_throttled_move_between_log_dirs_continues_when_the_throttle_is_lifted() {
     const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
     let folder = Folder::new("dirs");
     let dirs = [folder.join("a"), folder.join("b")];

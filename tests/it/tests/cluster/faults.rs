@@ -60,7 +60,7 @@ fn kills_of_leaders_followers_controllers_and_all_at_once_lose_nothing() {
 }
 
 #[test]
-fn a_frozen_node_is_left_behind_and_does_no_harm_when_it_wakes() {
+fn frozen_node_rejoins_the_isr_without_data_loss() {
     let (cluster, load) = under_load("frozen", &SHORT_SESSIONS);
     for is_controller in [false, true] {
         let controller = cluster.quorum().leader;
@@ -80,7 +80,7 @@ fn a_frozen_node_is_left_behind_and_does_no_harm_when_it_wakes() {
 }
 
 #[test]
-fn a_roll_hands_everything_over_and_waits_for_no_session() {
+fn rolling_restart_does_not_wait_for_the_session_timeout() {
     let (mut cluster, load) = under_load("roll", &[("broker.session.timeout.ms", "600000")]);
     for id in cluster.ids() {
         assert!(cluster[id].stop().success());
@@ -94,7 +94,7 @@ fn a_roll_hands_everything_over_and_waits_for_no_session() {
 }
 
 #[test]
-fn five_nodes_go_on_while_their_controller_is_dead_and_another_is_frozen() {
+fn five_nodes_continue_while_their_controller_is_dead_and_another_is_frozen() {
     let mut cluster = Cluster::up("five", &[BOTH; 5], &SHORT_SESSIONS);
     let load = Load::start(&cluster, 5);
     for round in 0..if crate::is_full() { 8 } else { 1 } {

@@ -21,5 +21,5 @@ fn is_full() -> bool {
 /// Adds lines to a node's properties, where the last assignment of a key counts.
 fn set(node: &it::node::Node, lines: &[&str]) {
     let text = std::fs::read_to_string(node.properties()).expect("it is there");
-    std::fs::write(node.properties(), text + &lines.join("\n") + "\n").expect("it is ours");
+    std::fs::write(node.properties(), text + &lines.join("\n") + "\n").expect("the file is writable");
 }

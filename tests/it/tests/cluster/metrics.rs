@@ -10,7 +10,7 @@ use protocol::client::alter_partition_reassignments::{
 };
 
 #[test]
-fn leaders_and_controllers_alone_count_and_a_replica_being_added_is_not_missed() {
+fn replica_metrics_count_each_partition_once() {
     let mut cluster = Cluster::format("sums", &["broker,controller", BROKER], Voters::Static, &[]);
     let admins = free_ports::<2>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     for (id, admin) in (1..).zip(admins) {
@@ -39,7 +39,7 @@ fn leaders_and_controllers_alone_count_and_a_replica_being_added_is_not_missed()
 }
 
 #[test]
-fn a_follower_with_more_shards_than_max_connections_per_ip_is_not_refused() {
+fn a_follower_with_more_shards_than_max_connections_per_ip_is_not_rejected() {
     let settings = [("corelog.shards", "16"), ("max.connections.per.ip", "10")];
     let mut cluster = Cluster::format("per-ip", &["broker,controller", BROKER], Voters::Static, &settings);
     let admin = SocketAddr::from((Ipv4Addr::LOCALHOST, free_ports::<1>()[0]));

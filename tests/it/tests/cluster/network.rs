@@ -19,7 +19,7 @@ const SETTINGS: [(&str, &str); 5] = [
 ];
 
 #[test]
-fn a_controller_that_is_cut_off_one_way_or_both_is_left_behind_and_comes_back() {
+fn partitioned_controller_leaves_and_rejoins_the_isr() {
     let proxy = Proxy::default();
     let mut cluster = Cluster::format_behind(Some(&proxy), "proxy", &[BOTH; 3], Voters::Static, &SETTINGS);
     cluster.start(1..=3);
@@ -84,13 +84,13 @@ fn dropped_packets_replace_a_controller_and_shrink_an_isr() {
     // Heartbeats go on, so only the leader can tell that nobody follows it.
     cluster.create("lag", 1, 3);
     let leader = cluster.wait_for("lag", "all are in sync", |partition| partition.isr.len() == 3)[0].leader;
-    let mut connection = connect(cluster[leader].address()).expect("it listens");
+    let mut connection = connect(cluster[leader].address()).expect("the node listens");
     let mut produce = |acks| {
         let mut batch = BatchBuilder::new(Offset::ZERO);
         batch.append(Timestamp(1), None, Some(b"a"), []);
         connection.produce("lag", 0, &batch.finish(), &ProduceOptions { acks, ..Default::default() }).ok()
     };
-    eventually("it leads", || produce(-1));
+    eventually("the broker is the leader", || produce(-1));
     let dropped = format!("pref 10 sport {} blackhole", cluster[leader].address().port());
     rule(format!("add {dropped}"));
     produce(0);

@@ -19,7 +19,7 @@ pub fn add_controller(cluster: &Cluster, id: i32) {
 }
 
 #[test]
-fn a_cluster_on_one_machine_starts_stops_and_goes_on_with_what_it_had() {
+fn cluster_start_keeps_topics_across_a_restart() {
     let folder = Folder::new("local");
     // Below those of all other tests.
     let is_free =
@@ -45,7 +45,7 @@ fn a_cluster_on_one_machine_starts_stops_and_goes_on_with_what_it_had() {
             corelog(&format!("topics --bootstrap-server 127.0.0.1:{} {action} --topic t", port + 30));
         assert!(printed.as_ref().is_ok_and(|printed| printed.contains(words)), "{printed:?}");
         assert!(Command::new("kill").arg(process.id().to_string()).status().is_ok_and(|done| done.success()));
-        assert!(eventually("it ends", || process.try_wait().expect("it was started here")).success());
+        assert!(eventually("it ends", || process.try_wait().expect("a child process")).success());
     }
     assert!(corelog(&format!("{start} -n 2")).is_err_and(|printed| printed.contains("nothing was touched")));
 }
@@ -93,7 +93,7 @@ fn under_load_a_broker_is_drained_and_restored_and_a_new_one_is_filled() {
 }
 
 #[test]
-fn a_lost_quorum_goes_on_with_a_survivor_that_knows_less_than_its_broker() {
+fn cluster_recover_restores_the_quorum_from_a_lagging_voter() {
     let mut cluster = Cluster::up("lost", &[CONTROLLER, CONTROLLER, CONTROLLER, BROKER], &SHORT_SESSIONS);
     cluster.create("kept", 1, 1);
     let address = cluster[4].address();
@@ -115,7 +115,7 @@ fn a_lost_quorum_goes_on_with_a_survivor_that_knows_less_than_its_broker() {
     write();
     cluster.create("lost", 1, 1);
     (2..=4).for_each(|id| cluster[id].kill());
-    std::fs::write(&log, [read(), vec![7; 100]].concat()).expect("it is ours");
+    std::fs::write(&log, [read(), vec![7; 100]].concat()).expect("the file is writable");
 
     let (before, printed) = (read(), corelog(&recover).expect("it can be read"));
     assert!(

@@ -46,7 +46,7 @@ fn brokers_follow_separate_controllers_through_a_roll_and_stop_when_all_are_gone
 }
 
 #[test]
-fn nodes_that_come_late_get_a_snapshot_in_pieces_and_start_from_it_again() {
+fn lagging_nodes_catch_up_with_fetch_snapshot() {
     let settings = [
         ("metadata.log.max.record.bytes.between.snapshots", "2000"),
         ("metadata.max.retention.bytes", "1"),
@@ -69,13 +69,13 @@ fn nodes_that_come_late_get_a_snapshot_in_pieces_and_start_from_it_again() {
 }
 
 #[test]
-fn what_a_leader_has_written_without_a_majority_is_cut_off_and_never_seen() {
+fn uncommitted_metadata_records_are_truncated() {
     let mut cluster = Cluster::up("cut", &[BOTH; 3], &SHORT_SESSIONS);
     let (leader, others) = eventually("a leader writes alone", || {
         let leader = cluster.quorum().leader;
         let others: Vec<i32> = cluster.ids().filter(|id| *id != leader).collect();
         others.iter().for_each(|id| cluster[*id].kill());
-        let mut connection = connect(cluster[leader].controller()).expect("it listens");
+        let mut connection = connect(cluster[leader].controller()).expect("the node listens");
         assert!(connection.create_topic("uncommitted", 1, 1, &[]).is_err());
         cluster[leader].kill();
         let log = cluster[leader].data().join("__cluster_metadata-0/00000000000000000000.log");
@@ -95,7 +95,7 @@ fn what_a_leader_has_written_without_a_majority_is_cut_off_and_never_seen() {
 }
 
 #[test]
-fn controllers_are_added_by_hand_and_by_themselves_and_the_first_one_is_removed() {
+fn dynamic_quorum_adds_auto_joins_and_removes_voters() {
     let mut cluster =
         Cluster::format("dynamic", &[CONTROLLER, CONTROLLER, CONTROLLER, BROKER], Voters::Dynamic, &[]);
     let joins = |command: &mut std::process::Command| {
@@ -132,7 +132,7 @@ fn a_static_quorum_becomes_a_dynamic_one() {
 }
 
 #[test]
-fn a_lone_node_refuses_static_voters_that_could_outvote_it() {
+fn a_lone_node_rejects_static_voters_that_could_outvote_it() {
     let mut cluster = Cluster::up("outvoted", &[BOTH], &[]);
     assert!(cluster[1].stop().success());
     set(&cluster[1], &["controller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2,3@127.0.0.1:3"]);
@@ -142,7 +142,7 @@ fn a_lone_node_refuses_static_voters_that_could_outvote_it() {
 }
 
 #[test]
-fn a_controller_whose_static_voters_were_taken_out_too_early_says_so() {
+fn controller_warns_when_static_voters_are_removed_too_early() {
     let mut cluster = Cluster::up("no-voters", &[BOTH], &[]);
     assert!(cluster[1].stop().success());
     assert_eq!(cluster[1].times_logged("does not vote"), 0);
@@ -152,7 +152,7 @@ fn a_controller_whose_static_voters_were_taken_out_too_early_says_so() {
 }
 
 #[test]
-fn a_broker_that_knows_no_voters_finds_its_leader_again_and_stays_clean_where_it_finds_none() {
+fn broker_without_a_controller_keeps_its_clean_shutdown_marker() {
     let mut cluster = Cluster::format("again", &[CONTROLLER, BROKER], Voters::Static, &[]);
     let servers = format!("controller.quorum.bootstrap.servers={}", cluster[1].controller());
     set(&cluster[2], &["controller.quorum.voters=", &servers]);
@@ -165,7 +165,7 @@ fn a_broker_that_knows_no_voters_finds_its_leader_again_and_stays_clean_where_it
     let mark = cluster[2].data().join(".kafka_cleanshutdown");
     let (before, lines) = (std::fs::read(&mark).expect("it is there"), cluster[2].times_logged("for=Fetch"));
     cluster[2].start();
-    cluster[2].wait_until("it finds nobody", |node| node.times_logged("for=Fetch") > lines);
+    cluster[2].wait_until("no controller is reachable", |node| node.times_logged("for=Fetch") > lines);
     assert!(cluster[2].stop().success());
     assert_eq!(std::fs::read(&mark).ok(), Some(before));
 }
@@ -187,7 +187,7 @@ fn a_broker_that_was_replaced_while_it_was_frozen_ends() {
 fn replace_in_meta(cluster: &Cluster, id: i32, old: &str, new: &str) {
     let meta = cluster[id].data().join("meta.properties");
     let text = std::fs::read_to_string(&meta).expect("it is there");
-    std::fs::write(&meta, text.replace(old, new)).expect("it is ours");
+    std::fs::write(&meta, text.replace(old, new)).expect("the file is writable");
 }
 
 fn directory(cluster: &Cluster, id: i32) -> String {

@@ -134,7 +134,7 @@ fn a_corrupt_range_is_an_error_between_the_records_around_it() {
     bytes[middle] ^= 4;
     std::fs::write(&path, bytes).unwrap();
     node.start();
-    node.wait_until("it leads", |node| it::probe::end_offset(node.address(), "t").is_some());
+    node.wait_until("the broker is the leader", |node| it::probe::end_offset(node.address(), "t").is_some());
     let properties = std::fs::read_to_string(node.properties()).unwrap();
     let admin = properties.lines().find_map(|line| line.strip_prefix("corelog.admin.listener="));
     let api = Api::open(admin.unwrap().parse().unwrap());

@@ -68,7 +68,7 @@ fn metrics_need_tls_and_a_password_while_probes_need_neither() {
 }
 
 #[test]
-fn tls_without_a_key_store_stops_the_start() {
+fn tls_without_a_key_store_fails_startup() {
     let mut node =
         crate::node("PLAINTEXT", &[("corelog.admin.listener", "127.0.0.1:0"), ("corelog.admin.tls", "web")]);
     node.start();

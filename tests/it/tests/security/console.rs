@@ -353,7 +353,7 @@ fn a_bearer_token_signs_its_subject_in_unless_the_nodes_own_would_replace_it() {
 
     node.stop();
     node.start_with(|command| _ = command.env("OAUTH_ACCESS_TOKEN", valid["token"].as_str().unwrap()));
-    eventually("it listens", || TcpStream::connect(browser.address).ok());
+    eventually("the node listens", || TcpStream::connect(browser.address).ok());
     let response = browser.post_session(&json!({"mechanism": "OAUTHBEARER", "token": "anything"}));
     assert!(response.status == 503 && response.body.contains("oauth.access.token"), "{response:?}");
 }
@@ -380,7 +380,7 @@ fn a_controller_shows_its_own_figures_and_points_to_the_brokers() {
     let settings = [("corelog.admin.listener", &*admin.to_string())];
     let mut cluster = Cluster::format("console", &[CONTROLLER, BROKER], Voters::Static, &settings);
     cluster.start([1]);
-    eventually("it listens", || TcpStream::connect(admin).ok());
+    eventually("the node listens", || TcpStream::connect(admin).ok());
     let browser = Browser::new(admin);
     assert_eq!(browser.get("session").json()["state"], "controller");
     assert_eq!(browser.get("node/overview").json()["roles"], json!(["controller"]));

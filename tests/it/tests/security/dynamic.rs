@@ -89,7 +89,7 @@ fn a_store_that_cannot_replace_the_old_one_is_rejected_and_not_written() {
 }
 
 #[test]
-fn a_stranger_cannot_probe_files_and_inter_broker_stores_must_stay_compatible() {
+fn unauthorized_user_cannot_probe_files_and_inter_broker_stores_must_stay_compatible() {
     let (store, ca) = (data("server.pem"), data("ca.crt"));
     let settings = [
         ("ssl.keystore.location", store.as_str()),

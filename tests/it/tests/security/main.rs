@@ -24,7 +24,7 @@ const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginMod
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[test]
-fn a_secured_listener_that_cannot_work_stops_the_start_before_anything_is_opened() {
+fn a_secured_listener_that_cannot_work_fails_startup_before_anything_is_opened() {
     for (protocol, cause) in [
         ("SSL", "TLS of listener EXTERNAL: neither ssl.keystore.location nor ssl.keystore.key is set"),
         ("SASL_PLAINTEXT", "listener.name.external.gssapi.sasl.jaas.config is not set"),

@@ -286,7 +286,8 @@ fn nodes_and_tools_authenticate_with_gssapi_and_with_signed_tokens() {
     assert!(cluster.ids().all(|id| !log_so_far(&cluster[id]).contains("SASL authentication failed")));
 
     assert!(
-        run("nobody", "topics --list", "").is_err_and(|error| error.contains("no ticket or key for nobody"))
+        run("unknown", "topics --list", "")
+            .is_err_and(|error| error.contains("no ticket or key for unknown"))
     );
     assert!(
         run("app/host", "topics --list", "")
@@ -322,7 +323,7 @@ fn gssapi_works_with_bare_tokens_after_handshake_v0() {
 }
 
 #[test]
-fn a_keytab_without_the_principal_stops_the_start() {
+fn a_keytab_without_the_principal_fails_startup() {
     let Some(kdc) = Kdc::start(&[("node", &["kafka/127.0.0.1"])]) else { return };
     for (keytab, cause) in [("node", "kafka/other@EXAMPLE.TEST"), ("missing", "missing: No such file")] {
         let entry = kdc.jaas(keytab, "kafka/other");

@@ -29,7 +29,7 @@ fn sasl_node(more: &[(&str, &str)]) -> Node {
 }
 
 fn raw(node: &Node) -> Connection {
-    Connection::connect(node.external(), "raw", TIMEOUT).expect("it listens")
+    Connection::connect(node.external(), "raw", TIMEOUT).expect("the node listens")
 }
 
 fn frame<'a, R: Request<'a>>(request: &R, version: i16) -> Vec<u8> {
@@ -114,7 +114,7 @@ fn no_api_but_one_api_versions_is_served_before_authentication() {
 }
 
 #[test]
-fn requests_sent_behind_the_authentication_are_served_only_if_it_succeeds() {
+fn requests_pipelined_after_the_authentication_are_served_only_if_it_succeeds() {
     let node = sasl_node(&[("sasl.server.max.receive.size", "200")]);
     for (topic, token, responses) in [("denied", "\0alice\0wrong", 2), ("allowed", ALICE, 3)] {
         // Its name makes the frame larger than an unauthenticated client may send.
@@ -194,7 +194,7 @@ fn a_session_ends_unless_the_same_user_reauthenticates() {
 }
 
 #[test]
-fn the_jaas_file_comes_from_kafka_opts_and_a_bad_one_stops_the_start() {
+fn the_jaas_file_comes_from_kafka_opts_and_a_bad_one_fails_startup() {
     let mut node = crate::node("SASL_PLAINTEXT", &[("sasl.enabled.mechanisms", "PLAIN")]);
     let start = |node: &mut Node, value: &str| {
         let file = node
@@ -248,7 +248,7 @@ fn a_bad_dynamic_setting_leaves_the_controller_listener_open_to_delete_it() {
 }
 
 #[test]
-fn an_authenticated_client_is_told_that_delegation_tokens_are_disabled() {
+fn describe_delegation_token_fails_when_tokens_are_disabled() {
     let node = sasl_node(&[]);
     let properties = format!("security.protocol=SASL_PLAINTEXT\n{}", login("PLAIN", "alice", "alice-secret"));
     let request = DescribeDelegationTokenRequest::default();

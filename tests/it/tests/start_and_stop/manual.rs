@@ -57,7 +57,7 @@ fn the_messages_that_the_manual_quotes_are_in_the_binary() {
     assert!(parts.len() > 20, "{parts:?}");
     for part in parts {
         let found = Command::new("grep").args(["-qF", "--", part]).arg(binary()).status();
-        assert!(found.expect("grep is everywhere").success(), "no message has {part:?}");
+        assert!(found.expect("grep is installed").success(), "no message has {part:?}");
     }
 }
 
@@ -115,7 +115,7 @@ impl Reader {
         // A copy, because `corelog stop` ends every node of its executable, and other tests run theirs.
         std::fs::create_dir_all(folder.join("target/release")).expect("writable");
         let copied = Command::new("cp").arg(binary()).arg(folder.join("target/release/corelog")).status();
-        assert!(copied.expect("cp is everywhere").success());
+        assert!(copied.expect("cp is installed").success());
         let ports =
             [9092, 9093, 9102, 9112].map(|from| (format!(":{from}"), format!(":{}", port + (from - 9092))));
         let mut replacements = ports.to_vec();
@@ -243,7 +243,7 @@ impl Reader {
 }
 
 fn succeeds(process: &mut Process, what: &str, file: &Path) -> String {
-    let status = poll(what, file, || process.try_wait().expect("it was started here"));
+    let status = poll(what, file, || process.try_wait().expect("a child process"));
     assert!(status.success(), "{what}: {status}\n{}", read(file));
     read(file)
 }

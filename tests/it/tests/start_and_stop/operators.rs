@@ -150,7 +150,7 @@ fn the_offered_format_command_can_be_pasted_whatever_the_file_is_called() {
         .args(["-c", &format!("corelog() {{ \"$0\" \"$@\"; }}; {offered}")])
         .arg(binary())
         .output()
-        .expect("sh is everywhere");
+        .expect("sh is installed");
     assert!(node.data().join("meta.properties").exists(), "{offered}: {pasted:?}");
 }
 

@@ -55,7 +55,7 @@ fn records_and_offsets_expire_by_the_held_time_until_the_file_is_removed() {
 }
 
 #[test]
-fn invalid_hold_file_stops_the_start() {
+fn invalid_hold_file_fails_startup() {
     let mut node = start("yesterday");
     assert!(!node.wait().success());
     assert!(node.log().contains("expected milliseconds since 1970"), "{}", node.log());

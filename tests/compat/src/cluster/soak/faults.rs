@@ -87,7 +87,7 @@ fn churn(soak: &mut Soak) {
     let mut input = producer.stdin.take().expect("it is piped");
     (0..1000).for_each(|key| writeln!(input, "{key}\t{key:01000}").expect("the producer reads"));
     drop(input);
-    assert!(producer.wait().expect("it was started here").success());
+    assert!(producer.wait().expect("a child process").success());
 
     let has_files = |root| files(root).iter().any(|file| file.to_string_lossy().contains("/churn-"));
     eventually("a segment is copied", || has_files(soak.store.path()).then_some(()));
