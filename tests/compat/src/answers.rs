@@ -1,4 +1,4 @@
-//! The long list of requests whose answers Apache Kafka 4.4.0 gave; see `answers/README.md`.
+//! Compares responses with those recorded from Apache Kafka 4.4.0; see `answers/README.md`.
 
 use crate::cases::python;
 use crate::report::Report;
@@ -6,7 +6,8 @@ use crate::{here, peer};
 use it::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use std::process::Command;
 
-/// Settings that show in the answers. The records have old timestamps, so retention must not start during a list.
+/// Settings that show in the responses. The records have old timestamps, so retention must not start during a
+/// list.
 const NODE: [(&str, &str); 3] = [
     ("num.partitions", "2"),
     ("socket.request.max.bytes", "104857600"),
@@ -16,7 +17,7 @@ const NODE: [(&str, &str); 3] = [
 /// The lists, each sent to a fresh node.
 const LISTS: [&str; 4] = ["requests", "transactions", "authorization", "groups"];
 
-/// Hands over the settings of the node for a list.
+/// Calls `run` with the node settings for a list.
 fn with_settings<T>(list: &str, more: &[(&str, &str)], run: impl FnOnce(&[(&str, &str)]) -> T) -> T {
     let named = ["node", "none", "describer", "owner", "renewer", "requester", "auditor"].map(String::from);
     let users = named.into_iter().chain((0..96).map(|number| format!("user{number}")));
@@ -61,8 +62,8 @@ fn with_settings<T>(list: &str, more: &[(&str, &str)], run: impl FnOnce(&[(&str,
     run(&[&NODE[..], &own, more].concat())
 }
 
-/// Compares, or with `record` writes the tables anew; the name of a list takes that one alone, another word is the beginning
-/// of labels. Returns how many runs failed.
+/// Compares the responses, or rewrites the tables with `record`. An argument selects a list by name, or
+/// requests by label prefix. Returns how many runs failed.
 pub fn run(words: &[&str]) -> u32 {
     let mut report = Report::new("answers");
     let (named, words): (Vec<&str>, Vec<&str>) = words.iter().partition(|word| LISTS.contains(word));

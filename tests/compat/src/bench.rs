@@ -1,9 +1,9 @@
-//! `corelog bench` on Apache Kafka: one short run with groups and transactions, and with `--full` its maximum rate
-//! against that of Kafka's producer perf tool.
+//! `corelog bench` on Apache Kafka: one short run with groups and transactions, and with `--full` its maximum
+//! rate against that of Kafka's producer perf tool.
 //!
-//! The two agree only where the broker is the limit of both. So each has a topic of one partition that flushes every
-//! append. They run at the same time, since a disk's speed varies by more than 5 % from one minute to the next.
-//! `BENCH_SECONDS` shortens the rounds.
+//! The two agree only where the broker is the limit of both. So each has a topic of one partition that
+//! flushes every append. They run at the same time, since a disk's speed varies by more than 5 % from one
+//! minute to the next. `BENCH_SECONDS` shortens the rounds.
 
 use crate::exchange::output_text;
 use crate::here;
@@ -68,7 +68,8 @@ fn compare(host: &Host) -> Result<String, String> {
     if AGREED.contains(&ratios[ROUNDS / 2]) { Ok(text) } else { Err(text) }
 }
 
-/// Starts Kafka's tool on a topic of its own. Each of its reports comes with its time and the records since the one before.
+/// Starts Kafka's tool on a topic of its own. Each of its reports comes with its time and the records since
+/// the one before.
 fn start_kafka_tool(host: &Host) -> Result<(Process, Receiver<(Instant, f64)>), String> {
     client::Connection::connect(host.address(), "bench", Duration::from_secs(30))
         .and_then(|mut admin| admin.create_topic("perf", 1, 1, &TOPIC_CONFIGS))

@@ -1,5 +1,5 @@
-//! One directory in the hands of both brokers in turn, with books kept of every record: what either acknowledged before it
-//! was stopped, or killed in the middle of writing, the other serves at its offset, and nothing else.
+//! Corelog and Kafka take turns on one log dir, with a ledger of every record. After a shutdown or a kill
+//! under load, the other broker must serve each acknowledged record at its offset.
 
 use crate::exchange::{Tail, dump, kafka};
 use crate::report::Report;
@@ -9,7 +9,7 @@ use it::{lacks, probe};
 use std::time::Duration;
 
 const PARTITIONS: i32 = 6;
-/// Small segments, so that there are rolls; a killed broker's session is over soon.
+/// Small segments force rolls, and the session of a killed broker expires quickly.
 const SETTINGS: [(&str, &str); 4] = [
     ("log.segment.bytes", "1048576"),
     ("log.index.interval.bytes", "512"),
@@ -17,7 +17,7 @@ const SETTINGS: [(&str, &str); 4] = [
     ("broker.heartbeat.interval.ms", "500"),
 ];
 
-/// Runs it, on its way after clean stops and after kill -9. Returns how many checks failed.
+/// Runs with clean shutdowns and with kill -9. Returns how many checks failed.
 pub fn run() -> u32 {
     let mut report = Report::new("books");
     for how in ["clean stop", "kill -9"] {
@@ -97,7 +97,7 @@ fn wait_for_leaders(node: &Node) {
     });
 }
 
-/// Writes for two seconds and ends the broker: cleanly behind the last answer, or in the middle of it.
+/// Produces for two seconds, then stops the broker after the last response or kills it under load.
 fn write(
     books: &mut [Ledger],
     node: &mut Node,
@@ -135,7 +135,7 @@ fn write(
     ended.map(|()| format!("{} batches", after - before))
 }
 
-/// Sends again what was not answered and holds what is there against the books.
+/// Resends unacknowledged batches and compares the logs with the ledgers.
 fn read(books: &mut [Ledger], node: &Node, memory: ProducerState) -> Result<String, String> {
     wait_for_leaders(node);
     let address = node.address();

@@ -1,11 +1,12 @@
-//! The Python cases against one node: all of `served.txt` with every hook, then those that want another setting.
+//! The Python cases against one node: all of `served.txt` with every hook, then those that want another
+//! setting.
 
 use crate::report::Report;
 use crate::{detached, here};
 use it::node::Node;
 use std::process::Command;
 
-/// Runs them; words name cases. Returns how many runs failed.
+/// Runs the named cases, or all. Returns how many runs failed.
 pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("cases");
     let python = match python() {

@@ -1,4 +1,4 @@
-//! Histories that programs tell of their client libraries, a line for each event; `programs/README.md` says how.
+//! Checks the histories that client programs print, one event per line; see `programs/README.md`.
 
 use crate::host::{Broker, Host, Kills};
 use crate::programs::{ProgramResult, run_program};
@@ -7,10 +7,10 @@ use history::{Decision, Event};
 use it::node::free_ports;
 use std::time::Duration;
 
-/// How long a node lives, which its clients need to find it again.
+/// The time between kills, long enough for clients to reconnect.
 const UPTIME: Duration = Duration::from_secs(5);
 
-/// Runs such a program while the node is killed, through a network that does not treat requests to end a transaction well.
+/// Runs a program through the EndTxn fault proxy while the node is killed repeatedly.
 pub fn history(
     broker: Broker,
     program: &str,
@@ -26,7 +26,6 @@ pub fn history(
     Ok(format!("{}, {} troubled ends, {} kills", check_history(&finished)?, proxy.faults(), finished.kills))
 }
 
-/// Whether what a program has told can have been right.
 pub fn check_history(finished: &ProgramResult) -> Result<String, String> {
     let (mut events, mut remark) = (Vec::new(), String::new());
     for line in finished.printed.lines() {
@@ -46,7 +45,7 @@ pub fn check_history(finished: &ProgramResult) -> Result<String, String> {
     Ok(format!("{remark}, {} events", events.len()))
 }
 
-/// What a line tells; nothing where it is none of these.
+/// Returns `None` if the line is not an event.
 fn event(line: &str) -> Option<Event> {
     let words: Vec<&str> = line.split(' ').collect();
     let number = |nth: usize| words.get(nth)?.parse::<u64>().ok();

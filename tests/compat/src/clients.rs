@@ -1,9 +1,9 @@
-//! Client libraries against the binary: what they write is what they and others read, on every backend and number of
-//! shards, and after kill -9.
+//! Client libraries against the binary: every produced record is consumed unchanged, on every backend and
+//! number of shards, and after kill -9.
 //!
-//! By default each client takes every codec once, spread over the four ways to run a node, with few records; and one kill
-//! each. `--full` takes a million records once per language and codec with a kill in the middle, and 20,000 in every other
-//! cell.
+//! By default each client takes every codec once, spread over the four ways to run a node, with few records;
+//! and one kill each. `--full` takes a million records once per language and codec with a kill in the middle,
+//! and 20,000 in every other cell.
 
 use crate::here;
 use crate::report::Report;
@@ -17,14 +17,12 @@ const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 /// Number of shards and backend.
 const RUNTIMES: [(&str, &str); 4] = [("1", "ring"), ("4", "epoll"), ("4", "ring"), ("1", "epoll")];
 
-/// One client library.
 struct Client {
     name: &'static str,
-    /// Who reads what it wrote; itself where it can.
+    /// The client that consumes this client's records.
     reader: &'static str,
-    /// It writes every record once, whatever happens in between.
     is_idempotent: bool,
-    /// It stands for its language in the runs of a million records.
+    /// The client represents its language in the runs of a million records.
     is_of_language: bool,
 }
 
@@ -109,7 +107,7 @@ fn node_has_zstd() -> bool {
     requested.is_ok_and(|status| status.success())
 }
 
-/// Every record once, dense and in order.
+/// Checks that every record is stored once, in order and without offset gaps.
 fn plain(node: &Node, client: &Client, codec: &str, count: u32) -> Result<String, String> {
     let topic = format!("plain-{}-{codec}", client.name);
     let time = format!("time={}", now_ms() - i64::from(count));
@@ -122,8 +120,8 @@ fn plain(node: &Node, client: &Client, codec: &str, count: u32) -> Result<String
     task(client.reader, "consume").map(|read| format!("{written} {read}"))
 }
 
-/// The node dies when `kill_at` records are there, and comes back; the client goes on until `count` or `stop_s`. Then every
-/// acknowledged record must be there and nothing that was not sent.
+/// Kills and restarts the node at `kill_at` records, while the client produces until `count` or `stop_s`. The
+/// log must then have every acknowledged record, and only records that were sent.
 fn killed(
     node: &mut Node,
     client: &Client,
@@ -158,7 +156,7 @@ fn killed(
     let read =
         start(node, client.reader, &topic, count, codec, "consume", &[&time, &acked]).and_then(finish)?;
     if client.is_idempotent {
-        // Sent once each: the record at offset i is record i, also where the kill was.
+        // With idempotence, record i is at offset i, even around the kill.
         let there = probe::end_offset(node.address(), &topic).ok_or("no end offset")?;
         let sent = field(&written, "sent").ok_or("no count of records sent")?;
         if there != sent {
@@ -178,7 +176,7 @@ fn killed(
     Ok(format!("{written} {read}"))
 }
 
-/// One program on one topic, to its end.
+/// Runs a client program on one topic until it exits.
 pub fn roundtrip(
     node: &Node,
     name: &str,
@@ -212,7 +210,7 @@ pub fn start(
         .map_err(|e| e.to_string())
 }
 
-/// Waits for a program's line; an error is the line too.
+/// Waits for the program to exit and returns its result line, as an error if it failed.
 pub fn finish(child: Child) -> Result<String, String> {
     let Output { status, stdout, stderr } = child.wait_with_output().map_err(|e| e.to_string())?;
     let line = String::from_utf8_lossy(&stdout).trim().to_string();
@@ -224,7 +222,7 @@ pub fn finish(child: Child) -> Result<String, String> {
     Err(format!("{status} {line} {}", end.into_iter().rev().collect::<Vec<_>>().join("\n")))
 }
 
-/// A number of a program's line.
+/// Parses a numeric field of a result line.
 pub fn field(line: &str, name: &str) -> Option<i64> {
     let rest = line.split_once(&format!("\"{name}\""))?.1.trim_start_matches([':', ' ']);
     rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()

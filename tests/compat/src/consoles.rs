@@ -1,4 +1,5 @@
-//! The calls of two user interfaces, each answer as Apache Kafka 4.4.0 gave it; see `consoles/README.md`.
+//! Replays the requests of two web consoles and compares the responses with Kafka 4.4.0's; see
+//! `consoles/README.md`.
 
 use crate::here;
 use crate::host::{Broker, Host};
@@ -7,7 +8,8 @@ use it::script::{self, Runner};
 
 const CONSOLES: [&str; 2] = ["kafbat", "redpanda"];
 
-/// Compares all or those named, each on a fresh node; with `record` writes anew what Kafka answers. Returns how many differ.
+/// Compares the named consoles, or all, each on a fresh node. `record` saves Kafka's responses instead.
+/// Returns how many differ.
 pub fn run(words: &[&str]) -> u32 {
     let mut report = Report::new("consoles");
     let (broker, only) = match words {
@@ -32,7 +34,7 @@ pub fn run(words: &[&str]) -> u32 {
     report.close()
 }
 
-/// Keys of our own, which test nodes have in their settings, are unknown ones to Kafka.
+/// Drops Corelog's own config keys, which Kafka does not know.
 fn plain(line: &str) -> Option<String> {
     (!line.starts_with("  corelog.")).then(|| line.to_owned())
 }

@@ -1,6 +1,6 @@
-//! One real Prometheus scrapes a node, and an Apache Kafka with the JMX exporter, after clients have done the same on both. All that
-//! two well-known dashboards ask for (`tests/it/dashboards`) is there, with values of the same kind: what counts records, bytes,
-//! partitions and connections is equal, and what tells of the process lies in the range of its unit.
+//! Prometheus scrapes Corelog, and Kafka with the JMX exporter, after the same client traffic. Every series
+//! of the dashboards in `tests/it/dashboards` must exist. Counts of records, bytes, partitions and
+//! connections must be equal, and process metrics must be in a plausible range.
 
 use crate::here;
 use crate::host::{Broker, Host};
@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 const TOPIC: &str = "shown";
 const WAIT_MAX: Duration = Duration::from_secs(120);
 
-/// What cannot be equal, by a part of its name.
+/// Ranges for the metrics that cannot be equal, by a substring of the name.
 const RANGES: [(&str, RangeInclusive<f64>); 7] = [
     ("idle_percent", 0.01..=1.0),
     ("jvm_gc_", 0.0..=1e3),
@@ -59,7 +59,7 @@ pub fn run() -> u32 {
     report.close()
 }
 
-/// Both brokers with a client each, once Prometheus has heard what these have done.
+/// Starts both brokers, runs a client on each, and waits until Prometheus has scraped them.
 fn scraped() -> Result<(Prometheus, Vec<(Host, Connection)>), String> {
     let [ours, kafkas] = free_ports::<2>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let fetched = Command::new(here().join("peer/clients")).arg("exporter").output();

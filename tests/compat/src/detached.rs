@@ -1,5 +1,5 @@
-//! A node that outlives the program that started it, known by its folder: what scripts in other languages call between
-//! two steps of a case.
+//! A node that outlives the program that started it, identified by its folder. Scripts stop and start it
+//! between two steps of a case.
 //!
 //! The folder holds `server.properties`; `pid` and `server.log` are written here.
 
@@ -53,13 +53,13 @@ pub fn start(folder: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// Sends a signal and waits for the end.
+/// Sends a signal and waits for the process to exit.
 pub fn end(folder: &Path, signal: &str) -> Result<(), String> {
     let Ok(pid) = std::fs::read_to_string(folder.join("pid")) else { return Ok(()) };
     let pid = pid.trim();
     let _ = Command::new("kill").args(["-s", signal, pid]).stderr(Stdio::null()).status();
     let end = Instant::now() + Duration::from_secs(30);
-    // A process nobody has waited for keeps its entry. Its locks go with the last of its other threads.
+    // A zombie keeps its `/proc` entry. Its locks are released when its last other thread exits.
     let has_ended = |status: &str| status.contains("State:\tZ") && status.contains("Threads:\t1\n");
     while std::fs::read_to_string(format!("/proc/{pid}/status")).is_ok_and(|status| !has_ended(&status)) {
         if Instant::now() > end {

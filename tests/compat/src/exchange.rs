@@ -1,5 +1,5 @@
-//! One directory in the hands of both brokers in turn: what one wrote the other serves, whoever has it keeps the other
-//! out, and Kafka's own dump finds nothing wrong in what the tested binary wrote.
+//! Corelog and Kafka take turns on one log dir. Each serves the other's records and respects its lock, and
+//! `kafka-dump-log` finds no error in Corelog's files.
 
 use crate::clients::{self, now_ms};
 use crate::here;
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 const COUNT: u32 = 2_000;
 
-/// What the dump says of a file that does not hold together.
+/// Output of `kafka-dump-log` that indicates a corrupt file.
 const DUMP_ERRORS: [&str; 8] = [
     "isvalid: false",
     "mismatch",
@@ -25,7 +25,7 @@ const DUMP_ERRORS: [&str; 8] = [
     "out of order",
 ];
 
-/// Runs the exchange, on its way after a clean stop and after kill -9. Returns how many checks failed.
+/// Runs with a clean shutdown and with kill -9. Returns how many checks failed.
 pub fn run() -> u32 {
     let mut report = Report::new("exchange");
     if !report.check("programs are built", || clients::build(&["librdkafka", "java"])) {
@@ -39,7 +39,7 @@ pub fn run() -> u32 {
         end(&mut node, is_clean);
         let tail = if is_clean { Tail::Whole } else { Tail::MayBeTorn };
         report.check(&format!("{how}: the dump has no complaint"), || dump(&node, tail));
-        // As a damaged replica leaves it.
+        // A corrupt replica leaves such a hole marker.
         let mark = node.data().join("here-none-0/00000000000000000001.hole.deleted");
         std::fs::write(&mark, b"").ok();
         let is_marked = mark.exists();
@@ -69,8 +69,8 @@ pub fn run() -> u32 {
         end(&mut node, true);
         report.check(&format!("{how}: the dump still has no complaint"), || dump(&node, Tail::Whole));
     }
-    // On a node of its own: Kafka, where the metadata log shares a log directory, takes the lock only after its quorum has
-    // started and written into the log of whoever runs there. It does so to another Kafka too.
+    // This needs a separate node. If the metadata log shares a log dir, Kafka writes to it before taking the
+    // lock, even while another Kafka runs there.
     let node = Node::up("exchange", &[]);
     report.check("Kafka refuses a directory in use", || {
         let peer = here().join("peer/kafka");
@@ -109,7 +109,7 @@ fn read(node: &Node, word: &str, time: i64) -> Result<String, String> {
     Ok(String::new())
 }
 
-/// The end of a topic, once it has a leader again.
+/// Returns the log end offset once the partition has a leader.
 fn settled_end(node: &Node, topic: &str) -> Option<i64> {
     it::cluster::poll(Duration::from_secs(20), || probe::end_offset(node.address(), topic))
 }
@@ -120,7 +120,7 @@ pub fn kafka(words: &[&str], node: &Node) -> Result<String, String> {
     output_text(command.output().map_err(|e| e.to_string())?)
 }
 
-/// All that a program has printed, as an error where it has failed.
+/// Returns stdout and stderr, as an error if the program failed.
 pub fn output_text(output: Output) -> Result<String, String> {
     let text =
         format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -136,7 +136,7 @@ fn check_lock_error(node: &Node, broker: &mut Command) -> Result<String, String>
     broker.args(["--override", &format!("advertised.listeners={clients}")]);
     match output_text(broker.output().map_err(|e| e.to_string())?) {
         Err(text) if text.contains("Failed to acquire lock on file .lock") => Ok(String::new()),
-        // Kafka opens the metadata log before it takes the lock, and where the machine is slow it stumbles there.
+        // Kafka opens the metadata log before it takes the lock, and can fail there on a slow machine.
         Err(text) if text.contains("Encountered fatal fault") => Ok("over the metadata log".to_string()),
         Ok(text) | Err(text) => {
             let lines: Vec<&str> = text.lines().collect();
@@ -152,8 +152,8 @@ fn check_lock_error(node: &Node, broker: &mut Command) -> Result<String, String>
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tail {
     Whole,
-    /// The kernel gives up a write between two pages when the process is killed, so that the last batch may be there in
-    /// part; it was never acknowledged, and whoever opens the log next cuts it off.
+    /// A kill can interrupt a write between two pages. The partial batch was never acknowledged, and recovery
+    /// truncates it.
     MayBeTorn,
 }
 
@@ -162,7 +162,7 @@ pub fn dump(node: &Node, tail: Tail) -> Result<String, String> {
     dump_dirs(&[node.data()], tail, &[])
 }
 
-/// The same of several log dirs. In the topics that are `compacted` offsets may be missing.
+/// Dumps several log dirs. The `compacted` topics may have offset gaps.
 pub fn dump_dirs(dirs: &[PathBuf], tail: Tail, compacted: &[&str]) -> Result<String, String> {
     let entries = |dir: &PathBuf| std::fs::read_dir(dir).expect("a directory").flatten().map(|e| e.path());
     let of_metadata =
@@ -193,14 +193,15 @@ pub fn dump_dirs(dirs: &[PathBuf], tail: Tail, compacted: &[&str]) -> Result<Str
     let text =
         dump(&[], &files).and_then(|text| Ok(text + &dump(&["--cluster-metadata-decoder"], &metadata)?));
     let text = text.map_err(|text| last_lines(&text))?;
-    // Of any segment that begins behind 0 the tool says that it does not follow on -1, of Kafka's own too.
+    // The tool reports a gap after -1 for every segment with a base offset above 0, even Kafka's own.
     let lines: Vec<&str> = text.lines().collect();
     let is_own = |at: usize| {
         lines[at].contains("Non-consecutive")
             && (lines.get(at + 1).is_some_and(|next| next.trim_start().starts_with("-1 is followed by"))
                 || compacted.iter().any(|topic| lines[at].contains(topic)))
     };
-    // `Found 67199 invalid bytes at the end of 00000000000000054607.log`, and no more of it than the name.
+    // `Found 67199 invalid bytes at the end of 00000000000000054607.log` names the file but not its
+    // partition.
     let is_torn = |line: &str| {
         let of = line.split_once(" invalid bytes at the end of ").map(|(_, name)| name.trim());
         tail == Tail::MayBeTorn && of.is_some_and(|of| newest.iter().any(|name| name == of))

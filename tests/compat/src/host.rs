@@ -1,5 +1,4 @@
-//! A node of the tested binary or of Apache Kafka, which can be killed and started again: what a test shows of one can be
-//! tried on the other.
+//! Runs a node as Corelog or Apache Kafka, so that the same test works on both.
 
 use crate::exchange::{kafka, output_text};
 use crate::here;
@@ -49,7 +48,7 @@ pub fn kafka_tool(version: &str) -> Command {
     command
 }
 
-/// One node, gone with its value.
+/// A single node that is killed on drop.
 pub struct Host {
     node: Node,
     broker: Broker,
@@ -65,10 +64,10 @@ impl Host {
         host.start().map(|()| host)
     }
 
-    /// The same without the start.
+    /// Formats the log dir without starting the broker.
     pub fn format(broker: Broker, word: &str, settings: &[(&str, &str)]) -> Host {
-        // A killed broker's session is over soon, and so is a member's who left while there was no node: each start of a
-        // node prolongs it. Few partitions of the internal topics are soon made.
+        // Short sessions expire killed brokers quickly, and also members that left during an outage, whose
+        // sessions each restart renews. Small internal topics are created faster.
         let own = [
             ("broker.session.timeout.ms", "3000"),
             ("broker.heartbeat.interval.ms", "500"),
@@ -100,7 +99,7 @@ impl Host {
         Ok(())
     }
 
-    /// Ends it as a crash does.
+    /// Sends SIGKILL.
     pub fn kill(&mut self) -> Result<(), String> {
         self.is_up = false;
         match self.broker {
@@ -118,7 +117,7 @@ impl Host {
         self.node.address()
     }
 
-    /// Makes a topic and waits until it can be written to.
+    /// Creates a topic and waits for its leaders.
     pub fn create_topic(&self, topic: &str, partitions: i32) -> Result<(), String> {
         let connection = client::Connection::connect(self.address(), "make", Duration::from_secs(20));
         let made = connection.and_then(|mut connection| connection.create_topic(topic, partitions, 1, &[]));
@@ -129,10 +128,10 @@ impl Host {
     }
 }
 
-/// Deaths of a node, one after the other. Apache Kafka is let live: killed, it may lose the markers of a transaction whose
-/// end it has acknowledged, and everybody waits for ever.
+/// Kills a node periodically. Kafka is never killed: it can lose the markers of an acknowledged EndTxn, which
+/// blocks clients forever.
 pub struct Kills {
-    /// How long the node lives between two.
+    /// The time between a start and the next kill.
     uptime: Duration,
     started: Option<Instant>,
     pub count: u32,
@@ -158,7 +157,7 @@ impl Kills {
 impl Drop for Host {
     fn drop(&mut self) {
         if self.is_up {
-            // A node of the tested binary goes with its value.
+            // Kafka runs detached, so dropping the `Node` would not end it.
             let _ = self.kill();
         }
     }

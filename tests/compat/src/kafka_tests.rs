@@ -1,11 +1,13 @@
 //! Kafka's own integration tests against the binary, and the pages that say which of them pass.
 //!
-//! `results/kafka-tests.txt` has the newest result of every test, one a line. A run replaces the lines of the tests it ran, then
-//! regenerates `docs/reference/kafka-tests.md`, the totals in `docs/compatibility.md` and their line in the README. A failing test
-//! must be listed in `kafka-tests.txt` with its reason, or it fails the run.
+//! `results/kafka-tests.txt` has the newest result of every test, one a line. A run replaces the lines of the
+//! tests it ran, then regenerates `docs/reference/kafka-tests.md`, the totals in `docs/compatibility.md` and
+//! their line in the README. A failing test must be listed in `kafka-tests.txt` with its reason, or it fails
+//! the run.
 //!
-//! There one node stands for every cluster. With the word of a [`Shape`] in front, a test gets the nodes that it wants; those results have
-//! files of their own, and are summed up in `docs/reference/kafka-tests-cluster.md`.
+//! There one node stands for every cluster. With the word of a [`Shape`] in front, a test gets the nodes that
+//! it wants; those results have files of their own, and are summed up in
+//! `docs/reference/kafka-tests-cluster.md`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -19,7 +21,7 @@ use crate::here;
 use crate::programs;
 use crate::report::Report;
 
-/// The groups of tests that are run by default: those about what is built.
+/// The test groups that run by default.
 const GROUPS: [&str; 15] = [
     "@produce-fetch",
     "@requests",
@@ -46,11 +48,11 @@ const README: &str = "../../README.md";
 /// How the README's line begins.
 const SUMMARY: &str = "Of Kafka's own integration tests";
 
-/// Whose nodes a test gets, each a process.
+/// Which implementation runs a test's brokers and controllers.
 struct Shape {
     word: &'static str,
     title: &'static str,
-    /// Of brokers and of controllers, whether they are Kafka's. A node with both roles counts as a broker.
+    /// Whether Kafka runs the brokers, and the controllers. A node with both roles counts as a broker.
     are_kafkas: [bool; 2],
 }
 
@@ -68,7 +70,6 @@ const SHAPES: [Shape; 3] = [
     },
 ];
 
-/// How one test went.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Outcome {
     /// `PASS`, `FAIL`, `INSIDE` or `SKIP`.
@@ -82,8 +83,8 @@ type Classes<'a> = BTreeMap<&'a str, Vec<(&'a str, &'a Outcome)>>;
 /// By group, class and test.
 type Results = BTreeMap<(String, String, String), Outcome>;
 
-/// Runs the named tests, as the harness takes them; `of FILE` takes what it has printed before. Returns how many fail without a
-/// reason that is known.
+/// Runs the named tests. `of FILE` reads saved harness output instead. Returns how many failed without a
+/// known reason.
 pub fn run(only: &[&str]) -> u32 {
     let mut report = Report::new("kafka-tests");
     let shape = SHAPES.iter().find(|shape| only.first() == Some(&shape.word));
@@ -146,7 +147,7 @@ fn results_file(shape: Option<&Shape>) -> PathBuf {
     ))
 }
 
-/// What the harness prints of the tests.
+/// Runs the harness and returns its output.
 fn harness(shape: Option<&Shape>, wanted: &[&str]) -> Result<String, String> {
     let are_kafkas = shape.map_or([false; 2], |shape| shape.are_kafkas);
     let [brokers, controllers] = are_kafkas.map(|is_kafka| if is_kafka { "kafka".into() } else { binary() });
@@ -174,7 +175,7 @@ fn groups() -> Result<BTreeMap<String, String>, String> {
     Ok(rows.map(|(group, class)| (class.trim().to_owned(), group.to_owned())).collect())
 }
 
-/// Why tests fail, by the begin of their names.
+/// Known failure reasons by test name prefix.
 fn known() -> Result<Vec<(String, String)>, String> {
     let text = fs::read_to_string(here().join("kafka-tests.txt")).map_err(|e| e.to_string())?;
     let rows = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '));
@@ -202,7 +203,7 @@ fn parse(text: &str, groups: &BTreeMap<String, String>) -> Results {
         if !matches!(word, "PASS" | "FAIL" | "INSIDE" | "SKIP") {
             continue;
         }
-        // Seconds stand in front of the reason where the harness has just written it.
+        // Fresh harness output has the duration in seconds before the reason.
         let rest = words.next().unwrap_or_default();
         let (first, behind) = rest.split_once(' ').unwrap_or((rest, ""));
         let rest = if first.parse::<f64>().is_ok() { behind } else { rest };
@@ -213,7 +214,7 @@ fn parse(text: &str, groups: &BTreeMap<String, String>) -> Results {
     results
 }
 
-/// A reason without what differs from run to run, and not longer than a line.
+/// Removes paths and addresses from a reason and truncates it to one line.
 fn plain(reason: &str) -> String {
     let is_place = |word: &str| word.contains("/tmp/") || word.contains("127.0.0.1:");
     let text: String = reason.split_whitespace().filter(|word| !is_place(word)).collect::<Vec<_>>().join(" ");

@@ -1,32 +1,43 @@
 //! Real clients and a real Kafka against the built binary: one line per check, one closing line.
 //!
 //!   compat cases    the Python cases of `cases/served.txt`
-//!   compat answers  a long list of requests, each answer compared with Apache Kafka 4.4.0's
+//!   compat answers  a long list of requests, each response compared with Apache Kafka 4.4.0's
 //!   compat clients  every client library, codec, backend and number of shards; kill -9 in the middle
 //!   compat rejections idempotent producers while a broker lacks disk space or descriptors; needs root
-//!   compat consoles the calls of two user interfaces, each answer compared with Apache Kafka 4.4.0's
+//!   compat consoles the calls of two user interfaces, each response compared with Apache Kafka 4.4.0's
 //!   compat dashboards a real Prometheus on a node and on Apache Kafka with the JMX exporter
 //!   compat quotas   a quota of 1 MB/s on four shards and on Apache Kafka at the same time
 //!   compat bench    `corelog bench` on Apache Kafka; with `--full` against Kafka's producer perf tool
-//!   compat smoke    kcat and every client library, each step of their smoke programs that needs nothing unbuilt; `smoke scram` and `smoke mtls` over TLS
+//!   compat smoke    kcat and every client library, each step of their smoke programs; `smoke scram` and
+//!                   `smoke mtls` over TLS
 //!   compat suites   public test suites of clients, the tests of `suites/`
-//!   compat exchange one directory in the hands of Kafka and of the binary in turn
-//!   compat books    the same with books of every record, on either side killed in the middle of writing; part of `exchange`
-//!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6; part of `exchange --full`
-//!   compat untouched ACLs, SCRAM credentials, tokens and share groups go back to Kafka as they were; part of `exchange --full`
-//!   compat share-streams live share and streams groups: `handover` from Kafka and back, `mixed` in a cluster of both
+//!   compat exchange one directory used by Kafka and the binary in turn
+//!   compat books    the same with a ledger of every record, on either side killed in the middle of writing;
+//!                   part of `exchange`
+//!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6;
+//!                   part of `exchange --full`
+//!   compat untouched ACLs, SCRAM credentials, tokens and share groups go back to Kafka as they were; part of
+//!                   `exchange --full`
+//!   compat share-streams live share and streams groups: `handover` from Kafka and back, `mixed` in a cluster
+//!                   of both
 //!   compat tiered   a tiered topic: `handover` from Kafka and back, `mixed` in a cluster of both
-//!   compat kafka-tests Kafka's own integration tests; writes docs/compatibility.md. With `own`, `kafka-controllers` or `kafka-brokers` on clusters
+//!   compat kafka-tests Kafka's own integration tests; writes docs/compatibility.md. With `own`,
+//!                   `kafka-controllers` or `kafka-brokers` on clusters
 //!   compat tools    Kafka's console tools, line by line what they print against Apache Kafka 4.4.0
-//!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on Apache Kafka
-//!   compat programs programs that people run on Kafka, some while the node is killed; `programs kafka` tries them there
-//!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache Kafka's, and taken over from them
+//!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on
+//!                   Apache Kafka
+//!   compat programs programs that people run on Kafka, some while the node is killed; `programs kafka` tries
+//!                   them there
+//!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache
+//!                   Kafka's, and taken over from them
 //!   compat soak     25 minutes of real clients on three nodes, through every kind of fault
-//!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and librdkafka
+//!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and
+//!                   librdkafka
 //!   compat mechanisms  the same with OAUTHBEARER and GSSAPI
 //!   compat node     start, stop, kill of one node by its folder, for scripts
 //!
-//! `--full` takes every cell. Needs what `peer/README.md` lists; the binary is `CORELOG_BIN`, or the one beside this program.
+//! `--full` takes every cell. Needs what `peer/README.md` lists; the binary is `CORELOG_BIN`, or the one
+//! beside this program.
 
 mod answers;
 mod bench;

@@ -1,7 +1,9 @@
-//! OAUTHBEARER and GSSAPI against Apache Kafka, Java and librdkafka, with a KDC on loopback and keys from files.
+//! OAUTHBEARER and GSSAPI against Apache Kafka, Java and librdkafka, with a KDC on loopback and keys from
+//! files.
 //!
-//! One Kafka node and one Corelog node form a cluster. The quorum uses signed tokens and the brokers Kerberos. Each node leads one
-//! partition and follows the other, so `acks=all` needs logins in both directions. A PLAINTEXT listener serves the set-up.
+//! One Kafka node and one Corelog node form a cluster. The quorum uses signed tokens and the brokers
+//! Kerberos. Each node leads one partition and follows the other, so `acks=all` needs logins in both
+//! directions. A PLAINTEXT listener serves the set-up.
 
 use crate::here;
 use crate::report::Report;
@@ -66,12 +68,12 @@ fn options(kdc: &Kdc) -> String {
     )
 }
 
-/// Java asks for the ticket of a host name.
+/// Java requests the service ticket by host name.
 fn secure_address(node: &Node) -> String {
     format!("localhost:{}", node.external().port())
 }
 
-/// Of two equal keys in a file the later counts.
+/// Appends the security settings. The last assignment of a key wins.
 fn secure(node: &Node, kdc: &Kdc) {
     let others = format!("PLAINTEXT://{},CONTROLLER://{}", node.address(), node.controller());
     let mut settings = format!(

@@ -1,11 +1,11 @@
-//! A running Apache Kafka on a directory and with settings made here, for recording what it says.
+//! Runs Apache Kafka to record its responses.
 
 use crate::here;
 use crate::report::Report;
 use it::node::Node;
 use std::process::Command;
 
-/// Formats a directory with the tested binary, starts Apache Kafka on it, and hands it over.
+/// Formats a directory with the tested binary, starts Apache Kafka on it, and calls `record`.
 pub fn with_kafka(report: &mut Report, settings: &[(&str, &str)], record: impl FnOnce(&mut Report, &Node)) {
     let node = Node::format("peer", settings);
     let peer = |what: &str| Command::new(here().join("peer/kafka")).arg(what).arg(node.properties()).status();

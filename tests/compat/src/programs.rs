@@ -1,7 +1,8 @@
-//! Programs that people run on Kafka, each from its package: those of `programs/`, which know by themselves what has to come out.
+//! Runs the Kafka applications in `programs/`, each of which checks its own output.
 //!
-//! Where a program is said to live through them, the node is killed every few seconds until the program has ended. The first
-//! word `kafka` runs them against Apache Kafka. `results/programs.txt` has how each went last with `--full`, for the page.
+//! If a program tolerates crashes, the node is killed every few seconds. With `kafka` as the first argument
+//! they run against Apache Kafka. `results/programs.txt` has the last `--full` results, for the compatibility
+//! page.
 
 use crate::here;
 use crate::host::{Broker, Host, Kills};
@@ -19,17 +20,17 @@ use std::time::{Duration, Instant};
 /// How long a program may take in all.
 const WAIT_MAX: Duration = Duration::from_secs(1200);
 
-/// A program: its name for `programs/run`, what it is, and what it is told.
+/// An application that `programs/run` starts by name.
 struct Program {
     name: &'static str,
     title: &'static str,
-    /// How many inputs and in how many seconds; nothing where it runs with `--full` alone.
+    /// The input count and the duration in seconds. `None` runs only with `--full`.
     short: Option<[&'static str; 2]>,
     full: [&'static str; 2],
-    /// What else it is told, in front of that.
+    /// Arguments that precede the input count.
     more: &'static [&'static str],
-    /// The node is killed whenever it has lived for so many seconds: longer than a member's session, since a member that
-    /// left while there was no node holds the group up until then.
+    /// Seconds between kills. This exceeds the session timeout, since a member that left during an outage
+    /// blocks its group until then.
     uptime_s: Option<u64>,
 }
 
@@ -128,7 +129,7 @@ const SHORT_STREAMS_SESSIONS: &[(&str, &str)] = &[
 /// Stands for the address of another node, an Apache Kafka.
 const OTHER: &str = "OTHER";
 
-/// Runs all that are asked for. Returns how many failed.
+/// Runs the named programs, or all. Returns how many failed.
 pub fn run(words: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("programs");
     let (broker, only) = match words {
@@ -170,16 +171,14 @@ impl Program {
     }
 }
 
-/// How a program went.
 pub struct ProgramResult {
-    /// Whether it says that everything came out as it should.
     pub has_passed: bool,
-    /// What it printed behind `ready`.
+    /// The output after the `ready` line.
     pub printed: String,
     pub kills: u32,
 }
 
-/// Runs a program of `programs/` to its end, while the node dies as `kills` says.
+/// Runs a program of `programs/` until it exits, killing the node on the schedule of `kills`.
 pub fn run_program(
     name: &str,
     words: &[String],
@@ -191,13 +190,13 @@ pub fn run_program(
     Ok(ProgramResult { kills: kills.map_or(0, |kills| kills.count), ..finished })
 }
 
-/// A program of `programs/` that has made its topics.
+/// A program of `programs/` that has created its topics.
 pub struct RunningProgram {
     child: Process,
-    /// Reads while it runs: a program that says much would wait for that.
+    /// Drains stdout, so that the program never blocks on a full pipe.
     rest: JoinHandle<std::io::Result<String>>,
     commits: Arc<AtomicU64>,
-    /// Lines that begin with `error`, as they come. They are no part of what it has said.
+    /// The lines so far that begin with `error`. The result omits them.
     pub errors: Arc<Mutex<Vec<String>>>,
 }
 
@@ -240,12 +239,12 @@ impl RunningProgram {
         self.commits.load(Ordering::Relaxed)
     }
 
-    /// One that is endless comes to its end.
+    /// Closes stdin, which makes an `endless` program finish.
     pub fn request_stop(&mut self) {
         self.child.stdin = None;
     }
 
-    /// Waits for its end.
+    /// Waits for the program to exit.
     pub fn finish(
         mut self,
         mut meanwhile: impl FnMut() -> Result<(), String>,
@@ -271,7 +270,7 @@ fn notes() -> PathBuf {
     here().join("results/programs.txt")
 }
 
-/// Puts down how a program went, in place of how it went before.
+/// Replaces the program's saved result.
 fn note(title: &str, printed: &Result<String, String>) {
     let (word, text) = match printed {
         Ok(text) => ("passes", text),
@@ -290,7 +289,7 @@ fn note(title: &str, printed: &Result<String, String>) {
     }
 }
 
-/// What `docs/compatibility.md` says of them; nothing where none has run.
+/// Generates the section of `docs/compatibility.md`. It is empty without saved results.
 pub fn section() -> String {
     let notes = std::fs::read_to_string(notes()).unwrap_or_default();
     if notes.is_empty() {

@@ -1,7 +1,7 @@
-//! A network between clients and a node. It lets everything pass but requests to end a transaction: some of them it holds back,
-//! some lose their answer, and some arrive a second time, or for the first, when the client has long gone on.
+//! A proxy that injects faults into EndTxn: it delays requests, drops responses, and delivers requests or
+//! duplicates after the client has moved on.
 //!
-//! The node has to advertise the address of the proxy, so that clients stay on it.
+//! The node must advertise the proxy's address, so that clients keep using it.
 
 use protocol::Rng;
 use std::io::{Error, ErrorKind, Read, Result, Write};
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 const END_TXN: i16 = 26;
 const FRAME_BYTES_MAX: usize = 128 << 20;
-/// How many kinds of trouble there are, the two of requests that come late last; a third of all requests has one.
+/// The last two kinds deliver a request late. A third of the EndTxn requests get a fault.
 const FAULT_KINDS: u64 = 4;
 const HELD_BACK: Duration = Duration::from_millis(20);
 /// No request has this correlation id.
@@ -26,7 +26,8 @@ pub struct Proxy {
 
 struct Relay {
     node: SocketAddr,
-    /// Whether requests may come late. Before KIP-890 a transaction has no epoch of its own, and a late request ends the next one.
+    /// Whether requests may come late. Before KIP-890 a transaction has no epoch of its own, and a late
+    /// request ends the next one.
     may_be_late: bool,
     faults: AtomicU32,
     is_over: AtomicBool,
@@ -45,14 +46,14 @@ impl Proxy {
                     return;
                 }
                 let relay = Arc::clone(&theirs);
-                // Whatever ends a connection, its client sees it end.
+                // Any error reaches the client as a disconnect.
                 thread::spawn(move || client.and_then(|client| relay.carry(client, Rng::new(nth as u64))));
             }
         });
         Ok(Proxy { address, relay })
     }
 
-    /// How many requests were not just handed on.
+    /// The number of injected faults.
     pub fn faults(&self) -> u32 {
         self.relay.faults.load(Ordering::Relaxed)
     }
@@ -61,13 +62,13 @@ impl Proxy {
 impl Drop for Proxy {
     fn drop(&mut self) {
         self.relay.is_over.store(true, Ordering::Relaxed);
-        // Wakes who waits for clients.
+        // Wakes the accept loop.
         let _ = TcpStream::connect(self.address);
     }
 }
 
 impl Relay {
-    /// Hands on what a client asks and what it is answered until one side is gone.
+    /// Relays requests and responses until one side disconnects.
     fn carry(&self, mut client: TcpStream, mut rng: Rng) -> Result<()> {
         let mut node = TcpStream::connect(self.node)?;
         client.set_nodelay(true)?;
@@ -81,7 +82,7 @@ impl Relay {
         });
         let _ = self.relay_requests(&mut client, &mut node, &lost, &mut rng);
         end(&client, &node);
-        // It does not fall, and there is nothing to tell.
+        // The thread has no result and does not panic.
         let _ = responder.join();
         Ok(())
     }
@@ -115,7 +116,7 @@ impl Relay {
     }
 }
 
-/// Hands on answers up to the one that is to be lost.
+/// Relays responses until it reaches the response to drop.
 fn relay_responses(node: &mut TcpStream, client: &mut TcpStream, lost: &AtomicI64) -> Result<()> {
     loop {
         let response = frame(node)?;
@@ -126,7 +127,7 @@ fn relay_responses(node: &mut TcpStream, client: &mut TcpStream, lost: &AtomicI6
     }
 }
 
-/// Sends a request on a way of its own, when the client has got its answer from another one.
+/// Sends a request on a new connection after a delay.
 fn arrive_late(node: SocketAddr, request: Vec<u8>) {
     thread::spawn(move || {
         thread::sleep(HELD_BACK);
@@ -158,7 +159,7 @@ fn correlation(bytes: Option<&[u8]>) -> i64 {
 
 fn end(one: &TcpStream, other: &TcpStream) {
     for side in [one, other] {
-        // Gone already is as good.
+        // The socket may already be closed.
         let _ = side.shutdown(Shutdown::Both);
     }
 }

@@ -1,11 +1,12 @@
-//! A quota of 1 MB/s on a node of four shards and on an Apache Kafka, at the same time and under the same clients.
+//! Compares a quota of 1 MB/s on four Corelog shards and on Apache Kafka, at the same time with the same
+//! clients.
 //!
-//! Kafka's rule lets a client use a whole window's worth at once, and again when that is forgotten. With the default of eleven
-//! samples, 30 s hold two such bursts or three, on either broker: there the mean over all stretches of 30 s is held to 5 %. With three
-//! samples every single stretch is.
+//! Kafka lets a client use a whole window's quota in a burst, and again when that sample expires. With the
+//! default eleven samples, 30 s contain two or three bursts, so only the mean of all 30 s intervals must be
+//! within 5 %. With three samples every interval must be.
 //!
-//! The clients ignore throttle times, so it is muting that holds them. It goes by the clock and needs an idle machine: no
-//! part of the default run.
+//! The clients ignore throttle times, so muting enforces the quota. The test needs an idle machine and does
+//! not run by default.
 
 use crate::host::{Broker, Host};
 use crate::report::Report;
@@ -24,16 +25,16 @@ const HELD: RangeInclusive<f64> = 0.95..=1.05;
 const SHARDS: i32 = 4;
 const TOPIC: &str = "limited";
 const LIMITED: &str = "limited";
-/// As Java's producer makes them.
+/// About the Java producer's default `batch.size`.
 const BATCH_SIZE: usize = 16_000;
 const WARM_UP_COUNT: usize = 400;
 const STRETCH_MS: u64 = 30_000;
-/// When stretches begin: behind the first burst, and all through one period of bursts.
+/// Intervals start after the first burst and cover one burst period.
 const BEGINS_MS: Range<u64> = 12_000..24_000;
-/// How often a connection asks if it is let: four come to twice the quota, however fast the broker is.
+/// The request interval of an unthrottled connection. Four connections offer twice the quota.
 const PACE: Duration = Duration::from_millis(32);
 
-/// One answer.
+/// The measurements of one response.
 struct Sample {
     at_ms: u64,
     size: usize,
@@ -41,14 +42,14 @@ struct Sample {
     took: Duration,
 }
 
-/// What the clients of one broker have seen.
+/// The samples from one broker.
 struct ClientSamples {
     produced: Vec<Sample>,
     fetched: Vec<Sample>,
     other: Vec<Sample>,
 }
 
-/// Sends a request about a partition; the bytes that have passed, and the throttle time.
+/// Sends a request for a partition. Returns the bytes transferred and the throttle time.
 type Call = fn(&mut Connection, i32, &[u8]) -> Result<(usize, i32), Error>;
 
 /// Runs with the named values of `quota.window.num`, or both. Returns how many checks failed.
@@ -75,7 +76,7 @@ pub fn run(only: &[&str]) -> u32 {
             });
             report.check(&format!("{samples} samples: {what} is throttled as by Kafka"), || {
                 let (ours, kafkas) = (throttle_times(ours)?, throttle_times(kafkas)?);
-                // The longest of two runs differ by the batches that happen to be under way.
+                // The maximum varies with the batches that happen to be in flight.
                 let is_within = (kafkas[0]..=kafkas[2]).contains(&ours[1]) && ours[2] <= kafkas[2] * 11 / 10;
                 verdict(is_within, format!("ms, least, median, most: {ours:?}, Kafka {kafkas:?}"))
             });
@@ -113,17 +114,18 @@ fn side_by_side(samples: &str) -> Result<[ClientSamples; 2], String> {
 
 fn load(host: &Host) -> Result<ClientSamples, Error> {
     let mut batch = BatchBuilder::new(Offset(0));
-    // No time, so that retention goes by the file's.
+    // Without a timestamp, retention uses the file's modification time.
     batch.append(Timestamp::NONE, None, Some(&[b'v'; BATCH_SIZE]), []);
     let batch = &batch.finish().to_vec();
-    // A new connection goes to the shard with the fewest: each four lie on four shards.
+    // A new connection goes to the shard with the fewest, so four connections cover four shards.
     let connect = |client_id, count| -> Result<Vec<Connection>, Error> {
         (0..count).map(|_| Connection::connect(host.address(), client_id, Duration::from_secs(60))).collect()
     };
     let (producers, consumers) = (connect(LIMITED, SHARDS)?, connect(LIMITED, SHARDS)?);
     let mut others = connect("other", SHARDS)?;
     set_quotas(&mut others[0])?;
-    // The longest waits come in the first window, and only where the broker is quick enough by then: a cold JVM is not.
+    // The longest waits come in the first window, and only where the broker is quick enough by then: a cold
+    // JVM is not.
     for partition in (0..SHARDS).cycle().take(WARM_UP_COUNT) {
         produce(&mut others[0], partition, batch)?;
         fetch(&mut others[0], partition, batch)?;
@@ -175,7 +177,7 @@ fn produce(connection: &mut Connection, index: i32, batch: &[u8]) -> Result<(usi
     Ok((batch.len(), response.throttle_time_ms))
 }
 
-/// The first batch, over and over.
+/// Always fetches the first batch.
 fn fetch(connection: &mut Connection, partition: i32, batch: &[u8]) -> Result<(usize, i32), Error> {
     let max_bytes = batch.len() as i32;
     let partitions = vec![FetchPartition { partition, partition_max_bytes: max_bytes, ..Default::default() }];
@@ -193,7 +195,7 @@ fn checked(code: i16) -> Result<(), Error> {
     if code == 0 { Ok(()) } else { Err(Error::Kafka { code, message: None }) }
 }
 
-/// The least, the mean and the most of all stretches, as parts of the quota.
+/// The minimum, mean and maximum rate of all intervals, as fractions of the quota.
 fn rates(samples_of_client: &[Sample]) -> [f64; 3] {
     let rate = |begin: u64| {
         let within =
@@ -212,7 +214,7 @@ fn throttle_times(samples_of_client: &[Sample]) -> Result<[i32; 3], String> {
     spread(times).ok_or_else(|| "never throttled".to_owned())
 }
 
-/// The least, the median and the most.
+/// The minimum, median and maximum.
 fn spread<T: Ord + Copy>(values: impl Iterator<Item = T>) -> Option<[T; 3]> {
     let mut values: Vec<T> = values.collect();
     values.sort_unstable();

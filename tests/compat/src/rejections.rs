@@ -1,7 +1,8 @@
 //! Idempotent producers under the errors of a broker that stays alive where Kafka would exit.
 //!
-//! Each shortage comes and goes several times. Every record must be stored once and in order, and the producer
-//! must keep its epoch: with a new one it would resend the unacknowledged records of its other partitions.
+//! Each shortage comes and goes several times. Every record must be stored once and in order, and the
+//! producer must keep its epoch: with a new one it would resend the unacknowledged records of its other
+//! partitions.
 
 use crate::clients::{build, field, finish, now_ms, start};
 use crate::report::Report;
@@ -27,7 +28,7 @@ struct Scenario {
     replicas: &'static str,
     min_isr: u8,
     shortage: Shortage,
-    /// What node 1 logs when it meets the shortage.
+    /// The message that node 1 logs during the shortage.
     message: &'static str,
 }
 

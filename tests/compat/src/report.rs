@@ -37,8 +37,8 @@ impl Report {
         println!("SKIP {title} ({reason})");
     }
 
-    /// Prints the closing line and returns how many failed. That nothing was checked, as where a name on the command line
-    /// means nothing, is a failure too.
+    /// Prints the summary and returns how many checks failed. Running no check, as after a misspelled name,
+    /// is a failure.
     pub fn close(mut self) -> u32 {
         if self.passed + self.failed + self.skipped == 0 {
             self.check("there is something to check", || Err("no such name".into()));

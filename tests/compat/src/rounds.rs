@@ -1,9 +1,8 @@
-//! One directory in the hands of Kafka and of the tested binary in turn, under a workload that follows from a seed: what the one shows of
-//! topics, configs, records, producers, transactions and groups when it is stopped, the other shows when it has started.
+//! Kafka and Corelog take turns on one log dir under a seeded workload. Each must report the topics, configs,
+//! records, producers, transactions and groups that the other reported before it stopped.
 //!
-//! Both are asked the same questions, those by which directories of Kafka's are compared with what its tools said (`tests/sim`). Behind
-//! the questions clients go on (`traffic.rs`), and the stop or the kill comes in the middle of that. A turn is Kafka, then Corelog, then
-//! Kafka again.
+//! Both get the requests of the directory tests in `tests/sim`. Clients then continue (`traffic.rs`) through
+//! the shutdown or kill. A turn is Kafka, Corelog, and Kafka again.
 
 mod broker_process;
 #[allow(dead_code)]
@@ -37,8 +36,8 @@ use tables::Tables;
 use traffic::Traffic;
 use workload::Workload;
 
-/// Members stay in their groups, a broker that is gone is soon taken for it, and within a life of seconds logs are compacted, segments
-/// deleted and snapshots of the metadata taken.
+/// Members never expire and dead brokers are fenced quickly. Compaction, retention and metadata snapshots run
+/// within seconds.
 const SETTINGS: [(&str, &str); 15] = [
     ("broker.session.timeout.ms", "3000"),
     ("broker.heartbeat.interval.ms", "500"),
@@ -61,7 +60,7 @@ const SETTINGS: [(&str, &str); 15] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
     Stop,
-    /// Mostly under traffic; now and then while it stops, and once more while it starts.
+    /// Usually under traffic, and sometimes during shutdown or startup.
     Kill,
 }
 
@@ -77,7 +76,7 @@ const PLANS: [(&str, &str, End, u64, u32); 8] = [
     ("3.6", "3.6.2", End::Kill, 1, 3),
 ];
 
-/// A broker of either kind.
+/// A connection to Kafka or Corelog.
 pub struct Client(Connection);
 
 impl Client {
@@ -105,7 +104,7 @@ impl Client {
         (row.error_code == 0).then_some(row.offset)
     }
 
-    /// Waits until all partitions lead and all coordinators are loaded.
+    /// Waits until all partitions have leaders and all coordinators are loaded.
     fn wait_until_loaded(&mut self) {
         for (topic, index) in self.partitions() {
             wait_until(&format!("{topic}-{index} leads"), || self.offset(&topic, index, -1).is_some());
@@ -121,7 +120,7 @@ impl Client {
         });
     }
 
-    /// Kafka answers EndTxn before they are written.
+    /// Kafka responds to EndTxn before the markers are written.
     fn wait_for_markers(&mut self) {
         wait_until("all markers are written", || {
             let all = self.question(0, &ListTransactionsRequest::default());
@@ -172,20 +171,20 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     report.close()
 }
 
-/// A directory, and what is known of it.
+/// A log dir and its expected state.
 struct Directory {
     node: Node,
     version: &'static str,
     end: End,
     rng: Rng,
     workload: Workload,
-    /// From the first start on.
+    /// `None` before the first start.
     traffic: Option<Traffic>,
-    /// What the last broker was asked, and what it said.
+    /// The queries sent to the previous broker, and their results.
     before: (Tables, Tables),
     /// How long the last start of Kafka and of Corelog took.
     starts: [Duration; 2],
-    /// Of what Corelog wrote.
+    /// Copies of the files that Corelog wrote.
     copies: Vec<PathBuf>,
     rows: usize,
     recoveries: [usize; 2],
@@ -229,7 +228,7 @@ impl Directory {
         ))
     }
 
-    /// One life of a broker.
+    /// Runs one broker from startup to exit.
     fn run_broker(&mut self, side: Broker, number: u32) -> Result<(), String> {
         let (which, since) = (usize::from(side == Broker::Corelog), SystemTime::now());
         if self.end == End::Kill && number > 0 && self.rng.one_in(if side == Broker::Corelog { 2 } else { 8 })
@@ -246,7 +245,8 @@ impl Directory {
         });
         broker.wait_until_loaded();
         if side == Broker::Corelog && self.end == End::Kill && self.rng.one_in(3) {
-            // Kafka has to read a metadata log in which a topic id comes twice. Not between clean stops: what is undeleted is recovered.
+            // Kafka has to read a metadata log in which a topic id comes twice. Runs with clean shutdowns
+            // skip this, since undelete triggers recovery.
             broker.0.delete_topic("small").expect("it is there");
             broker
                 .0
@@ -266,7 +266,7 @@ impl Directory {
             traffic.check(broker);
         }
 
-        // Kafka writes log starts down once a minute, and at a stop.
+        // Kafka checkpoints log start offsets once a minute and at shutdown.
         let keeps_log_starts = side == Broker::Corelog || self.end == End::Stop;
         self.workload.run(broker, !keeps_log_starts);
         broker.wait_for_markers();
@@ -324,7 +324,7 @@ fn end_under_traffic(
     });
 }
 
-/// What to look at: every partition that the traffic leaves alone, and those of coordinators as far as they reach now.
+/// Lists the partitions to compare, up to their current end offsets: all that `Traffic` does not use.
 fn everything(broker: &mut Client) -> Tables {
     let mut all = Tables::default();
     for (name, index) in
@@ -340,7 +340,7 @@ fn everything(broker: &mut Client) -> Tables {
     all
 }
 
-/// How many rows are equal, if all are. The traffic has its own book.
+/// Returns the row count if the tables are equal. `Traffic` checks its own topics.
 fn compare(before: &Tables, after: &Tables) -> Result<usize, String> {
     let [before, after] = [before, after].map(|tables| {
         let rows = tables.iter().flat_map(|(table, rows)| rows.iter().map(move |row| (table, row)));

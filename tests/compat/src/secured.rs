@@ -1,7 +1,9 @@
-//! A secured cluster of one Apache Kafka node and one Corelog node, both brokers and voters, under Java and librdkafka clients.
+//! A secured cluster of one Apache Kafka node and one Corelog node, both brokers and voters, under Java and
+//! librdkafka clients.
 //!
-//! The quorum uses mutual TLS, brokers and clients use SASL_SSL with SCRAM, and the authorizer is on. Each node leads one
-//! partition and follows the other, so `acks=all` needs TLS and SASL to work in both directions. A PLAINTEXT listener serves the set-up.
+//! The quorum uses mutual TLS, brokers and clients use SASL_SSL with SCRAM, and the authorizer is on. Each
+//! node leads one partition and follows the other, so `acks=all` needs TLS and SASL to work in both
+//! directions. A PLAINTEXT listener serves the set-up.
 
 use crate::here;
 use crate::report::Report;
@@ -36,13 +38,14 @@ pub fn data(name: &str) -> String {
     here().join("../../protocol/security/tls/tests/data").join(name).display().to_string()
 }
 
-/// Adds lines to a node's properties. Of two equal keys in a file the later counts.
+/// Appends to a node's properties. The last assignment of a key wins.
 pub fn append(node: &Node, settings: &str) {
     let file = std::fs::File::options().append(true).open(node.properties());
     file.and_then(|mut file| file.write_all(settings.as_bytes())).expect("the folder is writable");
 }
 
-/// The environment with which smoke programs and those of `programs/` use SASL_SSL. The user's name is also the password.
+/// The environment with which smoke programs and those of `programs/` use SASL_SSL. The user's name is also
+/// the password.
 pub fn scram_env(user: &str) -> Vec<(&'static str, String)> {
     vec![("TLS_CA", data("ca.crt")), ("SCRAM_USER", user.to_owned()), ("SCRAM_PASSWORD", user.to_owned())]
 }

@@ -1,7 +1,8 @@
-//! The smoke programs of `peer/smoke` against the binary: every client library and kcat, step by step, in the request versions
-//! that each takes by itself; what they ask of the admin APIs too.
+//! The smoke programs of `peer/smoke` against the binary: every client library and kcat, step by step, in the
+//! request versions that each negotiates, including the admin APIs.
 //!
-//! With the first word `scram` they use SASL_SSL, with `mtls` a client certificate; both as a user who has ACLs and is no super user.
+//! With the first word `scram` they use SASL_SSL, with `mtls` a client certificate; both as a user who has
+//! ACLs and is no super user.
 
 use crate::here;
 use crate::report::Report;
@@ -16,7 +17,7 @@ const PROGRAMS: [&str; 9] =
 /// Number of shards and backend; the first one by default.
 const RUNTIMES: [(&str, &str); 4] = [("4", "ring"), ("1", "epoll"), ("1", "ring"), ("4", "epoll")];
 
-/// Runs all of them, or those named. Returns how many failed.
+/// Runs the named programs, or all. Returns how many failed.
 pub fn run(only: &[&str], is_full: bool) -> u32 {
     if let [login @ ("scram" | "mtls"), only @ ..] = only {
         return run_secured(login, only);
@@ -77,13 +78,13 @@ fn smoke(program: &str, address: SocketAddr, env: &[(&str, String)]) -> Result<S
     let out = Command::new(here().join("peer/clients"))
         .args(["smoke", program, &address.to_string()])
         .envs(env.iter().cloned())
-        // For a machine with much else to do: of a step, and of a program.
+        // The timeouts of a step and of a program allow for a busy machine.
         .envs([("STEP_SECONDS", "120"), ("CAP", "900")])
         .output()
         .map_err(|e| e.to_string())?;
     let text = String::from_utf8_lossy(&out.stdout);
     let passed = text.lines().filter(|line| line.starts_with("PASS ")).count();
-    // A program that leaves out all its steps is clean too.
+    // A program that skips all its steps also exits with 0.
     if out.status.success() && passed > 5 {
         return Ok(format!("{passed} steps"));
     }

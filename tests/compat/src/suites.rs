@@ -1,18 +1,18 @@
-//! Public test suites of clients, unchanged from their packages: the tests named in `suites/`, which are those that pass on
-//! Apache Kafka 4.4.0.
+//! Public test suites of clients, unchanged from their packages: the tests named in `suites/`, which are
+//! those that pass on Apache Kafka 4.4.0.
 
 use crate::here;
 use crate::report::Report;
 use it::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use std::process::Command;
 
-/// Each by its list: the suite, and the protocol that its consumers speak where it can be told.
+/// The test list, the suite, and the group protocol if it is configurable.
 const SUITES: [(&str, &str, Option<&str>); 3] = [
     ("kgo", "kgo", None),
     ("librdkafka", "librdkafka", None),
     ("librdkafka-consumer", "librdkafka", Some("consumer")),
 ];
-/// What the suites count on; `kafka up` of the peer has the same.
+/// Settings that the suites rely on, as in the peer's `kafka up`.
 const NODE: [(&str, &str); 3] =
     [("num.partitions", "4"), SHARE_STATE_ON_ONE_NODE[0], SHARE_STATE_ON_ONE_NODE[1]];
 

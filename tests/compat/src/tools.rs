@@ -1,8 +1,9 @@
-//! Kafka's own console tools against the binary: each line they print is the line they printed against Apache Kafka 4.4.0,
-//! with times, rates, ids and ports taken out.
+//! Kafka's own console tools against the binary: each line they print is the line they printed against Apache
+//! Kafka 4.4.0, with times, rates, ids and ports taken out.
 //!
-//! `compat tools record [NAME...]` writes the scripts anew from a Kafka that it starts on the same settings. The binary's own tools
-//! are held to the same lines by the test `tools` of `it`, and on an Apache Kafka by `compat tools ours`, which is part of `--full`.
+//! `compat tools record [NAME...]` records the scripts from a Kafka that it starts on the same settings. The
+//! binary's own tools are compared with the same lines by the test `tools` of `it`, and on an Apache Kafka by
+//! `compat tools ours`, which is part of `--full`.
 
 use crate::report::Report;
 use crate::{here, peer, tools_cluster};
@@ -11,7 +12,7 @@ use it::node::Node;
 use it::script::{self, Runner};
 use it::tools::{DISPATCH, NODE, plain, words};
 
-/// What a run without `--full` leaves out: each command starts a JVM.
+/// These scripts run only with `--full`, since each command starts a JVM.
 const LONG: [&str; 9] = [
     "6-groups",
     "7-cluster",

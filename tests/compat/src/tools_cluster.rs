@@ -1,5 +1,5 @@
-//! Kafka's own console tools against three nodes, of which one goes and comes back: each line they print is the line they
-//! printed against three nodes of Apache Kafka 4.4.0. `compat tools record cluster` writes the scripts anew.
+//! Kafka's own console tools against three nodes, of which one restarts: each line they print is the line
+//! they printed against three nodes of Apache Kafka 4.4.0. `compat tools record cluster` records the scripts.
 
 use crate::here;
 use crate::report::Report;
@@ -56,7 +56,7 @@ pub fn run(report: &mut Report, kafka: &str, is_recording: bool) {
     run_program("4-moved");
 }
 
-/// Also without who leads the quorum, how far the others lag, and the order of replicas in sync.
+/// Also masks the quorum leader, the follower lag and the ISR order.
 fn plain(line: &str) -> Option<String> {
     if line.starts_with("Leader") || line.starts_with("MaxFollowerLag") {
         return line.split_once(':').map(|(name, _)| format!("{name}: N"));

@@ -1,7 +1,7 @@
-//! Histories of transactions while the node dies again and again: what clients did and saw, held against `history::check`. Client
-//! libraries tell theirs (`told.rs`); the client of the tests knows more ways to go wrong.
+//! Checks transaction histories with `history::check` while the node is killed repeatedly. They come from
+//! client libraries (`client_history.rs`) and from the test client, which injects more faults.
 //!
-//! The first word `kafka` runs the same against Apache Kafka, which is let live (`host::Kills` says why).
+//! With the argument `kafka` they run against Apache Kafka, without kills (see `host::Kills`).
 
 use crate::client_history;
 use crate::host::{Broker, Host, Kills};
@@ -9,8 +9,7 @@ use crate::report::Report;
 use it::transactions::{self, Plan, Protocol};
 use std::time::Duration;
 
-/// Runs those that client libraries tell, and with `is_full` those of the tests' own client too, which the tests of `it` have short.
-/// Returns how many failed.
+/// Runs the client libraries, and with `is_full` a long run of the test client. Returns how many failed.
 pub fn run(words: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("transactions");
     let broker = if words == ["kafka"] { Broker::KAFKA } else { Broker::Corelog };

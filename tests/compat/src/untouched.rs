@@ -1,5 +1,6 @@
-//! Stored state is handed back unchanged: Kafka says the same of ACLs, SCRAM credentials, delegation tokens and share
-//! groups before and after Corelog has had its directory, and has written the metadata snapshot that Kafka starts from.
+//! Stored state is handed back unchanged: Kafka reports the same ACLs, SCRAM credentials, delegation tokens
+//! and share groups before and after Corelog has had its directory, and has written the metadata snapshot
+//! that Kafka starts from.
 
 use crate::exchange::{kafka, output_text};
 use crate::here;
@@ -33,7 +34,7 @@ pub fn run() -> u32 {
     let kafkas = newest_snapshot(&node);
     node.start();
     node.wait_until_it_serves();
-    // More bytes than may lie between two snapshots.
+    // This exceeds `metadata.log.max.record.bytes.between.snapshots`.
     let replicas: Vec<String> = (0..3000).map(|partition| format!("{partition}:1")).collect();
     node.tool(&format!(
         "topics --create --topic new --config leader.replication.throttled.replicas={}",

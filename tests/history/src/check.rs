@@ -1,33 +1,33 @@
-//! The checks. Each goes over the events once, or over what `Books` has gathered from them.
+//! The checks. Each goes over the events once, or over the state that `Checker` has gathered from them.
 //!
-//! Invariant: a violation names what contradicts it, so that the events in question can be found.
+//! Invariant: a violation names its records, so that the events in question can be found.
 
 use crate::{Decision, Event, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// What cannot have been right.
+/// A broken guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Violation {
-    /// Acknowledged, and committed where it belongs to a transaction, but not there.
+    /// An acknowledged record is missing, although any transaction around it committed.
     Lost { value: Value, partition: u32 },
-    /// Of a committed transaction, or one whose commit was never answered, some records are there and others are not.
+    /// Only some records of a transaction are visible, after a commit that succeeded or got no response.
     Torn { transaction: u32, there: Value, missing: Value },
     /// One record at two offsets.
     Duplicate { value: Value, offsets: [i64; 2] },
     /// Two records at one offset.
     TwoAtOneOffset { partition: u32, offset: i64, values: [Value; 2] },
-    /// What a producer sent first lies behind what it sent later.
+    /// A producer's records are stored out of order.
     Reordered { partition: u32, first: Value, later: Value },
     /// A record of an aborted transaction was read.
     AbortedRead { value: Value, transaction: u32 },
-    /// A record was read before anybody had asked for its transaction to be committed.
+    /// A record was read before the commit of its transaction was requested.
     EarlyRead { value: Value, transaction: u32 },
     /// A reader went back, or read something twice.
     WentBack { reader: u32, partition: u32, offset: i64 },
-    /// A reader went past a committed record.
+    /// A consumer skipped a committed record.
     Skipped { reader: u32, partition: u32, value: Value },
-    /// A record that nobody sent to this partition.
+    /// No producer sent the record to this partition.
     Unknown { value: Value, partition: u32 },
 }
 
@@ -42,16 +42,15 @@ struct Write {
     producer: u32,
     transaction: Option<u32>,
     is_acknowledged: bool,
-    /// Its place among all writes.
+    /// The index among all writes.
     nth: usize,
 }
 
-/// How far a transaction has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum TransactionState {
-    /// Nobody has asked for a commit: it can only be aborted, by its producer, its successor or its timeout.
+    /// No commit was requested, so the transaction can only abort: by EndTxn, fencing or timeout.
     Open,
-    /// A commit was asked for and not answered.
+    /// The commit got no response.
     CommitRequested,
     Ended(Decision),
 }
@@ -60,10 +59,10 @@ enum TransactionState {
 struct Checker {
     writes: BTreeMap<Value, Write>,
     states: BTreeMap<u32, TransactionState>,
-    /// What lies where, from every answer and every read.
+    /// The record at each partition and offset, from all responses and reads.
     values: BTreeMap<(u32, i64), Value>,
     offsets: BTreeMap<Value, i64>,
-    /// What is there in the end.
+    /// The final contents of each partition.
     drained: BTreeMap<u32, BTreeMap<i64, Value>>,
     found: Vec<Violation>,
 }
@@ -145,7 +144,7 @@ impl Checker {
         at.is_some_and(|at| self.drained.get(&partition).is_some_and(|all| all.contains_key(at)))
     }
 
-    /// Acknowledged writes that are not there although they have to be. Those of transactions that are there in part are torn.
+    /// Finds acknowledged writes that must be visible but are missing.
     fn check_lost(&mut self) {
         let mut found = Vec::new();
         for (&value, write) in self.writes.iter().filter(|(_, write)| write.is_acknowledged) {
@@ -159,7 +158,7 @@ impl Checker {
         self.found.extend(found);
     }
 
-    /// A commit is asked for only when all writes are acknowledged, so that all of them are there or none.
+    /// A commit is requested only after all writes are acknowledged, so all or none must be visible.
     fn check_atomicity(&mut self) {
         let mut parts: BTreeMap<u32, [Option<Value>; 2]> = BTreeMap::new();
         for (&value, write) in self.writes.iter().filter(|(_, write)| write.is_acknowledged) {
@@ -187,7 +186,7 @@ impl Checker {
         }
     }
 
-    /// Reads of what is aborted in the end, or was not yet to be committed.
+    /// Finds reads of records that were aborted, or whose commit was not yet requested.
     fn check_aborted_reads(&mut self, events: &[Event]) {
         let mut requested = BTreeSet::new();
         for event in events {
@@ -215,7 +214,7 @@ impl Checker {
         }
     }
 
-    /// A reader goes on, and past nothing.
+    /// Checks that no consumer rewinds or skips a committed record.
     fn check_readers(&mut self, events: &[Event]) {
         let mut next: BTreeMap<(u32, u32), i64> = BTreeMap::new();
         for event in events {

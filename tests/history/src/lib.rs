@@ -1,13 +1,13 @@
-//! Whether what clients saw of records and transactions can have been right.
+//! Checks a client history of records and transactions against Kafka's guarantees.
 //!
-//! A history is a list of events in the order in which they happened: what a client asks is put down before it is sent, and
-//! what it hears after it has come. So no event can have been caused by a later one. Whoever keeps the list, real clients or
-//! a simulator, gives every record a number of its own. `check` knows no broker; it holds the events against one another.
+//! A history lists events in order. A request is recorded before it is sent and a response after it arrives,
+//! so no event is caused by a later event. The recorder, a real client or the simulator, gives each record a
+//! unique number. `check` uses only the events.
 //!
 //! Not a violation, by Kafka's rules:
-//! - records of transactions that are open at the same time lie mixed in a partition;
-//! - a write that was never answered may be there or not, and so may a transaction whose commit was not;
-//! - a consumer in a group goes back after a rebalance: only readers that choose their partitions themselves belong here.
+//! - records of concurrent transactions interleave in a partition;
+//! - a write or commit without a response may or may not take effect;
+//! - a group member rewinds after a rebalance, so only consumers with manual assignment belong in a history.
 
 #![forbid(unsafe_code)]
 
@@ -21,7 +21,7 @@ pub use check::{Violation, check};
 /// The number of a record, different for each.
 pub type Value = u64;
 
-/// What becomes of a transaction.
+/// The result that an EndTxn requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
     Commit,
@@ -31,16 +31,16 @@ pub enum Decision {
 /// One thing a client did or saw.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A record is about to be sent. A producer's records are idempotent: each is there at most once, in the order of these
-    /// events.
+    /// A record is about to be sent. A producer's records are idempotent: each is there at most once, in the
+    /// order of these events.
     Write { value: Value, partition: u32, producer: u32, transaction: Option<u32> },
-    /// A write was answered with its offset.
+    /// A write was acknowledged at this offset.
     Written { value: Value, offset: i64 },
-    /// An end of a transaction is about to be asked for, by its producer.
+    /// The producer is about to send EndTxn.
     End { transaction: u32, decision: Decision },
-    /// The answer to that was good.
+    /// The EndTxn succeeded.
     Ended { transaction: u32, decision: Decision },
-    /// What a reader of committed records got next of a partition, offsets and values.
+    /// The next offsets and values that a `read_committed` consumer fetched.
     Read { reader: u32, partition: u32, records: Vec<(i64, Value)> },
     /// All committed records of a partition, when every transaction has come to an end.
     Drained { partition: u32, records: Vec<(i64, Value)> },

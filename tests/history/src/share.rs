@@ -1,12 +1,13 @@
-//! Whether what the members of one share group saw can have been right (KIP-932).
+//! Checks the history of a share group against Kafka's guarantees (KIP-932).
 //!
-//! As in the crate's other history, a request is recorded before it is sent and a response after it has arrived. A member has
-//! one ShareFetch in flight at most, and acknowledges a record only in the share session that acquired it. Times are of one
-//! clock, which runs no slower than the brokers'.
+//! As in the crate's other history, a request is recorded before it is sent and a response after it has
+//! arrived. A member has one ShareFetch in flight at most, and acknowledges a record only in the share
+//! session that acquired it. Times are of one clock, which runs no slower than the brokers'.
 //!
 //! Not a violation, by Kafka's rules:
 //! - acquisitions are not stored, so a new leader delivers held records again, with the same delivery count;
-//! - an acknowledgement without a response, or with an error other than `INVALID_RECORD_STATE`, may have taken effect;
+//! - an acknowledgement without a response, or with an error other than `INVALID_RECORD_STATE`, may have
+//!   taken effect;
 //! - acknowledging a record below the start offset succeeds for any member;
 //! - a dead letter may be written twice, or not at all.
 
@@ -38,11 +39,13 @@ pub enum Event {
     Written { record: Record },
     /// A ShareFetch is about to be sent.
     Fetch { member: u32, at_ms: i64 },
-    /// The response to a ShareFetch was lost while its broker may have lived on. It may have counted a delivery of any record.
+    /// The response to a ShareFetch was lost while its broker may have lived on. It may have counted a
+    /// delivery of any record.
     FetchLost,
-    /// The same, where it is known which records the ShareFetch can have acquired.
+    /// Like `FetchLost`, but the ShareFetch can have acquired only these offsets.
     MaybeAcquired { partition: u32, offsets: Range<i64> },
-    /// The member's last ShareFetch returned a record. `leader_epoch` is that of the metadata by which it was routed.
+    /// The member's last ShareFetch returned a record. `leader_epoch` is that of the metadata by which it was
+    /// routed.
     Acquired { member: u32, record: Record, delivery_count: i16, leader_epoch: i32, at_ms: i64 },
     /// An acknowledgement is about to be sent.
     Acknowledge { member: u32, record: Record, kind: Acknowledgement },
@@ -56,10 +59,11 @@ pub enum Event {
     Drained { partition: u32 },
 }
 
-/// What cannot have been right.
+/// A broken guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Violation {
-    /// The group has passed a record that was neither accepted, rejected nor delivered as often as the limit allows.
+    /// The group has passed a record that was neither accepted, rejected nor delivered as often as the limit
+    /// allows.
     Lost { record: Record },
     /// One leader gave a record to a member while another member's lock and session lasted.
     HeldTwice { record: Record, members: [u32; 2] },
@@ -204,7 +208,8 @@ impl Delivery {
         self.may_have(Acknowledgement::Accept) || self.may_have(Acknowledgement::Reject)
     }
 
-    /// Whether both locks were in force when `later` arrived. A response to its acknowledgement shows that a session lasted.
+    /// Whether both locks were in force when `later` arrived. A response to its acknowledgement shows that a
+    /// session lasted.
     fn overlaps(&self, later: &Self) -> bool {
         let is_in_force = |delivery: &Self| {
             later.at_ms < delivery.locked_until_ms
@@ -220,7 +225,8 @@ impl Delivery {
     /// Whether this delivery's acknowledgement succeeded before the leader acquired the record for `other`.
     fn ended_before(&self, other: &Self) -> bool {
         let Outcome::Succeeded { index, at_ms } = self.outcome else { return false };
-        // A ShareFetch that was already waiting: under one leader, only the end of this lock can have raised the count.
+        // A ShareFetch that was already waiting: under one leader, only the end of this lock can have raised
+        // the count.
         let is_next = at_ms < self.locked_until_ms
             && self.leader_epoch == other.leader_epoch
             && self.count < other.count

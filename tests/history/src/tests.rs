@@ -4,7 +4,7 @@ use crate::Decision::{Abort, Commit};
 use crate::Event::{Drained, End, Ended, Read, Write, Written};
 use crate::{Event, Value, Violation, check};
 
-/// Producer 1 writes a record to partition 0 and hears where it is.
+/// Producer 1 writes a record to partition 0, and the write is acknowledged.
 fn wrote(value: Value, offset: i64, transaction: Option<u32>) -> [Event; 2] {
     [Write { value, partition: 0, producer: 1, transaction }, Written { value, offset }]
 }

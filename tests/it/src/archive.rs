@@ -1,4 +1,4 @@
-//! Nodes on the directories that Apache Kafka has left, out of the repository's archives.
+//! Creates nodes from archived log dirs that Apache Kafka wrote.
 
 use crate::folder::Folder;
 use crate::node::Node;
@@ -26,11 +26,12 @@ pub fn unpack(archive: &Path, folder: &Folder, options: &[&str]) {
     assert!(child.wait().expect("a child process").success());
 }
 
-/// Unpacks an archive into a folder of its own and makes a node of it, with the `server.properties` that Kafka ran with. Only its
-/// ports and paths are changed, and the session timeout where the node has to wait for the killed broker's session to end.
+/// Unpacks an archive into a folder of its own and makes a node of it, with the `server.properties` that
+/// Kafka ran with. Only its ports and paths are changed, and the session timeout where the node has to wait
+/// for the killed broker's session to end.
 pub fn unpacked(name: &str) -> Node {
     let folder = Folder::new(name);
-    // These share one archive, and run with the settings of another.
+    // The corrupt log dirs share one archive and use the settings of `static-clean`.
     let is_damaged = name.starts_with("damaged-");
     let archive = match name {
         "static-clean" | "static-killed-3" => Path::new(env!("CARGO_MANIFEST_DIR"))

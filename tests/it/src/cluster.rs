@@ -1,4 +1,5 @@
-//! Several nodes of the built binary that make one cluster. Their ids count from 1; a test that fails shows all their logs.
+//! Several nodes of the built binary that make one cluster. Their ids count from 1; a test that fails shows
+//! all their logs.
 
 use crate::binary;
 use crate::node::{Node, free_ports};
@@ -31,7 +32,7 @@ pub struct Cluster {
     admin: Option<(Security, PathBuf)>,
 }
 
-/// As its leader describes it.
+/// The quorum leader's DescribeQuorum result.
 #[derive(Debug)]
 pub struct Quorum {
     pub leader: i32,
@@ -39,7 +40,7 @@ pub struct Quorum {
     pub observers: Vec<i32>,
 }
 
-/// As one broker knows it.
+/// A partition in one broker's metadata.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Partition {
     pub leader: i32,
@@ -48,12 +49,13 @@ pub struct Partition {
 }
 
 impl Cluster {
-    /// Formats a node for each of the roles. `settings` are those of all.
+    /// Formats a node for each role. `settings` apply to all nodes.
     pub fn format(word: &str, roles: &[&'static str], voters: Voters, settings: &[(&str, &str)]) -> Self {
         Self::format_behind(None, word, roles, voters, settings)
     }
 
-    /// The same, with nodes that reach one another through a proxy. The test itself reaches them directly.
+    /// Like `format`, with nodes that reach one another through a proxy. The test itself reaches them
+    /// directly.
     pub fn format_behind(
         proxy: Option<&Proxy>,
         word: &str,
@@ -121,7 +123,7 @@ impl Cluster {
         1..=self.nodes.len() as i32
     }
 
-    /// Starts nodes together, and waits until each has said that it is ready.
+    /// Starts nodes together, and waits until each has logged that it is ready.
     pub fn start(&mut self, ids: impl IntoIterator<Item = i32>) {
         let readies = |node: &Node| node.times_logged("msg=ready");
         let before: Vec<(i32, usize)> = ids.into_iter().map(|id| (id, readies(&self[id]))).collect();
@@ -137,7 +139,7 @@ impl Cluster {
         nodes.map(|(_, node)| node)
     }
 
-    /// Where those listen that run.
+    /// Returns the addresses of the running brokers.
     pub fn brokers(&self) -> Vec<SocketAddr> {
         self.running(BROKER).map(Node::address).collect()
     }
@@ -161,7 +163,7 @@ impl Cluster {
         eventually("a controller leads", || self.running(CONTROLLER).find_map(describe))
     }
 
-    /// Makes a topic, and waits until all brokers know it.
+    /// Creates a topic, and waits until all brokers know it.
     pub fn create(&self, topic: &str, count: i32, factor: i16) {
         let address = self.brokers()[0];
         eventually("the topic is made", || {
@@ -172,7 +174,7 @@ impl Cluster {
         self.wait_for(topic, "it has leaders", |partition| partition.leader > 0);
     }
 
-    /// Waits until all brokers that run say the same of a topic, and something holds of each partition.
+    /// Waits until all running brokers agree on the topic's metadata and every partition satisfies `holds`.
     pub fn wait_for(&self, topic: &str, what: &str, holds: impl Fn(&Partition) -> bool) -> Vec<Partition> {
         eventually(&format!("{what}, of {topic}"), || {
             let mut views =
@@ -212,7 +214,7 @@ impl Drop for Cluster {
     }
 }
 
-/// Runs the binary with these words. Its output; where it fails, with its complaints.
+/// Runs the binary with these arguments. Returns stdout, with stderr on failure.
 pub fn corelog(line: &str) -> Result<String, String> {
     let done = Command::new(binary()).args(line.split_whitespace()).output().expect("the binary runs");
     let out = String::from_utf8_lossy(&done.stdout).into_owned();
@@ -248,12 +250,12 @@ pub fn security(properties: &str) -> Security {
         .expect("the stores load")
 }
 
-/// With little patience: the node may be frozen.
+/// Uses a short timeout, since the node may be frozen.
 pub fn connect(address: SocketAddr) -> Option<Connection> {
     Connection::connect(address, "cluster", Duration::from_millis(500)).ok()
 }
 
-/// Those of a topic by index, if that broker answers and knows it.
+/// Returns the topic's partitions by index, if the broker responds and knows the topic.
 pub fn partitions(address: SocketAddr, topic: &str) -> Option<Vec<Partition>> {
     partitions_on(connect(address)?, topic)
 }

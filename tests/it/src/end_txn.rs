@@ -1,4 +1,4 @@
-//! Requests to end a transaction, with what a network does to them: an answer is lost, or a copy comes late.
+//! Sends EndTxn with network faults: lost responses and late duplicates.
 
 use crate::transactions::{check_code, retry};
 use client::{Connection, Error};
@@ -8,7 +8,6 @@ use protocol::{ProducerEpoch, ProducerId};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// One such request.
 #[derive(Clone, Debug)]
 pub struct EndTxn {
     pub id: String,
@@ -27,7 +26,7 @@ impl EndTxn {
         }
     }
 
-    /// The request comes a second time, long answered; whatever the answer is now, nobody waits for it.
+    /// Resends a completed request and ignores the response.
     pub fn send_duplicate(&self, address: SocketAddr) {
         let Ok(mut connection) = Connection::connect(address, "late", Duration::from_secs(20)) else {
             return;
@@ -36,10 +35,12 @@ impl EndTxn {
     }
 }
 
-/// Asks until it is answered; who the producer is from then on. With `is_answer_lost` the first answer is not waited for.
+/// Retries EndTxn until it gets a response, and returns the next producer id and epoch. `is_response_lost`
+/// drops the first response.
 ///
-/// Without an epoch of its own a transaction has no name: what is on its way on a connection that is gone could end the next one
-/// (KAFKA-17754). There a lost answer is an error, and the producer has to take its id anew.
+/// Before v5 transactions share an epoch, so a request in flight on a closed connection could end the next
+/// transaction (KAFKA-17754). A lost response is then an error, and the producer must send InitProducerId
+/// again.
 pub fn end_transaction(
     address: SocketAddr,
     connection: &mut Option<Connection>,
@@ -48,7 +49,7 @@ pub fn end_transaction(
 ) -> Result<(ProducerId, ProducerEpoch), Error> {
     let may_retry = end_txn_request.version >= 5;
     if is_response_lost && let Some(mut gone) = connection.take() {
-        // Gone already is lost too.
+        // A failed send also counts as a lost response.
         let _ = gone.send(&end_txn_request.request(), end_txn_request.version);
         if !may_retry {
             return Err(Error::Closed);

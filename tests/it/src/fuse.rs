@@ -1,7 +1,8 @@
 //! A disk that fails when a test says so: a small FUSE file system that passes everything on to a folder.
 //!
-//! It speaks the kernel's protocol (`linux/fuse.h`, 7.31) as far as a log dir needs it, one request at a time. A node's id is the number of the
-//! inode behind it, which is held open to the end. Locks are left to the kernel; what else is unknown gets ENOSYS.
+//! It speaks the kernel's protocol (`linux/fuse.h`, 7.31) as far as a log dir needs it, one request at a
+//! time. A node's id is the number of the inode behind it, which is held open to the end. Locks are left to
+//! the kernel; what else is unknown gets ENOSYS.
 
 use crate::folder::Folder;
 use std::collections::HashMap;
@@ -40,7 +41,7 @@ const BATCH_FORGET: u32 = 42;
 
 const WRITE_BYTES_MAX: u32 = 128 << 10;
 
-/// What gets EIO.
+/// The operations that fail with EIO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failing {
     Nothing,
@@ -107,7 +108,7 @@ impl Drop for Fuse {
 }
 
 impl Server {
-    /// Until it is unmounted.
+    /// Serves requests until the unmount.
     fn serve(mut self, mut device: File, failing: &Mutex<Failing>) {
         let mut request = vec![0; 2 * WRITE_BYTES_MAX as usize];
         loop {
@@ -127,7 +128,7 @@ impl Server {
             let errno = response.as_ref().err().map_or(0, |error| error.raw_os_error().unwrap_or(libc::EIO));
             let body = response.unwrap_or_default();
             let head = fields(&[], &[16 + body.len() as u32, -errno as u32]);
-            // Whoever asked may have been killed.
+            // The calling process may have been killed.
             let _ = device.write_all(&[&head, &request[8..16], &body].concat());
         }
     }
@@ -200,13 +201,13 @@ impl Server {
         }
     }
 
-    /// Of the first of some names in a directory.
+    /// Resolves the first NUL-terminated name in a directory.
     fn path(&self, dir: u64, names: &[u8]) -> PathBuf {
         let name = names.split(|byte| *byte == 0).next().unwrap_or_default();
         descriptor(&self.nodes[&dir]).join(OsStr::from_bytes(name))
     }
 
-    /// `fuse_entry_out`, which the kernel is not to keep.
+    /// Builds a `fuse_entry_out` with caching disabled.
     fn entry(&mut self, path: &Path) -> io::Result<Vec<u8>> {
         let file = File::options().read(true).write(!path.is_dir()).open(path)?;
         let (id, attributes) = (file.metadata()?.ino(), attributes(&file)?);

@@ -1,7 +1,6 @@
-//! Damaged frames, and what becomes of many of them at once: the rows of `data/`, their mutations, and a control
-//! connection that must not notice.
+//! Sends the frames in `data/` and their mutations, beside a control connection that must stay served.
 //!
-//! The same code asks a real Kafka when outcomes are recorded, so nothing here knows which of the two it asks.
+//! The same code records the expected outcomes from Kafka.
 
 use crate::wire::{Outcome, WAIT_MAX, frame, from_hex, outcome, send};
 use crate::{probe, wire};
@@ -13,11 +12,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// Connections that are asked at the same time.
+/// The number of concurrent connections.
 const BATCH_COUNT: usize = 64;
 
-/// Room for the connections that a test makes at once: with Kafka's default of 50 the kernel drops the rest while the node
-/// is not scheduled, and they come again a second later.
+/// A backlog for the connections that a test makes at once: with Kafka's default of 50 the kernel drops the
+/// rest while the node is not scheduled, and they are retried a second later.
 pub const BACKLOG: (&str, &str) = ("socket.listen.backlog.size", "1024");
 
 /// A file below `data/`.
@@ -32,7 +31,7 @@ pub fn table(name: &str) -> Vec<Vec<String>> {
     rows.map(|line| line.split('\t').map(str::to_string).collect()).collect()
 }
 
-/// A frame with what is done to it: each mutation is sent on a connection of its own.
+/// A frame's mutations, each sent on its own connection.
 pub struct Sample {
     /// `listener`, tab, `name`, tab, `kind`: the key of its recorded outcomes.
     pub label: String,
@@ -71,8 +70,8 @@ pub fn flips(bytes: &[u8]) -> Vec<Vec<u8>> {
     (0..bytes.len() * 8).map(flip).collect()
 }
 
-/// Sends each of these on a connection of its own, many at the same time, and gives the outcomes in order.
-/// `silence` says how long to wait for one that may be silent.
+/// Sends each frame on its own connection, concurrently, and returns the outcomes in order. `silence` gives
+/// each frame's timeout.
 pub fn call_all(
     address: SocketAddr,
     all: &[&[u8]],
@@ -90,10 +89,10 @@ pub fn call_all(
     outcomes
 }
 
-/// Creates the topic `t` and waits until its one partition is led.
+/// Creates the topic `t` and waits until its one partition has a leader.
 pub fn create_topic(address: SocketAddr) {
     let end = Instant::now() + WAIT_MAX;
-    // Metadata version 1 creates what it is asked for.
+    // Metadata v1 auto-creates the topic.
     while probe::end_offset(address, "t").is_none() {
         assert!(Instant::now() < end, "the topic is not there");
         let _ = probe::call(address, b"\0\x03\0\x01\0\0\0\x01\0\x01p\0\0\0\x01\0\x01t", WAIT_MAX);
@@ -101,14 +100,13 @@ pub fn create_topic(address: SocketAddr) {
     }
 }
 
-/// A connection that asks for versions again and again while a test does its worst.
+/// A connection that sends ApiVersions continuously during a test.
 pub struct Control {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Control {
-    /// Begins to ask.
     pub fn on(address: SocketAddr) -> Control {
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
@@ -124,8 +122,8 @@ impl Control {
         Control { stop, thread: Some(thread) }
     }
 
-    /// Ends it; panics if it was not answered once within the patience of a test. How fast it is answered is no matter
-    /// of a test: a loaded machine alone makes it wait for a second.
+    /// Stops, and panics if any request timed out. Latency is not checked, since a busy machine alone can add
+    /// a second.
     pub fn end(mut self) {
         self.stop.store(true, Ordering::Relaxed);
         let thread = self.thread.take().expect("ended once");
@@ -139,7 +137,7 @@ impl Drop for Control {
     }
 }
 
-/// CRC-32C by a table, and nobody else's code.
+/// A table-driven CRC-32C, independent of the broker's.
 pub fn crc32c(bytes: &[u8]) -> u32 {
     const TABLE: [u32; 256] = {
         let (mut table, mut n) = ([0; 256], 0);

@@ -15,7 +15,8 @@ pub struct Kdc {
 }
 
 impl Kdc {
-    /// Each name gets a keytab with the keys of its principals. `None` where the programs are missing, except in CI.
+    /// Each name gets a keytab with the keys of its principals. `None` where the programs are missing, except
+    /// in CI.
     pub fn start(keytabs: &[(&str, &[&str])]) -> Option<Kdc> {
         let folder = Folder::new("kdc");
         let ([port], dir) = (free_ports(), folder.path().display());

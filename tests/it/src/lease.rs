@@ -1,5 +1,5 @@
-//! A file lease: whoever opens the file to write is held up while it is there, at most as long as the kernel lets
-//! (`fs.lease-break-time`, 45 seconds). With it a test makes a node wait at a place of the test's choice.
+//! A file lease blocks any open for writing, for at most `fs.lease-break-time` (45 seconds). Tests use it to
+//! stall a node at a chosen point.
 
 use std::fs::File;
 use std::os::fd::AsRawFd;
@@ -8,15 +8,15 @@ use std::path::Path;
 /// From `fcntl.h`; the crate has no name for it.
 const F_SETSIG: libc::c_int = 10;
 
-/// Given up when dropped.
+/// Released on drop.
 #[derive(Debug)]
 pub struct Lease(#[expect(dead_code, reason = "it is there to be closed")] File);
 
-/// Takes one of a file that nobody has open to write.
+/// The file must not be open for writing.
 pub fn take(path: &Path) -> Lease {
     let file = File::open(path).expect("it is there");
     let fd = file.as_raw_fd();
-    // SAFETY: no memory is involved. That somebody waits is told by a signal: by one that nobody minds.
+    // SAFETY: the calls take no pointers. A lease break sends SIGURG, which is ignored by default.
     let is_taken = unsafe {
         libc::fcntl(fd, F_SETSIG, libc::SIGURG) == 0 && libc::fcntl(fd, libc::F_SETLEASE, libc::F_RDLCK) == 0
     };

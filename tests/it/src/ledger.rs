@@ -1,8 +1,8 @@
-//! A producer that keeps book of one partition: what it sent, what was acknowledged and at which offset, and whether what
-//! a reader finds there fits.
+//! A producer for one partition that records each batch and its acknowledged offset, and checks the log
+//! against them.
 //!
-//! A plain producer sends every record once, so a record whose answer never came may be there or not. An idempotent one
-//! sends what was not answered again, with the same sequence, until it is.
+//! Without idempotence a batch is sent once, so it may or may not be stored if its response is lost. With
+//! idempotence it is retried with the same sequence until it is acknowledged.
 
 use client::{Connection, Error, FetchOptions};
 use protocol::client::init_producer_id::InitProducerIdRequest;
@@ -21,30 +21,28 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 const PRODUCE_VERSION: i16 = 12;
 const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 
-/// Some records that were sent together.
 #[derive(Debug)]
 struct SentBatch {
-    /// The number of the first; records are numbered as they are made, and bear their number.
+    /// The number of the first record. Each value starts with its record's number.
     first: u64,
     count: u64,
-    /// How long the values are.
+    /// The value size in bytes.
     size: usize,
     codec: Codec,
-    /// Where the first one is, once acknowledged.
+    /// The base offset, once acknowledged.
     at: Option<i64>,
 }
 
-/// What a broker knows, after a restart, of the batches that an idempotent producer had in flight.
+/// Which in-flight batches a broker can deduplicate after a restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProducerState {
     /// All five.
     AllInFlight,
-    /// Of those before the newest producer snapshot only the last one, which is Kafka's way. The others, sent again, are
-    /// out of order to it.
+    /// Kafka's producer snapshot keeps only the last batch. Retries of earlier batches get
+    /// OUT_OF_ORDER_SEQUENCE_NUMBER.
     SinceTheSnapshot,
 }
 
-/// See the module's comment.
 #[derive(Debug)]
 pub struct Ledger {
     topic: &'static str,
@@ -55,14 +53,14 @@ pub struct Ledger {
     next: u64,
     /// In a cluster: the batches from this one on are still to be acknowledged.
     open_from: usize,
-    /// The timestamp of record 0. A recent one: producers whose records are old are forgotten.
+    /// The timestamp of record 0. It is recent, so that the producer id does not expire.
     since: i64,
     rng: Rng,
     /// By offset: the numbers of the records that were found there.
     found: Vec<u64>,
     /// Batches that were acknowledged while the node ran.
     pub acknowledged: usize,
-    /// Batches that were sent again after their answer was lost.
+    /// Batches retried after a lost response.
     pub retried: usize,
 }
 
@@ -70,7 +68,7 @@ fn connect(address: SocketAddr) -> Result<Connection, Error> {
     Connection::connect(address, "book", WAIT_MAX)
 }
 
-/// Asks again until there is an answer other than that the partition has no leader yet.
+/// Retries on a new connection until the call succeeds, and panics at the timeout.
 fn retry<T>(address: SocketAddr, call: impl Fn(&mut Connection) -> Result<T, Error>) -> T {
     let end = Instant::now() + WAIT_MAX;
     loop {
@@ -83,7 +81,7 @@ fn retry<T>(address: SocketAddr, call: impl Fn(&mut Connection) -> Result<T, Err
 }
 
 impl Ledger {
-    /// A book of a partition that nobody else writes to.
+    /// No other producer may write to the partition.
     pub fn open(
         address: SocketAddr,
         topic: &'static str,
@@ -161,7 +159,7 @@ impl Ledger {
         }
     }
 
-    /// Takes one answer; the base offset.
+    /// Reads a Produce response and returns the base offset.
     fn receive_offset(connection: &mut Connection) -> Result<i64, Error> {
         let response = connection.recv::<ProduceRequest<'_>>()?;
         let row = &response.responses[0].partition_responses[0];
@@ -176,7 +174,7 @@ impl Ledger {
         self.write(address, None);
     }
 
-    /// Writes for a while, and takes all answers.
+    /// Produces for a while, then waits for all responses.
     pub fn write_for(&mut self, address: SocketAddr, how_long: Duration) {
         let made_before = self.batches.len();
         self.write(address, Some(Instant::now() + how_long));
@@ -212,8 +210,8 @@ impl Ledger {
         }
     }
 
-    /// For an idempotent producer whose leader may change: sends what is not acknowledged yet, or else new batches, all in flight
-    /// together. After an error it is to be called again, with a new connection to whoever leads then.
+    /// Pipelines an idempotent producer's unacknowledged batches, or else new batches. After an error, call
+    /// it again with a connection to the current leader.
     pub fn write_round(&mut self, connection: &mut Connection) -> Result<(), Error> {
         let is_again = self.open_from < self.batches.len();
         while !is_again && self.batches.len() < self.open_from + IN_FLIGHT {
@@ -225,7 +223,7 @@ impl Ledger {
         while self.open_from < self.batches.len() {
             match Self::receive_offset(connection) {
                 Ok(offset) => self.batches[self.open_from].at = Some(offset),
-                // See `Memory::SinceTheSnapshot`. That it is there all the same is for `check` to find.
+                // See `ProducerState::SinceTheSnapshot`. `check` verifies that the batch is stored.
                 Err(error) if error.code() == Some(ErrorCode::OutOfOrderSequenceNumber.code()) => {
                     let is_last = self.open_from + 1 == self.batches.len();
                     assert!(
@@ -243,7 +241,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Sends again what was not answered, if that does no harm.
+    /// Retries unacknowledged batches if the producer is idempotent.
     pub fn resend_pending(&mut self, address: SocketAddr, memory: ProducerState) {
         if self.producer.is_none() {
             return;
@@ -277,7 +275,7 @@ impl Ledger {
         }
     }
 
-    /// Reads what was not read before, or everything, and holds it against the book.
+    /// Fetches the new records, or all, and compares them with the ledger.
     pub fn check(&mut self, address: SocketAddr, everything: bool) {
         if everything {
             self.found.clear();
@@ -294,7 +292,7 @@ impl Ledger {
                 self.found.len()
             );
         }
-        // Sent once or with a sequence, in order: whatever is there is there once, and in order.
+        // Only idempotent batches are retried, so the log has no duplicates or reordering.
         if let Some(at) = self.found.windows(2).position(|pair| pair[0] >= pair[1]) {
             let near = &self.found[at.saturating_sub(3)..(at + 4).min(self.found.len())];
             let batch = self.batches.iter().find(|batch| batch.first == self.found[at + 1]);

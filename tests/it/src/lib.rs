@@ -1,9 +1,9 @@
-//! The built binary as a process: where it is, a folder of its own, a node that is started, killed, stopped.
+//! Helpers that format, start, kill and stop nodes of the built binary.
 //!
-//! To know that a node serves it speaks just enough of the protocol by itself: raw requests, written out here so that a fault
-//! in the codec cannot hide itself. Books of many records are kept over the client crate. Nothing here knows what a test is about.
+//! Readiness probes use hand-encoded requests, so that a codec bug cannot hide itself. Ledgers of many
+//! records use the client crate.
 //!
-//! Invariant: what a test started is gone when its values are dropped, and so is its folder.
+//! Invariant: dropping a value ends its processes and removes its folder.
 
 pub mod archive;
 pub mod cluster;
@@ -50,15 +50,15 @@ pub fn binary() -> PathBuf {
     })
 }
 
-/// Whether a log has nothing of this text. One for which the binary has no words is a fault of the test: that it cannot be
-/// found would show nothing.
+/// Whether the log lacks this text. Panics if the binary lacks it too, since the check would then prove
+/// nothing.
 pub fn lacks(log: &str, text: &str) -> bool {
     let known = Command::new("grep").args(["-qF", "--", text]).arg(binary()).status();
     assert!(known.expect("grep is installed").success(), "the binary has no message with {text:?}");
     !log.contains(text)
 }
 
-/// Says why a test is skipped. Not by `eprintln!`, which cargo swallows when a test passes.
+/// Prints why a test is skipped. Cargo would capture `eprintln!` in a passing test.
 pub fn skipped(why: &str) {
     let _ = writeln!(std::io::stderr(), "skipped: {why}");
 }

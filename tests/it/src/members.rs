@@ -1,7 +1,7 @@
 //! Groups with fixed member ids, for the script that describes them with the tools.
 //!
-//! The streams groups `counter` and `stopped` count the topic `words`, and have committed offset 0 of each partition. `counter`
-//! has one member, and so has the share group `busy`.
+//! The streams groups `counter` and `stopped` count the topic `words`, and have committed offset 0 of each
+//! partition. `counter` has one member, and so has the share group `busy`.
 
 use crate::cluster::eventually;
 use crate::node::Node;

@@ -20,26 +20,26 @@ pub struct Node {
     ports: [u16; 3],
 }
 
-/// Of every node that is formatted here.
+/// The cluster id of all test nodes.
 pub const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qk";
 
-/// Every node of a run has the runtime that `CORELOG_RUNTIME` names, whatever its test asks for.
+/// `CORELOG_RUNTIME` overrides this key on every node.
 const RUNTIME: &str = "corelog.runtime";
 
-/// What a single node needs for share groups.
+/// The settings that a single node needs for share groups.
 pub const SHARE_STATE_ON_ONE_NODE: [(&str, &str); 2] = [
     ("share.coordinator.state.topic.replication.factor", "1"),
     ("share.coordinator.state.topic.min.isr", "1"),
 ];
 
 impl Node {
-    /// Writes the properties and formats the directory. `settings` win over what a test node has otherwise: two plain
-    /// listeners for clients, one for the controller, internal topics with one replica.
+    /// Writes the properties and formats the directory. `settings` override the defaults: two plain listeners
+    /// for clients, one for the controller, internal topics with one replica.
     pub fn format(word: &str, settings: &[(&str, &str)]) -> Node {
         Node::format_quorum(word, settings, false)
     }
 
-    /// The same with a quorum whose voters stand in its log (`--standalone`), not in the properties.
+    /// Like `format`, with a dynamic quorum (`--standalone`).
     pub fn format_standalone(word: &str, settings: &[(&str, &str)]) -> Node {
         Node::format_quorum(word, settings, true)
     }
@@ -48,7 +48,7 @@ impl Node {
         Node::format_on(word, free_ports(), settings, standalone.then_some("--standalone"))
     }
 
-    /// The same on ports that others know of. `voters` is the option of a dynamic quorum's format.
+    /// Like `format`, on given ports. `voters` is the `storage format` option for a dynamic quorum.
     pub(crate) fn format_on(
         word: &str,
         ports: [u16; 3],
@@ -83,7 +83,7 @@ impl Node {
             ("transaction.state.log.replication.factor", "1".into()),
             ("transaction.state.log.min.isr", "1".into()),
             ("group.initial.rebalance.delay.ms", "0".into()),
-            // Its port would be every node's.
+            // The default port would collide between nodes.
             ("corelog.admin.listener", String::new()),
         ];
         let mut text = String::new();
@@ -109,8 +109,8 @@ impl Node {
         node
     }
 
-    /// A node on a directory that is there already: `properties` makes the file for the folder and the ports of clients,
-    /// clients and the controller.
+    /// Uses an existing log dir. `properties` builds the config from the folder and the two client ports and
+    /// controller port.
     pub fn existing(folder: Folder, properties: impl FnOnce(&Folder, [u16; 3]) -> String) -> Node {
         let ports = free_ports::<3>();
         let file = folder.file("server.properties", &properties(&folder, ports));
@@ -125,24 +125,24 @@ impl Node {
         node
     }
 
-    /// The same with an admin listener, and its address.
+    /// Like `up`, with an admin listener. Also returns its address.
     pub fn with_admin(word: &str, settings: &[(&str, &str)]) -> (Node, SocketAddr) {
         let admin = SocketAddr::from((Ipv4Addr::LOCALHOST, free_ports::<1>()[0]));
         (Node::up(word, &[&[("corelog.admin.listener", &*admin.to_string())], settings].concat()), admin)
     }
 
-    /// Runs one of the binary's tools against it; `words` are the tool and its options. Its output.
+    /// Runs a built-in tool against the node and returns its output. `words` are the tool and its options.
     pub fn tool(&self, words: &str) -> String {
         corelog(&format!("{words} --bootstrap-server {}", self.address()))
             .unwrap_or_else(|printed| panic!("{words}: {printed}"))
     }
 
-    /// Starts the process; its output goes on in `server.log`.
+    /// Starts the process and appends its output to `server.log`.
     pub fn start(&mut self) {
         self.start_with(|_| {});
     }
 
-    /// The same, with a say in how it is started.
+    /// Like `start`, but `prepare` can change the command.
     pub fn start_with(&mut self, prepare: impl FnOnce(&mut Command)) {
         let mut command = Command::new(binary());
         command.arg("start").arg(&self.file);
@@ -176,7 +176,7 @@ impl Node {
         });
     }
 
-    /// Waits until something holds; ends the test with the log's end when the process dies or 30 seconds pass.
+    /// Waits for a condition. Panics with the log's tail if the process exits or 30 seconds pass.
     pub fn wait_until(&mut self, what: &str, holds: impl Fn(&Node) -> bool) {
         let end = Instant::now() + Duration::from_secs(30);
         while !holds(self) {
@@ -188,7 +188,7 @@ impl Node {
         }
     }
 
-    /// Ends it as a crash does.
+    /// Sends SIGKILL.
     pub fn kill(&mut self) {
         self.child = None;
     }
@@ -200,13 +200,13 @@ impl Node {
         assert!(done.success());
     }
 
-    /// Asks it to stop and waits for the end.
+    /// Sends SIGTERM and waits for the exit.
     pub fn stop(&mut self) -> ExitStatus {
         self.signal("TERM");
         self.wait()
     }
 
-    /// Waits for the end, at most 30 seconds.
+    /// Waits at most 30 seconds for the process to exit.
     pub fn wait(&mut self) -> ExitStatus {
         let mut child = self.child.take().expect("it runs");
         let end = Instant::now() + Duration::from_secs(30);
@@ -226,7 +226,7 @@ impl Node {
         self.memory("VmRSS:")
     }
 
-    /// The most there was of it since the last call, or since the start.
+    /// Peak resident memory since the last call or since startup.
     pub fn resident_bytes_peak(&self) -> u64 {
         let peak = self.memory("VmHWM:");
         let pid = self.pid().expect("it runs");
@@ -241,7 +241,7 @@ impl Node {
         line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") * 1024
     }
 
-    /// Processor time that its threads have had, also those that have ended. How busy the machine is, is no matter to it.
+    /// CPU time of all threads, including exited threads. It does not depend on the machine's load.
     pub fn processor_time(&self) -> Duration {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid().expect("it runs")));
         let stat = stat.expect("it runs");
@@ -285,14 +285,14 @@ impl Node {
         self.folder.join("server.log")
     }
 
-    /// All that it has logged. The log has a thread of its own, which is behind what the node answers: only that of a node that
-    /// has ended is whole. While it runs, wait for a line (`wait_until`, `times_logged`).
+    /// Returns the log of a stopped node. Logging is asynchronous, so use `wait_until` with `times_logged` on
+    /// a running node.
     pub fn log(&self) -> String {
         assert!(self.child.is_none(), "lines may be missing in the log of a node that runs");
         self.log_so_far()
     }
 
-    /// How often some words stand in what has reached the log by now. Worth something to `wait_until` alone.
+    /// Counts the text in the log so far. The log lags, so poll this with `wait_until`.
     pub fn times_logged(&self, words: &str) -> usize {
         self.log_so_far().matches(words).count()
     }

@@ -1,6 +1,7 @@
 //! Loopback ports for the nodes of tests.
 //!
-//! Invariant: no port is handed out twice, neither in this process nor in another test process that runs at the same time.
+//! Invariant: no port is handed out twice, neither in this process nor in another test process that runs at
+//! the same time.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::Range;
@@ -8,11 +9,12 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
 use std::sync::Mutex;
 
-/// Below the ephemeral ports: any client could take one of those while a node is down between a kill and its next start.
+/// Below the ephemeral ports: any client could take one of those while a node is down between a kill and its
+/// next start.
 const PORTS: Range<u16> = 20_000..32_000;
 const BLOCK_SIZE: u16 = 50;
 
-/// What is left of this process's newest block.
+/// The unused ports of this process's newest block.
 static BLOCK: Mutex<Range<u16>> = Mutex::new(0..0);
 
 /// Ports without a listener.

@@ -1,4 +1,4 @@
-//! A process that is gone when its value is dropped, also where a test fails in between.
+//! A child process that is killed on drop, even when a test panics.
 
 use std::ops::{Deref, DerefMut};
 use std::process::{Child, Command};
@@ -28,7 +28,7 @@ impl DerefMut for Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // One that has ended by itself is no matter.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }

@@ -1,4 +1,4 @@
-//! A real Prometheus that scrapes nodes, and what well-known dashboards ask it for.
+//! Runs Prometheus and lists the series that well-known dashboards query.
 
 use crate::folder::Folder;
 use crate::http::call;
@@ -8,10 +8,11 @@ use std::ffi::OsStr;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 
-/// Leaves out what Kafka alone has series for: its metadata log, and the connections of a broker to the controller beside it.
+/// Excludes series that only Kafka has: its metadata log, and a combined node's connections to its own
+/// controller.
 const OF_CLIENTS: &str = r#"topic!="__cluster_metadata",listener!="CONTROLLER""#;
 
-/// The series that dashboards ask for, each with the labels that they select or sum by.
+/// The series that dashboards query, each with the labels that they select or sum by.
 pub fn dashboard_series() -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
     let lists =
         [include_str!("../dashboards/strimzi-kafka.txt"), include_str!("../dashboards/grafana-721.txt")];
@@ -21,7 +22,7 @@ pub fn dashboard_series() -> impl Iterator<Item = (&'static str, Vec<&'static st
     })
 }
 
-/// One that runs, gone with its value.
+/// Killed on drop.
 pub struct Prometheus {
     address: SocketAddr,
     _process: Process,
@@ -46,7 +47,8 @@ impl Prometheus {
         Prometheus { address, _process: process, _folder: folder }
     }
 
-    /// The sum of a job's series of that name which have these labels; none where there is none, or Prometheus is not up yet.
+    /// The sum of a job's series of that name which have these labels; none where there is none, or
+    /// Prometheus is not up yet.
     pub fn sum(&self, job: &str, name: &str, labels: &[&str]) -> Option<f64> {
         let labels: String = labels.iter().map(|label| format!(",{label}!=\"\"")).collect();
         let query = format!("sum({name}{{job=\"{job}\"{labels},{OF_CLIENTS}}})");

@@ -1,6 +1,6 @@
-//! A network between the nodes of a cluster that can be slow, stand still or break, from each node to each other one.
+//! A proxy that delays, stalls or breaks the traffic from any node to another.
 //!
-//! Nodes advertise its ports in place of their own. Who connects is read from the client id of the first request.
+//! Nodes advertise the proxy's ports. The client id of the first request identifies the connecting node.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -9,13 +9,12 @@ use std::sync::{Arc, Mutex, Weak};
 use std::thread::{sleep, spawn};
 use std::time::Duration;
 
-/// What happens to bytes on their way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fault {
     Delay(Duration),
-    /// They arrive when it is over.
+    /// Bytes are held until the fault is removed.
     Stall,
-    /// Their connection is closed.
+    /// The connection is closed.
     Break,
 }
 
@@ -29,7 +28,7 @@ pub struct Proxy(Arc<Faults>);
 const POLL: Duration = Duration::from_millis(10);
 
 impl Proxy {
-    /// A port that leads to this port of a node.
+    /// Returns a proxy port that forwards to the node's port.
     pub fn front(&self, node: i32, port: u16) -> u16 {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
         listener.set_nonblocking(true).expect("a socket option");
@@ -46,7 +45,7 @@ impl Proxy {
         front
     }
 
-    /// For what one node sends to another, requests and answers alike.
+    /// Applies to both requests and responses in this direction.
     pub fn set(&self, from: i32, to: i32, fault: Fault) {
         self.0.lock().expect("the lock is not poisoned").insert((from, to), fault);
     }

@@ -8,7 +8,7 @@ pub fn versions(id: i32) -> Vec<u8> {
     frame(&[&[0, 0x12, 0, 0][..], &id.to_be_bytes(), &[0xff, 0xff]].concat())
 }
 
-/// A variable-length number as record fields have it.
+/// Encodes a zigzag varint.
 pub fn varint(value: i64) -> Vec<u8> {
     let (mut rest, mut out) = ((value << 1 ^ value >> 63) as u64, Vec::new());
     while rest > 0x7f {
@@ -25,7 +25,7 @@ pub fn produce(id: i32, value_size: usize) -> Vec<u8> {
     produce_payload(id, 0, 1, &[varint(fields.len() as i64), fields].concat())
 }
 
-/// The same with a batch that says it holds so many records, in a codec, with this payload.
+/// Like `produce`, with the given codec, record count and batch payload.
 pub fn produce_payload(id: i32, codec: u8, count: i32, payload: &[u8]) -> Vec<u8> {
     let mut tail = vec![0; 2 + 4 + 8 + 8];
     tail[1] = codec;
@@ -43,7 +43,7 @@ pub fn produce_payload(id: i32, codec: u8, count: i32, payload: &[u8]) -> Vec<u8
     frame(&[head.concat(), rows.concat(), batch].concat())
 }
 
-/// The error code in the answer to such a Produce.
+/// Returns the error code of a Produce v8 response.
 pub fn produced(outcome: &Outcome) -> i16 {
     let Outcome::Response(body) = outcome else { panic!("not answered: {outcome:?}") };
     i16::from_be_bytes([body[19], body[20]])

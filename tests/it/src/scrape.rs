@@ -1,10 +1,9 @@
-//! What a Prometheus takes from a node, as far as tests look at it.
+//! Scrapes and parses a node's `/metrics`.
 
 use crate::http;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-/// One series.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Series {
     pub name: String,
@@ -12,12 +11,11 @@ pub struct Series {
     pub value: f64,
 }
 
-/// Everything at one moment.
 #[derive(Debug)]
 pub struct Scrape(pub Vec<Series>);
 
 impl Scrape {
-    /// Scrapes a node. Series of one name must stand together, and each only once.
+    /// Scrapes a node. Series of one name must be adjacent and unique.
     pub fn of(address: SocketAddr) -> Scrape {
         Scrape::parse(&http::get(address, "/metrics"))
     }
@@ -74,7 +72,7 @@ impl Scrape {
         found[0].value
     }
 
-    /// How many of something were dropped at a bound for that reason.
+    /// Returns the drop counter for a resource and reason.
     pub fn drops(&self, what: &str, reason: &str) -> f64 {
         self.value("corelog_server_bounds_drops_total", &[("what", what), ("reason", reason)])
     }

@@ -1,28 +1,30 @@
-//! Command scripts with the output that Apache Kafka gives, as data: recorded once from its tools, compared with ours.
+//! Command scripts with the output that Apache Kafka gives, as data: recorded once from its tools, compared
+//! with ours.
 //!
-//! A script is text: a line `$ WORDS` is a command, what follows up to the next one is its output, each line led by `out: ` or
-//! `err: `, and `exit N` when that is not 0. `UUID` stands for a random id, and each `Word` of the caller for what it says.
-//! Lines that begin with `< ` are the next command's input. Lines that begin with `! ` are run by a shell and print
-//! nothing. `#` begins a comment.
+//! A script is text: a line `$ WORDS` is a command, what follows up to the next one is its output, each line
+//! led by `out: ` or `err: `, and `exit N` when that is not 0. `UUID` stands for a random id, and each `Word`
+//! of the caller for its value. Lines that begin with `< ` are the next command's input. Lines that begin
+//! with `! ` are run by a shell and print nothing. `#` begins a comment.
 //!
-//! With `CORELOG_RECORD` set to a command, `check` runs that one in place of the tested one and writes the file anew.
+//! With `CORELOG_RECORD` set to a command, `check` runs that one in place of the tested one and rewrites the
+//! file.
 
 use crate::folder::Folder;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// A word of the script and what it stands for.
+/// A placeholder in the script, and its value.
 pub type Word = (&'static str, String);
 
-/// How commands run, and what in their output is not the point.
+/// Runs commands and normalizes their output.
 #[derive(Clone, Copy)]
 pub struct Runner<'a> {
-    /// Words in front of each command's own.
+    /// The prefix of each command line.
     pub program: &'a [&'a str],
     pub folder: &'a Folder,
     pub words: &'a [Word],
-    /// What to make of a line of output; `None` drops it.
+    /// Normalizes a line of output. `None` drops it.
     pub plain: fn(&str) -> Option<String>,
 }
 
@@ -42,13 +44,13 @@ pub fn compare(file: &Path, runner: &Runner) -> Option<String> {
     (actual != expected).then(|| difference(&expected, &actual))
 }
 
-/// Runs a script and writes it anew with the output it got.
+/// Runs a script and rewrites it with the actual output.
 pub fn record(file: &Path, runner: &Runner) {
     let (_, actual) = perform(file, runner);
     std::fs::write(file, actual).expect("the repository is writable");
 }
 
-/// The script as it stands, and with the output of now.
+/// Returns the script with its expected output and with its actual output.
 fn perform(file: &Path, runner: &Runner) -> (String, String) {
     let expected = std::fs::read_to_string(file).expect("the script is part of the repository");
     let mut input = String::new();
@@ -91,9 +93,9 @@ fn run(line: &str, input: &str, runner: &Runner) -> String {
     let mut text = String::new();
     for (lead, bytes) in [("out: ", &done.stdout), ("err: ", &done.stderr)] {
         let printed = String::from_utf8_lossy(bytes);
-        // Behind a complaint comes a table of all options, which each tool describes in its own words.
+        // Skips the option table after a usage error, since its wording differs from Kafka's.
         for line in printed.lines().take_while(|l| !is_head_of_options(l)).filter(|l| !is_java_noise(l)) {
-            // Words first: the folder's own name may be as long as an id.
+            // Placeholders come first, since a folder name can look like an id.
             let line =
                 runner.words.iter().fold(line.to_string(), |l, (word, meaning)| named(&l, meaning, word));
             if let Some(line) = (runner.plain)(&plain(&line)) {
@@ -107,7 +109,7 @@ fn run(line: &str, input: &str, runner: &Runner) -> String {
     text.lines().map(|l| format!("{}\n", l.trim_end())).collect()
 }
 
-/// The line with `word` for each `meaning`. A port may well be a part of some longer number, which it does not stand for.
+/// Replaces `meaning` with `word`, except where a port is part of a longer number.
 fn named(line: &str, meaning: &str, word: &str) -> String {
     let (mut out, mut rest) = (String::new(), line);
     while let Some(at) = rest.find(meaning) {
@@ -146,7 +148,7 @@ fn plain(line: &str) -> String {
             word.push(c);
             continue;
         }
-        // No name of an internal topic; within an id two underscores may well meet.
+        // Leading underscores mark an internal topic. An id can have them elsewhere.
         let is_id = word.len() == 22 && word != "MkU3OEVBNTcwNTJENDM2Qk" && !word.starts_with("__");
         out += if is_id { "UUID" } else { &word };
         word.clear();
@@ -156,7 +158,7 @@ fn plain(line: &str) -> String {
     out
 }
 
-/// The first lines that differ, with what stands around them.
+/// Shows the first differing lines with context.
 pub fn difference(expected: &str, actual: &str) -> String {
     let (want, have): (Vec<&str>, Vec<&str>) = (expected.lines().collect(), actual.lines().collect());
     let at = want.iter().zip(&have).take_while(|(a, b)| a == b).count();

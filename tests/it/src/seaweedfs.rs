@@ -66,7 +66,7 @@ impl SeaweedFs {
         Some(server)
     }
 
-    /// Of the S3 API.
+    /// The port of the S3 API.
     pub fn port(&self) -> u16 {
         self.ports[0]
     }

@@ -1,4 +1,5 @@
-//! A process without io_uring, as under the default profile of container engines: a filter that refuses its three calls.
+//! A process without io_uring, as under the default profile of container engines: a filter that denies its
+//! three calls.
 //!
 //! Everything unsafe of this crate is here.
 
@@ -11,8 +12,8 @@ const DENIED: [u32; 3] = [425, 426, 427];
 
 /// Lets the command run with the filter in place.
 pub fn without_io_uring(command: &mut Command) {
-    // SAFETY: between fork and exec only `install` runs, which makes two system calls on data that lives on its stack and
-    // allocates nothing.
+    // SAFETY: between fork and exec only `install` runs, which makes two system calls on data that lives on
+    // its stack and allocates nothing.
     unsafe {
         command.pre_exec(install);
     }
@@ -32,7 +33,8 @@ fn install() -> io::Result<()> {
         op(ret, 0, 0, libc::SECCOMP_RET_ERRNO | libc::EPERM as u32),
     ];
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
-    // SAFETY: both calls take integers and, the second one, a pointer to `program`, which outlives it with its filter.
+    // SAFETY: both calls take integers and, the second one, a pointer to `program`, which outlives it with
+    // its filter.
     let done = unsafe {
         libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0
             && libc::prctl(libc::PR_SET_SECCOMP, libc::SECCOMP_MODE_FILTER, &raw const program) == 0

@@ -1,5 +1,5 @@
-//! A tiered topic of one partition on a folder in the layout of Kafka's `LocalTieredStorage`, and the book of what was written to it.
-//! The brokers may be Kafka's.
+//! A tiered topic of one partition on a folder in the layout of Kafka's `LocalTieredStorage`, and the ledger
+//! of records written to it. The brokers may be Kafka's.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -62,7 +62,7 @@ impl Tiered {
         Self { cluster: Cluster::format(word, roles, Voters::Static, &settings), store, ledger: Vec::new() }
     }
 
-    /// Of its closed segments, none stays local.
+    /// Local retention deletes every closed segment.
     pub fn create_topic(&self) {
         let configs = [
             ("remote.storage.enable", "true"),
@@ -83,7 +83,8 @@ impl Tiered {
         self.cluster.tool("configs", &args).unwrap_or_else(|printed| panic!("{printed}"));
     }
 
-    /// Moves all partitions of a topic, and makes the first replica their leader. A new replica follows the old leader first.
+    /// Moves all partitions of a topic, and makes the first replica their leader. A new replica follows the
+    /// old leader first.
     pub fn reassign(&self, topic: &str, replicas: &[i32]) {
         let count = self.cluster.wait_for(topic, "it has leaders", |it| it.leader > 0).len() as i32;
         let row =
@@ -114,7 +115,8 @@ impl Tiered {
         });
     }
 
-    /// The same, and waits until the first transaction and most of the second are only remote, on all replicas.
+    /// Calls `write` and waits until the first transaction and most of the second are only remote, on all
+    /// replicas.
     pub fn write_and_tier(&mut self) {
         self.write();
         for id in &self.cluster.wait_for(TOPIC, "it has a leader", |it| it.leader > 0)[0].replicas {
@@ -159,7 +161,8 @@ impl Tiered {
         self.ledger.iter().map(|(_, timestamp, _)| *timestamp)
     }
 
-    /// `corelog inspect --remote` finds every object that the metadata names, and no other. Returns its report.
+    /// `corelog inspect --remote` finds every object that the metadata names, and no other. Returns its
+    /// report.
     pub fn inspect(&self) -> String {
         let args = format!("--remote {}", self.cluster[1].properties().display());
         self.cluster.tool("inspect", &args).unwrap_or_else(|printed| panic!("{printed}"))
@@ -190,7 +193,7 @@ impl Tiered {
         }
     }
 
-    /// What ListOffsets gives.
+    /// Returns the ListOffsets result for a timestamp.
     pub fn offset(&self, timestamp: i64) -> Offset {
         eventually("the offset is listed", || self.leader()?.list_offset(TOPIC, 0, Timestamp(timestamp)).ok())
             .0

@@ -1,5 +1,5 @@
-//! The scripts of `tests/compat/tools`: what Kafka's command-line tools printed against Apache Kafka 4.4.0. Kafka's own tools are
-//! run on the binary with them, and the binary's.
+//! Loads `tests/compat/tools`, the recorded output of Kafka's tools on Kafka 4.4.0. Both Kafka's tools and
+//! the built-in tools must reproduce it on Corelog.
 
 use crate::folder::Folder;
 use crate::members::Members;
@@ -7,7 +7,7 @@ use crate::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use crate::script::Word;
 use std::path::{Path, PathBuf};
 
-/// Settings of the node that show in the answers.
+/// Settings of the node that show in the responses.
 pub const NODE: [(&str, &str); 4] = [
     ("num.partitions", "4"),
     ("default.replication.factor", "1"),
@@ -15,8 +15,8 @@ pub const NODE: [(&str, &str); 4] = [
     SHARE_STATE_ON_ONE_NODE[1],
 ];
 
-/// For `sh -c`, with the binary and a tool's words. `corelog cluster` has more commands than Kafka's script, and a usage of
-/// its own. The link is Kafka's script alone.
+/// For `sh -c`, with the binary and a tool's words. `corelog cluster` has more commands than Kafka's script,
+/// and a usage of its own. The link is Kafka's script alone.
 pub const DISPATCH: &str = r#"[ "$1" = cluster ] && shift && ln -sf "$0" kafka-cluster.sh && exec ./kafka-cluster.sh "$@"; exec "$0" "$@""#;
 
 /// All scripts, in the order in which they are run on one node.
@@ -34,7 +34,7 @@ pub fn members(script: &str, node: &Node) -> Option<Members> {
     (script == "9-streams-groups").then(|| Members::start(node))
 }
 
-/// What differs between nodes, by the word that stands for it.
+/// Returns the placeholders for node-specific values.
 pub fn words(node: &Node, folder: &Folder) -> Vec<Word> {
     vec![
         ("BOOT", node.address().to_string()),
@@ -46,10 +46,10 @@ pub fn words(node: &Node, folder: &Folder) -> Vec<Word> {
     ]
 }
 
-/// A line without what differs between two runs of the same tool; none where the whole line does.
+/// Masks the parts of a line that vary between runs. Returns `None` if the whole line varies.
 pub fn plain(line: &str) -> Option<String> {
     if let Some(rest) = line.strip_prefix('[') {
-        // How often a client tries again depends on the machine; what its library logs is not the tool's.
+        // Retries depend on the machine, and the client library's log is not tool output.
         let noise = ["reported a recoverable issue", "Got error produce response", "[AdminClient clientId="];
         if noise.iter().any(|text| rest.contains(text)) {
             return None;
@@ -66,13 +66,13 @@ pub fn plain(line: &str) -> Option<String> {
     {
         return Some("DESCRIPTION".to_owned());
     }
-    // Only who is at it for five seconds says so.
+    // Only a run of at least five seconds prints this.
     if line == "In steady state." {
         return None;
     }
     if line.contains(" records sent, ") {
         let (count, rest) = line.split_once(" records sent, ")?;
-        // Lines in between come every five seconds, so that their number says how fast the machine is.
+        // Progress lines come every five seconds, so their count depends on the machine.
         return rest.contains("99.9th").then(|| format!("{count} records sent, {}", numbers(rest)));
     }
     // How long the metadata log is, and when it was read.
@@ -106,7 +106,7 @@ pub fn plain(line: &str) -> Option<String> {
     Some(without_times(&line.split('\t').map(stamp).collect::<Vec<_>>().join("\t")))
 }
 
-/// Whether a line says how fast something was: of a consumer's test, of latencies, of a verifiable producer.
+/// Whether a line reports throughput or latency.
 fn is_measured(line: &str) -> bool {
     let is_latency = line.strip_prefix("0\t").is_some_and(|rest| rest.parse::<f64>().is_ok());
     (line.starts_with("20") && line.matches(", ").count() > 5)
@@ -138,9 +138,9 @@ fn stamp(word: &str) -> String {
     }
 }
 
-/// Every number of it as `N`; so too the speed of something that took no millisecond, of which nobody can say how fast it was.
+/// Replaces every number with `N`, including the Infinity or NaN rate of a run under a millisecond.
 fn numbers(text: &str) -> String {
-    // JSON has them as texts.
+    // JSON quotes these values.
     let text = text.replace("\"Infinity\"", "0").replace("\"NaN\"", "0");
     let text = text.replace("Infinity", "0").replace("NaN", "0");
     let mut out = String::new();

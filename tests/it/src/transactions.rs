@@ -1,10 +1,9 @@
-//! Producers with transactions, and readers of what is committed, that put down everything they do and see as a history.
+//! Transactional producers and `read_committed` consumers that record a history.
 //!
-//! They speak over the client crate and know of transactions what a client library knows: whatever goes wrong, a producer
-//! takes its id anew, which puts an end to what it left open. On purpose some requests to end a transaction lose their answer
-//! and are sent again, and some copies arrive late, when the next transaction has begun.
+//! After any error a producer sends InitProducerId, which ends its open transaction. Some EndTxn responses
+//! are dropped on purpose, and some duplicates arrive during the next transaction.
 //!
-//! Invariant: an event stands in the history before its request is sent, or after its answer has come.
+//! Invariant: an event is recorded before its request is sent, or after its response arrives.
 
 use crate::end_txn::{EndTxn, end_transaction};
 use client::{Connection, Error, FetchOptions, ProduceOptions};
@@ -19,28 +18,28 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
-/// How long a node may be away, or have no answer but that it is not ready.
+/// How long a node may be down or return retriable errors.
 const WAIT_MAX: Duration = Duration::from_secs(90);
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 
-/// What producers know of transactions.
+/// The transaction protocol version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// Partitions are added before they are written to, and an epoch lasts for many transactions. What comes late can harm
-    /// the next one, so nothing does here.
+    /// Producers send AddPartitionsToTxn, and transactions share an epoch. A late request could harm the next
+    /// transaction, so none is injected.
     First,
-    /// KIP-890: writing adds the partition, and each end brings a new epoch.
+    /// KIP-890: Produce adds the partition, and each EndTxn bumps the epoch.
     Second,
 }
 
-/// What is to be done.
+/// The workload's parameters.
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
     pub protocol: Protocol,
     pub topic: &'static str,
     pub partitions: i32,
     pub producers: u32,
-    /// Of each producer.
+    /// The count per producer.
     pub transactions: u32,
     pub seed: u64,
 }
@@ -53,7 +52,7 @@ impl Log {
     }
 }
 
-/// Does it, and calls `disturb` again and again until it is done. The history ends with all that is there.
+/// Runs the plan while calling `disturb` in a loop. The history ends with the contents of all partitions.
 pub fn run(address: SocketAddr, plan: &Plan, mut disturb: impl FnMut()) -> Vec<Event> {
     let log = Log(Mutex::default());
     let working = AtomicUsize::new(plan.producers as usize);
@@ -61,7 +60,7 @@ pub fn run(address: SocketAddr, plan: &Plan, mut disturb: impl FnMut()) -> Vec<E
         for number in 0..plan.producers {
             let (log, working) = (&log, &working);
             scope.spawn(move || {
-                // Counted down also where it falls, so that the others end.
+                // Counts down on a panic too, so that the other threads finish.
                 let _done = Done(working);
                 Producer::new(address, plan, log, number).run();
             });
@@ -88,7 +87,6 @@ impl Drop for Done<'_> {
     }
 }
 
-/// Whether an answer only says that it is too early to ask.
 pub(crate) fn is_retriable(error: &Error) -> bool {
     const RETRIABLE: [ErrorCode; 7] = [
         ErrorCode::ConcurrentTransactions,
@@ -102,7 +100,7 @@ pub(crate) fn is_retriable(error: &Error) -> bool {
     error.code().is_none_or(|code| RETRIABLE.iter().any(|retriable| retriable.code() == code))
 }
 
-/// Asks until there is an answer that does not pass, on a new connection where the old one is gone.
+/// Retries after retriable errors, reconnecting if necessary.
 pub(crate) fn retry<T>(
     address: SocketAddr,
     connection: &mut Option<Connection>,
@@ -139,12 +137,12 @@ struct Producer<'a> {
     number: u32,
     id: String,
     identity: (ProducerId, ProducerEpoch),
-    /// The next one of each partition.
+    /// The next sequence of each partition.
     sequences: Vec<i32>,
     next_value: Value,
     rng: Rng,
     connection: Option<Connection>,
-    /// A request to end an earlier transaction, which arrives again.
+    /// An earlier EndTxn to resend as a late duplicate.
     late: Option<EndTxn>,
 }
 
@@ -188,7 +186,7 @@ impl<'a> Producer<'a> {
         found.expect("there is a coordinator");
     }
 
-    /// As the same producer that goes on, or as one that has just been started and knows nothing.
+    /// Randomly sends the current id and epoch, or acts as a restarted producer.
     fn init_producer_id(&mut self) {
         if self.rng.one_in(2) {
             self.identity = (ProducerId(-1), ProducerEpoch(-1));
@@ -204,7 +202,7 @@ impl<'a> Producer<'a> {
             // Version 6 is for two-phase commits.
             let response = connection.call(&request, 5)?;
             if let Err(error) = check_code(response.error_code) {
-                // An earlier answer was lost: its epoch is not known here, and a new start takes it over.
+                // After a lost response the epoch is unknown, so the producer starts afresh.
                 (request.producer_id, request.producer_epoch) = (-1, -1);
                 return if is_retriable(&error) { Err(error) } else { Ok(None) };
             }
@@ -297,7 +295,7 @@ fn value_of(record: &client::FetchedRecord) -> (i64, Value) {
     (record.offset.0, text.and_then(|text| text.parse().ok()).expect("a number was written"))
 }
 
-/// Reads all partitions in turn as long as anybody writes.
+/// Fetches all partitions in turn while any producer runs.
 fn read(address: SocketAddr, plan: &Plan, log: &Log, reader: u32, working: &AtomicUsize) {
     let options = FetchOptions { read_committed: true, max_wait_ms: 5, ..Default::default() };
     let (mut next, mut connection) = (vec![Offset(0); plan.partitions as usize], None);
@@ -316,7 +314,7 @@ fn read(address: SocketAddr, plan: &Plan, log: &Log, reader: u32, working: &Atom
     }
 }
 
-/// All of a partition, when no transaction is open any more.
+/// Reads a whole partition, waiting for its open transactions to end.
 fn drain(address: SocketAddr, plan: &Plan, partition: i32) -> Vec<(i64, Value)> {
     let options = FetchOptions { read_committed: true, max_wait_ms: 100, ..Default::default() };
     let (mut next, mut records, mut connection) = (Offset(0), Vec::new(), None);

@@ -1,22 +1,21 @@
-//! Bytes to a socket and what becomes of them: an answer, an end, or silence. Knows frames by their length only.
-//!
-//! Whatever a test sends here may be nonsense, so nothing in this file expects the other side to be pleased.
+//! Sends raw bytes and reports the outcome: a response, a disconnect or silence. Only length prefixes are
+//! parsed, since tests may send invalid requests.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-/// How long an answer or an end may take before a test calls it missing.
+/// The timeout for a response or a disconnect.
 pub const WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// What became of a connection after bytes were sent.
+/// The peer's reaction to the bytes sent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// One frame came, here without its length.
+    /// A frame without its length prefix.
     Response(Vec<u8>),
-    /// The other side closed without an answer.
+    /// The peer closed without a response.
     Closed,
-    /// Neither within the time given.
+    /// The wait timed out.
     Silent,
 }
 
@@ -40,14 +39,14 @@ pub fn connect(address: SocketAddr) -> TcpStream {
     stream
 }
 
-/// Connects and sends; that the other side may close meanwhile is no failure.
+/// Connects and sends, ignoring a disconnect by the peer.
 pub fn send(address: SocketAddr, bytes: &[u8]) -> TcpStream {
     let mut stream = connect(address);
     let _ = stream.write_all(bytes);
     stream
 }
 
-/// The next frame, the end, or silence until `deadline`.
+/// Waits for a frame or a disconnect until `deadline`.
 pub fn outcome(stream: &mut TcpStream, deadline: Instant) -> Outcome {
     let mut size = [0; 4];
     match fill(stream, &mut size, deadline) {
@@ -63,7 +62,7 @@ pub fn outcome(stream: &mut TcpStream, deadline: Instant) -> Outcome {
         body.resize(size.min(have + (1 << 20)), 0);
         match fill(stream, &mut body[have..], deadline.max(Instant::now() + WAIT_MAX)) {
             Ok(()) => {}
-            // It takes with it what was sent before and not read yet.
+            // A reset discards unread data.
             Err(End::Reset) => return Outcome::Closed,
             Err(end) => panic!("{end:?} in the middle of an answer of {size} bytes"),
         }
@@ -75,18 +74,17 @@ pub fn outcome(stream: &mut TcpStream, deadline: Instant) -> Outcome {
 #[derive(Debug)]
 enum End {
     Closed,
-    /// How an end looks when something sent was never read.
+    /// The peer closed with unread input.
     Reset,
     Silent,
 }
 
-/// Fills the slice; otherwise how it ended.
 fn fill(stream: &mut TcpStream, mut into: &mut [u8], deadline: Instant) -> Result<(), End> {
     while !into.is_empty() {
         let left = deadline.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
         stream.set_read_timeout(Some(left)).expect("a socket option");
         match stream.read(into) {
-            // Whoever writes meanwhile may have been told of the reset in our place.
+            // A concurrent writer may have consumed the reset error.
             Ok(0) => return Err(if stream.peer_addr().is_ok() { End::Closed } else { End::Reset }),
             Ok(got) => into = &mut into[got..],
             Err(e) if matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
@@ -99,7 +97,7 @@ fn fill(stream: &mut TcpStream, mut into: &mut [u8], deadline: Instant) -> Resul
     Ok(())
 }
 
-/// Sends on a connection of its own and says what became of it.
+/// Sends the bytes on a new connection and returns the outcome.
 pub fn call(address: SocketAddr, bytes: &[u8]) -> Outcome {
     outcome(&mut send(address, bytes), Instant::now() + WAIT_MAX)
 }

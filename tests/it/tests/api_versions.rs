@@ -1,14 +1,13 @@
-//! What ApiVersions answers, field by field, against what Apache Kafka 4.4.0 answered to the same bytes on both listeners
-//! (`data/api-versions-*.txt`).
+//! Compares ApiVersions responses on both listeners with those of Kafka 4.4.0 (`data/api-versions-*.txt`).
 //!
-//! The answers are read here by hand, to the last byte, so that a fault of the codec cannot hide itself.
+//! Responses are decoded by hand, to the last byte, so that a codec bug cannot hide itself.
 
 use it::node::Node;
 use it::wire::{Outcome, call, from_hex};
 use std::net::SocketAddr;
 use std::path::Path;
 
-/// The cluster that was asked when the answers were recorded, and the one asked here.
+/// The cluster ids of the recording and of this test.
 const CLUSTERS: (&[u8; 22], &[u8; 22]) = (b"MkU3OEVBNTcwNTJENDM2Qg", b"MkU3OEVBNTcwNTJENDM2Qk");
 
 /// The bytes of one recorded exchange.
@@ -18,7 +17,7 @@ struct Case {
     response: Vec<u8>,
 }
 
-/// An answer, read to its end. A feature is its name with two levels.
+/// A decoded response. A feature is a name with two levels.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Response {
     correlation: i32,
@@ -86,7 +85,7 @@ impl Bytes<'_> {
     }
 }
 
-/// Reads an answer's body, which has to end where the bytes end.
+/// Decodes a response body, which must have no trailing bytes.
 fn read(body: &[u8], version: i16) -> Response {
     let mut bytes = Bytes(body);
     let mut response = Response {
@@ -124,7 +123,7 @@ fn read(body: &[u8], version: i16) -> Response {
     response
 }
 
-/// Sends every recorded request of a listener and compares; `adapt` changes what was recorded, and what came.
+/// Replays a listener's recorded requests. `adapt` adjusts the expected and the actual response.
 fn compare(listener: &str, address: SocketAddr, adapt: impl Fn(&mut Response, &mut Response)) {
     for case in cases(listener) {
         let mut request = case.request;
@@ -164,7 +163,8 @@ fn static_quorum_has_no_finalized_kraft_version() {
     let node = Node::up("api-versions-static", &[("corelog.runtime", "epoll"), ("corelog.shards", "4")]);
     let without = |want: &mut Response, have: &mut Response| {
         want.finalized.retain(|(name, ..)| name != "kraft.version");
-        // Kafka's order is that of a hash table, which with one feature less is a smaller table; tests/compat compares it.
+        // Kafka's order is that of a hash table, which with one feature less is a smaller table; tests/compat
+        // compares it.
         want.finalized.sort();
         have.finalized.sort();
     };

@@ -1,6 +1,6 @@
-//! Limits of connections, and of the time that their requests take, that change while the node runs.
+//! Dynamic connection limits and request quotas.
 //!
-//! A limit takes hold a moment after the answer to the change, as Kafka's do, so each test waits until it does.
+//! As in Kafka, a limit applies shortly after the response to the change, so each test waits for it.
 
 use client::Connection;
 use it::node::Node;
@@ -20,7 +20,7 @@ fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "admin", Duration::from_secs(20)).expect("the node listens")
 }
 
-/// Sets a key of the broker, or of all brokers where it is named ``, or takes it away.
+/// Sets or deletes a broker config. An empty `broker` means the cluster default.
 fn alter(admin: &mut Connection, broker: &str, key: &str, value: Option<&str>) {
     let request = IncrementalAlterConfigsRequest {
         resources: vec![AlterConfigsResource {
@@ -75,7 +75,7 @@ fn max_connections_per_ip_is_dynamic() {
 fn dynamic_max_connections_per_ip_applies_right_after_restart() {
     let mut node = Node::up("stored-limit", &[]);
     let mut admin = connect(&node);
-    // Nobody may come only where somebody else may.
+    // A limit of 0 is valid only with an override.
     alter(&mut admin, "1", "max.connections.per.ip.overrides", Some("127.0.0.2:5"));
     alter(&mut admin, "1", "max.connections.per.ip", Some("0"));
     node.wait_until("all connections are rejected", is_rejected);
@@ -103,7 +103,7 @@ fn lowering_max_connections_closes_excess_connections() {
         connection.versions().expect("a response");
     }
     alter(&mut admin, "1", "max.connections", Some("3"));
-    // The one on the listener between brokers is exempt, and counted.
+    // The inter-broker connection counts toward the limit but is never closed.
     node.wait_until("all but two are closed", |_| {
         idle.iter().filter(|other| probe::is_closed(other.stream())).count() >= 4
     });

@@ -1,5 +1,5 @@
-//! Damaged and broken log dirs under a running node: what can still be read is served, what cannot is refused by its code,
-//! and a dir that fails takes only its own partitions with it.
+//! Corrupt logs and failed log dirs. Intact batches are served, corrupt batches return KAFKA_STORAGE_ERROR,
+//! and a failed dir takes only its own partitions offline.
 
 use client::{Connection, Error, FetchOptions};
 use it::node::{Node, free_ports};
@@ -26,7 +26,7 @@ fn produce(connection: &mut Connection, partition: i32) -> Result<i64, Error> {
 }
 
 fn with_topic(settings: &[(&str, &str)]) -> Node {
-    // A killed broker's session is over soon, and however long a test takes, its old records stay.
+    // The session of a killed broker expires quickly, and retention never deletes the old records.
     let own = [
         ("broker.session.timeout.ms", "1500"),
         ("broker.heartbeat.interval.ms", "500"),
@@ -62,7 +62,7 @@ fn fetch_around_corruption(runtime: &str) {
     }
     node.start();
     node.wait_for_leaders("t", PARTITIONS);
-    // Two connections, which two cores may have.
+    // The two connections may be on different shards.
     let mut connections = [connect(&node), connect(&node)];
     let options = FetchOptions::default();
     for partition in 0..PARTITIONS {
@@ -83,7 +83,7 @@ fn fetch_around_corruption(runtime: &str) {
     node.wait_until("each hole is logged once", |node| {
         node.times_logged("found corrupt batches; fetches of these offsets fail") == PARTITIONS as usize
     });
-    // No checkpoint speaks of the holes yet, and they are no torn tails all the same.
+    // No checkpoint records the holes yet, but recovery must not treat them as torn tails.
     node.kill();
     node.start();
     node.wait_for_leaders("t", PARTITIONS);
@@ -134,7 +134,7 @@ fn corruption_and_a_torn_tail_appear_in_log_and_metrics() {
 /// Makes the next checkpoint in a log dir fail as a broken disk would: its temporary file cannot be made.
 fn break_dir(dir: &Path) {
     let path = dir.join("recovery-point-offset-checkpoint.tmp");
-    // One may be on its way just now.
+    // A checkpoint write may be in flight.
     while std::fs::create_dir(&path).is_err() {
         assert!(dir.is_dir());
         std::thread::sleep(Duration::from_millis(1));
@@ -219,7 +219,7 @@ fn partition_dir_becomes_stray_only_with_another_topic_id() {
     drop(connection);
     assert!(node.stop().success());
     let file = |node: &Node, partition| node.data().join(format!("t-{partition}/partition.metadata"));
-    // Partitions made together share one file; a damaged one is put in the place of each.
+    // Partitions created together share one file, so it is unlinked before it is corrupted.
     for partition in 0..4 {
         std::fs::remove_file(file(&node, partition)).expect("it is there");
     }

@@ -1,5 +1,5 @@
-//! Kill -9 in the middle of writing, again and again: every acknowledged record is at its offset, offsets are dense, and
-//! nothing of an idempotent producer is there twice. Behind that clean stops, after which nothing is to be repaired.
+//! Repeats kill -9 under load. Every acknowledged record must be at its offset, without gaps or idempotent
+//! duplicates. The clean shutdowns that follow must need no recovery.
 
 use client::Connection;
 use it::ledger::{Ledger, ProducerState};
@@ -11,7 +11,8 @@ use std::time::{Duration, SystemTime};
 const ROUNDS: u64 = 10;
 const PARTITIONS: i32 = 6;
 
-/// Segments are small, so that kills fall into rolls too; no start waits for the killed broker's session to end.
+/// Segments are small, so that kills fall into rolls too; no start waits for the killed broker's session to
+/// end.
 fn node(runtime: &str, shards: &str) -> Node {
     Node::up(
         &format!("crash-{runtime}-{shards}"),

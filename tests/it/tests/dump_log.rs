@@ -1,6 +1,8 @@
-//! `corelog dump-log` against what Apache Kafka 4.4.0's script printed of the same files, which Kafka itself wrote.
+//! `corelog dump-log` against what Apache Kafka 4.4.0's script printed of the same files, which Kafka itself
+//! wrote.
 //!
-//! To record anew: `CORELOG_RECORD="$PWD/tests/compat/peer/kafka tool dump-log" cargo test -p it --test dump_log`.
+//! To record again: `CORELOG_RECORD="$PWD/tests/compat/peer/kafka tool dump-log" cargo test -p it --test
+//! dump_log`.
 
 use it::binary;
 use it::folder::Folder;

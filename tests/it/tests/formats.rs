@@ -1,6 +1,7 @@
 //! Stored data of every released format opens whole. `data/formats/README.md` says what each archive holds.
 //!
-//! Each script has the output that the release itself gave on its archive, so a test passes only if nothing was lost.
+//! Each script has the output that the release itself gave on its archive, so a test passes only if nothing
+//! was lost.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -99,7 +100,7 @@ fn single_node_opens_whole(name: &str) -> Node {
         let text = std::fs::read_to_string(folder.join("original.properties")).expect("it is in the archive");
         relocated(&text, folder, &[ports])
     });
-    // The second start opens what this release has made of it.
+    // The second start opens the data as this release left it.
     for _ in 0..2 {
         node.start();
         node.wait_until_it_serves();
@@ -120,7 +121,8 @@ fn unpacked(name: &str) -> Folder {
     folder
 }
 
-/// A properties file of an archive with this test's folder, and with the client, admin and controller ports of each node.
+/// A properties file of an archive with this test's folder, and with the client, admin and controller ports
+/// of each node.
 fn relocated(text: &str, folder: &Folder, ports: &[[u16; 3]]) -> String {
     let mut text = text.replace("/tmp/format", &folder.path().display().to_string());
     for (first, [client, admin, controller]) in (19_092..).step_by(10).zip(ports) {

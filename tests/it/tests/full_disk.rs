@@ -1,6 +1,6 @@
-//! A disk that is really full: a small file system of its own under the log dir. Produce is refused, everything else goes
-//! on, and service comes back without a restart. And one of two disks that really fails, by way of FUSE.
-//! Skipped, with the reason printed, where mounting is not allowed.
+//! Full disks on a small tmpfs: Produce is rejected, other requests work, and service resumes without a
+//! restart. FUSE simulates a failing disk. The tests are skipped, with a message, where mounting is not
+//! allowed.
 
 use client::{Connection, Error, FetchOptions, ProduceOptions};
 use it::cluster::{BOTH, Cluster, Voters, eventually};
@@ -43,10 +43,11 @@ fn batch(number: i64, size: usize) -> Vec<u8> {
     builder.finish()
 }
 
-/// Produces until the broker rejects ten batches in a row, since a rollback may free space. Returns the log end offset.
+/// Produces until the broker rejects ten batches in a row, since a rollback may free space. Returns the log
+/// end offset.
 fn fill(connection: &mut Connection, topic: &str, from: i64, size: usize) -> i64 {
     let (mut number, mut rejected) = (from, 0);
-    // It is refused at once: a request that waited for this would outlast the connection's patience.
+    // The rejection must be immediate: waiting for this timeout would time out the connection.
     let options = ProduceOptions { timeout_ms: i32::MAX, ..ProduceOptions::default() };
     let mut slowest = Duration::ZERO;
     while rejected < 10 {
@@ -67,7 +68,7 @@ fn fill(connection: &mut Connection, topic: &str, from: i64, size: usize) -> i64
     number
 }
 
-/// Tries until it is taken; the offset.
+/// Retries until the batch is appended, and returns its offset.
 fn produce_with_retries(connection: &mut Connection, topic: &str, record: i64) -> i64 {
     let end = Instant::now() + Duration::from_secs(20);
     loop {
@@ -132,17 +133,18 @@ fn full_and_back(runtime: &str) {
     }
     let end = fill(&mut connection, "a", 0, 100_000);
     assert!(end > 200, "{end}");
-    // Smaller ones may still fit; then none do.
+    // Smaller batches may still fit.
     let end = fill(&mut connection, "a", end, 20_000);
     read(&mut connection, "a", end);
     read(&mut connection, "b", 1_000);
-    // The controller still writes: a topic is made and another one deleted, which makes room.
+    // The controller can still create a topic, and delete another to free space.
     connection.create_topic("c", 1, 1, &[]).expect("the controller has space of its own");
     connection.delete_topic("b").expect("the controller has space of its own");
     assert_eq!(produce_with_retries(&mut connection, "a", end), end);
     assert_eq!(produce_with_retries(&mut connection, "c", 0), 0);
     read(&mut connection, "a", end + 1);
-    // Those two may have fitted into the last free pages. A clean shutdown needs space for its checkpoint files.
+    // Those two may have fitted into the last free pages. A clean shutdown needs space for its checkpoint
+    // files.
     wait_until_removed(&dir, "b-0");
     drop(connection);
     assert!(node.stop().success());
@@ -188,7 +190,7 @@ fn a_node_killed_on_a_full_disk_starts_on_it_and_serves_what_it_has() {
     let end = fill(&mut connection, "a", 0, 100_000);
     drop(connection);
     node.kill();
-    // Nothing at all is left.
+    // Uses up the remaining space.
     let rest = mount.at.join("rest");
     let _ =
         Command::new("dd").arg("if=/dev/zero").arg(format!("of={}", rest.display())).args(["bs=4k"]).output();
@@ -215,7 +217,7 @@ fn first_produce_on_a_full_disk_returns_storage_error() {
     let options = ProduceOptions { timeout_ms: i32::MAX, ..ProduceOptions::default() };
     let rejection = connection.produce("a", 0, &batch(1, 500_000), &options).expect_err("the disk is full");
     assert_eq!(rejection.code(), Some(KAFKA_STORAGE_ERROR));
-    // A checkpoint may have found no room either.
+    // A checkpoint write may have failed too.
     assert!(Scrape::of(admin).drops("write", "no-room") >= 1.0);
 }
 
@@ -230,8 +232,8 @@ const QUICK_DELETION: [(&str, &str); 7] = [
 ];
 
 /// The first `full_count` nodes have full disks, and have used up the space that their metadata logs had
-/// preallocated, as NoOp records do overnight. Topic `t` fills those disks. Also returns whether the controller
-/// has rejected a config change.
+/// preallocated, as NoOp records do overnight. Topic `t` fills those disks. Also returns whether the
+/// controller has rejected a config change.
 fn full_overnight(nodes_count: usize, full_count: i32) -> Option<(Cluster, Vec<Tmpfs>, bool)> {
     let mut cluster = Cluster::format("overnight", &vec![BOTH; nodes_count], Voters::Static, &QUICK_DELETION);
     let disks: Vec<Tmpfs> =
@@ -342,12 +344,12 @@ fn retention_frees_a_disk_on_which_the_partition_directory_cannot_grow() {
     wait_until_removed(&dir.join("t-0"), "00000000000000000000.log");
 }
 
-/// A node with `a` in a sound log dir and `b` in one that can fail.
+/// A node with `a` in a healthy log dir and `b` in one that can fail.
 struct TwoDisks {
     node: Node,
     fuse: Fuse,
     admin: std::net::SocketAddr,
-    /// Where `a` ends.
+    /// The log end offset of `a`.
     healthy_end: i64,
     _folder: Folder,
 }
@@ -371,7 +373,7 @@ impl TwoDisks {
             ],
         );
         let mut connection = connect(&node);
-        // Log dirs take their turns in the order of their names.
+        // Log dirs are assigned round-robin in name order.
         for topic in ["b", "a"] {
             connection.create_topic(topic, 1, 1, &[]).expect("the topic is created");
             (0..10)
@@ -431,7 +433,7 @@ fn healthy_log_dir_keeps_serving_when_another_disk_fails() {
             assert!(disks.node.stop().success());
             let log = disks.node.log();
             assert!(log.matches("is offline until restart").count() >= 2, "{failing:?}: {log}");
-            // The first of the two starts cannot do it either, and leaves it to the second.
+            // The rewrite fails at the first restart and is retried at the second.
             let tries = log.matches("rewriting the data after the recovery points").count();
             assert_eq!(tries, if failing == Failing::Syncs { 2 } else { 0 }, "{failing:?}: {log}");
         }

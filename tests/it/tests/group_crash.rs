@@ -1,5 +1,5 @@
-//! Kill -9 every few seconds under consumers that commit, in groups of both protocols: no committed offset goes back, and every partition is
-//! soon committed by somebody again.
+//! Kill -9 every few seconds under consumers that commit, in groups of both protocols: no committed offset
+//! goes back, and every partition soon gets new commits.
 //!
 //! `GROUP_CRASH_SECONDS=600` goes on for longer.
 
@@ -23,11 +23,12 @@ const PARTITIONS: usize = 4;
 /// Members of each group.
 const MEMBERS: usize = 3;
 const SECONDS: u64 = 20;
-/// How long a partition may be without a commit once the broker serves again: a member's session, a rebalance, and some.
+/// How long a partition may be without a commit once the broker serves again: a member's session, a
+/// rebalance, and some.
 const STUCK: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// What a group has committed, as its members know it.
+/// A group's committed offsets, as its members know them.
 #[derive(Default)]
 struct Commits {
     next: [AtomicI64; PARTITIONS],
@@ -35,7 +36,6 @@ struct Commits {
     acknowledged: [AtomicI64; PARTITIONS],
 }
 
-/// A member of one group.
 struct Member<'a> {
     group: &'static str,
     topic: Uuid,
@@ -45,13 +45,12 @@ struct Member<'a> {
     owned: Vec<i32>,
 }
 
-/// Why a member has to begin anew with something.
 enum MemberError {
-    /// The connection is gone, or the coordinator is not there yet.
+    /// The connection closed, or the coordinator is not available yet.
     Retriable,
-    /// All have to join again.
+    /// All members must rejoin.
     Rebalance,
-    /// It is no member any more.
+    /// The coordinator no longer accepts the member's id or epoch.
     Fenced,
 }
 
@@ -103,7 +102,7 @@ impl Member<'_> {
         }
     }
 
-    /// A heartbeat of the classic protocol, and whatever it asks for.
+    /// Sends a classic Heartbeat, and rejoins if necessary.
     fn classic(&mut self, connection: &mut Connection) -> Result<(), MemberError> {
         if self.epoch > 0 {
             let request = HeartbeatRequest {
@@ -187,7 +186,7 @@ impl Member<'_> {
         if has_more { self.check_committed(connection) } else { Ok(()) }
     }
 
-    /// Looks where to go on: not before what somebody was told is committed.
+    /// Checks that OffsetFetch returns at least every acknowledged commit.
     fn check_committed(&self, connection: &mut Connection) -> Result<(), MemberError> {
         let least = self.commits.acknowledged.each_ref().map(|offset| offset.load(SeqCst));
         let topic = OffsetFetchRequestTopics {
@@ -241,7 +240,7 @@ impl Member<'_> {
     }
 }
 
-/// Makes the topic and the coordinators' own.
+/// Creates the topic and `__consumer_offsets`.
 fn prepare(node: &Node) -> Uuid {
     let mut connection =
         Connection::connect(node.address(), "make", Duration::from_secs(10)).expect("the node serves");

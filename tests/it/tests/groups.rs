@@ -1,4 +1,5 @@
-//! Members of a group share the partitions of a topic, commit, and go on after the broker was killed. Both protocols.
+//! Members of a group share the partitions of a topic, commit, and go on after the broker was killed. Both
+//! protocols.
 
 use client::Connection;
 use it::node::Node;
@@ -23,7 +24,7 @@ const COMMIT_VERSION: i16 = 9;
 const BEATS_MAX: usize = 1_000;
 const BEAT: Duration = Duration::from_millis(20);
 
-/// A node with a topic of four partitions, and the coordinator there.
+/// Starts a node with a topic of four partitions and a loaded coordinator.
 fn up() -> (Node, Uuid) {
     let settings = [
         ("corelog.shards", "2"),
@@ -42,7 +43,7 @@ fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "member", Duration::from_secs(30)).expect("the node serves")
 }
 
-/// Asks until the coordinator is there and has read its log.
+/// Polls until the coordinator has loaded.
 fn find_coordinator(connection: &mut Connection) {
     for _ in 0..BEATS_MAX {
         let request = FindCoordinatorRequest { coordinator_keys: vec![GROUP.into()], ..Default::default() };
@@ -90,7 +91,7 @@ fn heartbeat(connection: &mut Connection, member: &str, generation_id: i32) -> i
     connection.call(&request, 4).expect("a response").error_code
 }
 
-/// Commits 100 and its number for each of these partitions.
+/// Commits offset 100 plus the index for each partition.
 fn commit(connection: &mut Connection, member: &str, epoch: i32, partitions: &[i32]) {
     let partition = |index: &i32| OffsetCommitRequestPartition {
         partition_index: *index,
@@ -113,7 +114,7 @@ fn commit(connection: &mut Connection, member: &str, epoch: i32, partitions: &[i
     assert!(response.topics[0].partitions.iter().all(|row| row.error_code == 0), "{response:?}");
 }
 
-/// What the group has committed of the four partitions.
+/// Returns the committed offsets of the four partitions.
 fn committed(connection: &mut Connection) -> Result<Vec<i64>, i16> {
     let group = OffsetFetchRequestGroup {
         group_id: GROUP.into(),

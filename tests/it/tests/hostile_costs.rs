@@ -1,4 +1,4 @@
-//! Requests that cost far more than they weigh, and a stop in the middle of it all.
+//! Small requests that are expensive to serve, and shutdown with stalled clients.
 
 use it::hostile::{BACKLOG, Control, create_topic};
 use it::node::Node;
@@ -17,7 +17,8 @@ fn up(word: &str, runtime: &str, shards: &str) -> Node {
     node
 }
 
-/// A zstd frame in which each of these heads is followed by so many blocks of 128 KiB of zeros, four bytes each.
+/// A zstd frame in which each of these heads is followed by so many blocks of 128 KiB of zeros, four bytes
+/// each.
 fn zstd_of_zeros(heads: &[Vec<u8>], blocks: usize) -> Vec<u8> {
     let block = |last: usize, kind: usize, size: usize| (last | kind << 1 | size << 3).to_le_bytes();
     let mut out = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 0x38];
@@ -48,11 +49,11 @@ fn large_decompression_bomb_does_not_block_other_clients() {
         let node = up("bomb", runtime, shards);
         let before = node.resident_bytes();
         let control = Control::on(node.address());
-        // One record that says it is 2 GB, and about as much behind it.
+        // One record that declares 2 GB, followed by nearly that much data.
         let size = i64::from(i32::MAX);
         let first = [varint(size), vec![0, 0, 0, 1], varint(size - 20)].concat();
         let one = produce_payload(1, ZSTD, 1, &zstd_of_zeros(&[first], 16_000));
-        // What is right all through and unpacks to half a gigabyte is taken, as in Kafka.
+        // A valid batch that decompresses to 500 MiB is accepted, as in Kafka.
         let many = produce_payload(2, ZSTD, 500, &records_of_zeros(500));
         let mut streams: Vec<TcpStream> =
             [&one, &many, &one, &many].into_iter().map(|bytes| wire::send(node.address(), bytes)).collect();
@@ -68,7 +69,7 @@ fn large_decompression_bomb_does_not_block_other_clients() {
 
 #[test]
 fn small_decompression_bombs_do_not_block_other_clients() {
-    // 1 KB that unpacks to 20 MiB: a core that unpacks these itself would be busy for long.
+    // Each 1 KB batch decompresses to 20 MiB, which would stall a shard if done inline.
     let node = up("small-bombs", "ring", "1");
     let control = Control::on(node.address());
     let bomb = produce_payload(1, ZSTD, 20, &records_of_zeros(20));
@@ -119,7 +120,7 @@ fn unread_responses_of_many_connections_stay_small() {
         let control = Control::on(node.address());
         let mut held: Vec<TcpStream> = (0..200).map(|_| wire::connect(node.address())).collect();
         held.iter().for_each(|stream| stream.set_nonblocking(true).expect("a socket option"));
-        // As many as would be answered with 5 MB on each connection; the kernel takes what the node does not.
+        // The responses would total 5 MB per connection. Unread requests stay in the socket buffers.
         let call = versions(1).repeat(500);
         let (began, mut sent) = (Instant::now(), 0);
         for _ in 0..20 {
@@ -160,7 +161,7 @@ fn no_body_of_any_served_request_ends_the_process() {
             let mut batch: Vec<Vec<u8>> = Vec::new();
             for n in 0..800 {
                 let body = if n % 2 == 0 {
-                    // A random body behind the header of something that is served.
+                    // A random body after the header of a supported API.
                     let row = rows[rng.below(rows.len() as u64)];
                     let version = rng.below(u64::from(row[5]) + 1) as u8;
                     let mut body = vec![row[0], row[1], 0, version, 0, 0, 0, 1, 0xff, 0xff];
@@ -170,7 +171,7 @@ fn no_body_of_any_served_request_ends_the_process() {
                     }
                     body
                 } else {
-                    // A good frame with a few bytes changed, behind its header.
+                    // A valid frame with a few bytes changed after its header.
                     let whole = &samples[rng.below(samples.len() as u64)].mutations;
                     let mut body = whole[whole.len() - 1].get(4..).unwrap_or_default().to_vec();
                     for _ in 0..=rng.below(4) {
@@ -186,7 +187,7 @@ fn no_body_of_any_served_request_ends_the_process() {
             for many in batch.chunks(100) {
                 let mut streams: Vec<TcpStream> =
                     many.iter().map(|bytes| wire::send(address, bytes)).collect();
-                // Whatever comes of them; some wait for ever, as they ask.
+                // Any outcome is allowed, since some requests specify an endless wait.
                 let deadline = Instant::now() + Duration::from_millis(50);
                 for stream in &mut streams {
                     let _ = outcome(stream, deadline);

@@ -1,9 +1,9 @@
-//! Frames that no node should have to see, against what Apache Kafka 4.4.0 did about the same bytes: answered, closed, or
-//! waited in silence. `data/frames.tsv` has the frames; cuts and flipped bits are made here.
+//! Malformed frames must have the same outcome as on Kafka 4.4.0: a response, a disconnect or silence.
+//! `data/frames.tsv` has the frames; truncations and flipped bits are made here.
 //!
-//! To record anew, against a fresh node of Kafka's whose controller listens elsewhere:
-//! `CORELOG_RECORD="127.0.0.1:19092 127.0.0.1:19093" cargo test -p it --test hostile_frames`. With `CORELOG_ALL` set,
-//! every case is asked of every node; otherwise each case is asked of one, in turn.
+//! To record again, against a fresh node of Kafka's whose controller listens elsewhere:
+//! `CORELOG_RECORD="127.0.0.1:19092 127.0.0.1:19093" cargo test -p it --test hostile_frames`. With
+//! `CORELOG_ALL` set, every case is sent to every node; otherwise each case is sent to one, in turn.
 
 use it::hostile::{BACKLOG, Control, Sample, call_all, crc32c, create_topic, data, flips, samples, table};
 use it::node::Node;
@@ -17,14 +17,14 @@ use std::time::{Duration, Instant};
 const NODES: [(&str, &str); 6] =
     [("ring", "1"), ("epoll", "2"), ("ring", "4"), ("epoll", "1"), ("ring", "2"), ("epoll", "4")];
 
-/// How long silence has to last to count as such: the outcome we look for first, and the one that Kafka is recorded with.
+/// The waits that count as silence, in the test and when recording from Kafka.
 const SILENCE: Duration = Duration::from_millis(150);
 const SILENCE_RECORDED: Duration = Duration::from_secs(3);
 
-/// Samples that Kafka leaves without an answer for ever, and we do not.
+/// Corelog responds to these samples, while Kafka never does.
 const ANSWERED_HERE: [&str; 1] = ["broker\tproduce v3 of null records\twhole"];
 
-/// Answered by Kafka though ApiVersions does not list them.
+/// Kafka serves these API keys although ApiVersions omits them.
 const UNLISTED: [i16; 2] = [71, 72];
 
 fn nodes() -> Vec<Node> {
@@ -77,7 +77,7 @@ fn malformed_frames_have_the_same_outcome_as_on_kafka() {
             let all: Vec<&[u8]> = sample.mutations.iter().map(Vec::as_slice).collect();
             let peer = peers[usize::from(sample.for_controller)];
             let mut outcomes = call_all(peer, &all, |_| SILENCE_RECORDED);
-            // Silence where the length is right may only be slowness: those are asked again, one by one.
+            // With a valid length, silence may only be slowness, so those frames are retried one by one.
             for (index, outcome) in outcomes.iter_mut().enumerate().filter(|(index, _)| *index >= 32) {
                 if *outcome == Outcome::Silent {
                     *outcome = call_all(peer, &all[index..=index], |_| SILENCE_RECORDED).remove(0);
@@ -109,7 +109,7 @@ fn malformed_frames_have_the_same_outcome_as_on_kafka() {
             let want = |index: usize| {
                 let is_supported = key_of(&sample.mutations[index]).is_none_or(|key| built.contains(&key));
                 match letters[index] {
-                    // What is not built is refused as an unknown key is.
+                    // An unsupported API closes the connection, like an unknown key.
                     'a' if !is_supported => 'c',
                     's' if ANSWERED_HERE.contains(&sample.label.as_str()) => 'a',
                     letter => letter,
@@ -170,7 +170,8 @@ fn invalid_and_unsupported_requests_are_handled_as_on_kafka() {
             match (outcome.as_str(), got) {
                 ("closed", Outcome::Closed) => {}
                 ("open", Outcome::Response(body)) => {
-                    // The correlation id, and the error where it comes first; lengths depend on what is built.
+                    // The correlation id, and the error where it comes first; lengths depend on the supported
+                    // APIs.
                     let compared = if key == 18 { 6 } else { 4 };
                     if let Some(hex) =
                         response.get(8..8 + 2 * compared).filter(|_| !response.starts_with("answers"))
@@ -234,7 +235,7 @@ fn produce(parts: &[Vec<u8>; 3], payload: &[u8]) -> Vec<u8> {
     frame(&[&before[..], &batch, behind].concat())
 }
 
-/// The error code of the one partition: it follows the topic's name and the index in the answer.
+/// The error code of the one partition: it follows the topic's name and the index in the response.
 fn letter(outcome: &Outcome) -> char {
     let Outcome::Response(body) = outcome else { return outcome.letter() };
     match i16::from_be_bytes([body[19], body[20]]) {

@@ -1,15 +1,16 @@
-//! Every API in every version that is served, on the listeners of clients and of the controller and on both backends, with
-//! requests at the limits of the wire: strings of 32,767 bytes in every encoding, arrays of one row again and again or of
-//! many, up to the longest frame that is taken, below long names or short ones, cut off anywhere, pipelined behind themselves
-//! and behind others, on several connections. `bodies::limits` makes them.
+//! Every API in every version that is served, on the listeners of clients and of the controller and on both
+//! backends, with requests at the limits of the wire: strings of 32,767 bytes in every encoding, arrays of
+//! repeated or distinct entries, up to the longest frame that is accepted, below long names or short ones,
+//! truncated anywhere, pipelined with copies and other requests, on several connections. `bodies::limits`
+//! makes them.
 //!
-//! What holds throughout: the node lives, its memory stays within what requests may hold and a little more, each request is
-//! answered once and in order or its connection closes, and a second client is served while a frame is under way and while it
-//! is dealt with.
+//! Invariants: the node stays up, its memory stays within the request budget plus a margin, each request gets
+//! one response in order or its connection closes, and a second client is served while a frame is in flight
+//! and while it is handled.
 //!
-//! Each version is taken to one of its limits, with `LIMITS_FULL=1` to each of them. `LIMITS_SEED=7` takes others,
-//! `LIMITS_ONLY="Fetch 4"` some of them (`mixture` and `longest` are names too). `LIMITS_LOG=1` says what each one cost, with
-//! `--nocapture`.
+//! Each version is taken to one of its limits, with `LIMITS_FULL=1` to each of them. `LIMITS_SEED=7` takes
+//! others, `LIMITS_ONLY="Fetch 4"` some of them (`mixture` and `longest` are names too). `LIMITS_LOG=1`
+//! prints each request's cost, with `--nocapture`.
 
 use bodies::Tables;
 use bodies::limits::{Known, Shape, Text, body, shapes};
@@ -29,19 +30,20 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 const MIB: usize = 1 << 20;
-/// What all requests may hold together, and the longest of them.
+/// Both `queued.max.request.bytes` and `socket.request.max.bytes`.
 const REQUESTS_SIZE_MAX: usize = 100 * MIB;
-/// What the node may take above that and above what it has when idle.
+/// The memory allowed above the request budget and the idle level.
 const MORE_SIZE_MAX: usize = 128 * MIB;
 /// The longest request that is not a Produce.
 const PLAIN_SIZE_MAX: usize = 8 * MIB;
-/// For the slowest of builds on the busiest of machines.
+/// Allows for a debug build on a busy machine.
 const WAIT_MAX: Duration = Duration::from_secs(120);
-/// Processor time that the node may use while the second client waits. On a loaded machine 63 ms is the most that was seen.
+/// Processor time that the node may use while the second client waits. On a loaded machine 63 ms is the most
+/// that was seen.
 const BUSY_MAX: Duration = Duration::from_secs(2);
 
 const CLUSTER: &str = "MkU3OEVBNTcwNTJENDM2Qk";
-/// A broker that is registered and never there.
+/// A broker that is registered but never runs.
 const STRANGER: i32 = 7;
 /// The second client's topic. No request names it.
 const NEIGHBOURS: &str = "neighbours";
@@ -104,7 +106,7 @@ impl Plan {
     }
 }
 
-/// A client that wants no more than to produce a record and to read it.
+/// A well-behaved client that produces and fetches one record at a time.
 struct Neighbour {
     connection: Connection,
     batch: Vec<u8>,
@@ -139,7 +141,7 @@ fn node_has_topic(node: &Node, name: &str) {
     }
 }
 
-/// Has the topics of groups and of transactions made: some requests go to each of their partitions.
+/// Creates the coordinators' topics, since some requests fan out to all their partitions.
 fn make_coordinators(connection: &mut Connection) {
     let end = Instant::now() + WAIT_MAX;
     for key_type in [0, 1] {
@@ -159,7 +161,7 @@ fn batch(count: i64) -> Vec<u8> {
     builder.finish()
 }
 
-/// A node, who watches it, and what it was like before.
+/// A node, its well-behaved client, and its idle memory use.
 struct StressTest<'a> {
     plan: &'a Plan,
     tables: &'a Tables,
@@ -168,22 +170,22 @@ struct StressTest<'a> {
     idle: u64,
 }
 
-/// What is there to be asked about.
+/// An existing topic id and broker epoch for requests to use.
 #[derive(Clone, Copy)]
 struct Resources {
     topic: Uuid,
     epoch: i64,
 }
 
-/// What is sent to one listener.
+/// The frames for one listener.
 struct Attack {
     what: String,
     address: SocketAddr,
     frames: Vec<Vec<u8>>,
-    /// How often all of them, on each of so many connections.
+    /// How often each connection repeats the frames.
     copies: usize,
     connections: usize,
-    /// Whether the client says that it sends no more before it takes the answers.
+    /// Whether the client half-closes the connection after sending.
     is_finished: bool,
 }
 
@@ -212,7 +214,7 @@ impl StressTest<'_> {
         StressTest { plan, tables, node, neighbour, idle }
     }
 
-    /// All that a listener lists.
+    /// Covers every API version that the listener advertises.
     fn attack_listener(&mut self, address: SocketAddr) {
         let name = if address == self.node.controller() { "controller" } else { "broker" };
         let mut connection = Connection::connect(address, "limits", WAIT_MAX).expect("the node listens");
@@ -270,7 +272,7 @@ impl StressTest<'_> {
         }
     }
 
-    /// Requests of all kinds, one behind the other on the same connection.
+    /// Pipelines requests of different APIs on one connection.
     fn attack_with_mixtures(&mut self, address: SocketAddr, listed: &[(ApiKey, i16)]) {
         let mut rng = Rng::new(self.plan.seed << 32 | u64::from(address == self.node.controller()));
         for round in 0..if self.plan.is_full { 300 } else { 15 } {
@@ -289,7 +291,7 @@ impl StressTest<'_> {
         }
     }
 
-    /// Each takes all the room there is for requests, so they have to take turns.
+    /// Each frame needs the whole request budget, so they are read one at a time.
     fn attack_with_longest_frames(&mut self, address: SocketAddr) {
         let head = [&[0, 18, 0, 0, 0, 0, 0, 0, 0xff, 0xff][..], &vec![7; REQUESTS_SIZE_MAX - 10]].concat();
         let what = format!("the longest frames that there are, at {address}");
@@ -297,8 +299,8 @@ impl StressTest<'_> {
         self.attack(&Attack { what, address, frames, copies: 2, connections: 3, is_finished: false });
     }
 
-    /// Makes what an earlier request may have taken away, since most can be asked of what is there only: the topic and its
-    /// id, and a broker with its epoch.
+    /// Recreates the topic and the broker registration, which most requests need and an earlier request may
+    /// have removed.
     fn restore(&mut self) -> Resources {
         let epoch = self.register_stranger();
         create_topic(self.node.address());
@@ -334,7 +336,7 @@ impl StressTest<'_> {
         let mut connection =
             Connection::connect(self.node.controller(), "stranger", WAIT_MAX).expect("the node listens");
         let broker_epoch = connection.call_highest(&request).expect("a response").broker_epoch;
-        // An earlier request may have unfenced it, and it is to be given no partition.
+        // An earlier request may have unfenced the broker, which must get no partitions.
         let fence = BrokerHeartbeatRequest {
             broker_id: STRANGER,
             broker_epoch,
@@ -378,7 +380,7 @@ impl StressTest<'_> {
         frame(&[&head, &size[..], &client_id, tags, &body].concat())
     }
 
-    /// What an Envelope has in it: a request of any kind that is at a limit of its own.
+    /// Builds the request inside an Envelope, which is itself at a limit.
     fn inner(&self, resources: Resources, rng: &mut Rng) -> Vec<u8> {
         let forwarded: Vec<_> = ApiKey::all().iter().filter(|info| info.forwarded).collect();
         let info = forwarded[rng.below(forwarded.len() as u64) as usize];
@@ -392,7 +394,7 @@ impl StressTest<'_> {
     fn attack(&mut self, attack: &Attack) {
         let (what, before) = (&attack.what, self.node.processor_time());
         self.node.resident_bytes_peak();
-        // All but the last byte of the first one: it is under way while the neighbour is served.
+        // Withholds the last byte, so that the first frame is in flight while the other client is served.
         let held_back = attack.frames[0].len() - 1;
         let mut streams = vec![wire::send(attack.address, &attack.frames[0][..held_back])];
         self.neighbour.is_served(what);
@@ -435,8 +437,7 @@ impl StressTest<'_> {
     }
 }
 
-/// The rest of the first frame, what comes behind it, and a request that is always answered. Whoever is closed may not get
-/// rid of it all.
+/// Sends the remaining bytes and a final ApiVersions. Writes fail if the broker closes the connection.
 fn send_rest(stream: &mut TcpStream, attack: &Attack, from: usize) {
     let mut result = stream.write_all(&attack.frames[0][from..]);
     for id in 1..attack.count() {
@@ -450,7 +451,7 @@ fn send_rest(stream: &mut TcpStream, attack: &Attack, from: usize) {
     }
 }
 
-/// How many answers come before the end, if it comes; each has to be the next one's.
+/// Counts the responses before any disconnect, and checks their order.
 fn read_responses(stream: &mut TcpStream, attack: &Attack) -> usize {
     for id in 0..=attack.count() {
         match outcome(stream, Instant::now() + WAIT_MAX) {
@@ -465,7 +466,7 @@ fn read_responses(stream: &mut TcpStream, attack: &Attack) -> usize {
     attack.count() + 1
 }
 
-/// What decides whether there is an answer and how long it takes, and who would be harmed by what an administrator may do.
+/// Field values that ensure prompt responses and keep admin requests from harming the other client.
 fn numbers(epoch: i64) -> [(&'static str, i64); 19] {
     [
         ("Acks", 1),
@@ -486,7 +487,7 @@ fn numbers(epoch: i64) -> [(&'static str, i64); 19] {
         ("ResourceType", 8),
         ("ResourceType", 16),
         ("ResourceType", 32),
-        // A quota of all clients, so that it has to be a large one.
+        // The quota may apply to all clients, so it must be large.
         ("Value", 1e12_f64.to_bits() as i64),
     ]
 }

@@ -1,7 +1,7 @@
-//! Many connections, large announcements, clients that do not read, and the limits that are there against them: what a
-//! node must bear without its memory growing and without others noticing.
+//! Many connections, large size prefixes and clients that never read must not grow memory or affect other
+//! clients.
 //!
-//! Bounds of memory are those of a debug build on a busy machine; each stands where it is checked.
+//! The memory bounds allow for a debug build on a busy machine.
 
 use it::hostile::{BACKLOG, Control, create_topic};
 use it::node::Node;
@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 
 const MIB: u64 = 1 << 20;
 
-/// Every backend, and every way of sharing connections out.
+/// Combinations of runtime and shard count.
 const CELLS: [(&str, &str); 4] = [("ring", "1"), ("epoll", "2"), ("ring", "4"), ("epoll", "4")];
 
-/// Room for one large request, and no request larger than that.
+/// A memory budget for one request of the maximum size.
 const SMALL_BUDGET: &[(&str, &str)] =
     &[("queued.max.request.bytes", "1048576"), ("socket.request.max.bytes", "1048576")];
 
@@ -37,7 +37,7 @@ fn responds(stream: &mut TcpStream) -> bool {
     matches!(next(stream), Outcome::Response(_))
 }
 
-/// Waits until something holds, at most as long as a test is patient.
+/// Polls for a condition for at most `WAIT_MAX`.
 fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     assert!(it::cluster::poll(WAIT_MAX, || holds().then_some(())).is_some(), "never saw that {what}");
 }
@@ -80,14 +80,14 @@ fn clients_that_never_read_hold_little_memory() {
         }
         let before = node.resident_bytes();
         let control = Control::on(node.address());
-        // What they ask: small answers, answers from files.
+        // Covers small responses and responses served from files.
         for call in [versions(1).repeat(100), fetch(1).repeat(20)] {
             let mut held: Vec<TcpStream> = (0..20).map(|_| wire::connect(node.address())).collect();
             held.iter().for_each(|stream| stream.set_nonblocking(true).expect("a socket option"));
             let (began, mut sent) = (Instant::now(), 0);
             while began.elapsed() < Duration::from_millis(1000) {
                 for stream in &mut held {
-                    // A part of a frame may be left over: it only matters that it is much.
+                    // A partial write is fine, since only the volume matters.
                     sent += stream.write(&call).unwrap_or(0);
                 }
                 std::thread::sleep(Duration::from_millis(2));
@@ -182,7 +182,7 @@ fn ten_thousand_requests_on_one_connection_get_responses_in_order() {
     }
 }
 
-/// Neither an answer nor an end for a while.
+/// Whether a request gets neither a response nor a disconnect within 300 ms.
 fn waits(stream: &mut TcpStream) -> bool {
     let _ = stream.write_all(&versions(1));
     outcome(stream, Instant::now() + Duration::from_millis(300)) == Outcome::Silent
@@ -197,7 +197,7 @@ fn fill(address: SocketAddr, count: usize) -> Vec<TcpStream> {
 #[test]
 fn at_max_connections_a_client_waits_until_another_goes() {
     for cell in [("ring", "2"), ("epoll", "1")] {
-        // What asks whether the node serves has come and gone.
+        // The readiness probe's connections have closed.
         let node = up("max", cell, &[("max.connections", "5")]);
         let mut held = Vec::new();
         wait_until("the listener takes five", || {
@@ -206,7 +206,7 @@ fn at_max_connections_a_client_waits_until_another_goes() {
         });
         let mut sixth = wire::connect(node.external());
         assert!(waits(&mut sixth), "{cell:?}");
-        // The listener between brokers is exempt: who was idle longest makes room for it.
+        // The inter-broker listener is exempt: the least recently used connection is closed instead.
         assert!(responds(&mut wire::connect(node.address())), "{cell:?}");
         held.pop();
         held.pop();
@@ -278,7 +278,7 @@ fn a_listener_has_a_creation_rate_of_its_own() {
     assert!(all.iter_mut().all(responds));
     // One second's worth at once, the rest at the rate.
     assert!(began.elapsed() > Duration::from_millis(1500), "{:?}", began.elapsed());
-    // The other listener has none: at this rate it would take forty seconds.
+    // The other listener has no limit: at this rate it would take forty seconds.
     let began = Instant::now();
     assert!((0..80).all(|_| responds(&mut wire::connect(node.address()))));
     assert!(began.elapsed() < Duration::from_secs(25), "{:?}", began.elapsed());
@@ -371,7 +371,7 @@ fn large_produces_complete_with_small_queued_max_request_bytes() {
 
 #[test]
 fn stalled_large_frames_do_not_starve_complete_requests() {
-    // Two hold all there is, each with a part of a frame that never ends: they are given up for the rest.
+    // Two stalled partial frames hold the whole budget. The broker closes their connections to serve others.
     for cell in [("ring", "1"), ("epoll", "2")] {
         let node = up("holders", cell, SMALL_BUDGET);
         let large = produce(9, 900_000);
@@ -391,7 +391,7 @@ fn stalled_large_frames_do_not_starve_complete_requests() {
 
 #[test]
 fn broker_survives_disconnects_with_unread_responses() {
-    // The node writes to sockets that are gone: a reset, never a signal.
+    // Writing to a closed socket must not raise SIGPIPE.
     let node = up("reset", ("ring", "2"), &[]);
     for _ in 0..50 {
         let mut stream = wire::send(node.address(), &versions(1).repeat(200));

@@ -1,4 +1,5 @@
-//! Clients that send little and make the node keep much, or keep it for long: on many connections, or by one name in many rows.
+//! Small requests that could make the node hold much memory, through many connections or a name repeated for
+//! many partitions.
 
 use it::hostile::{BACKLOG, create_topic};
 use it::node::Node;
@@ -12,7 +13,8 @@ use std::time::{Duration, Instant};
 const MIB: usize = 1 << 20;
 const BUDGET: usize = 32 * MIB;
 
-/// Runs an attack on a node of one core. The connections that it gives back are open while another client is served.
+/// Runs an attack on a node of one shard. The connections that it returns are open while another client is
+/// served.
 fn withstands(word: &str, attack: impl FnOnce(&mut Node) -> Vec<TcpStream>) {
     let budget = BUDGET.to_string();
     let mut node = Node::up(
@@ -44,7 +46,7 @@ fn text(value: &str) -> Vec<u8> {
     [&int(value.len())[2..], value.as_bytes()].concat()
 }
 
-/// Waits for ever on so many partitions of `t`, which has one at first.
+/// Builds a Fetch with an endless wait for partitions of `t`, which initially has one.
 fn endless_fetch(partitions: usize) -> Vec<u8> {
     timed_fetch(partitions, i32::MAX)
 }
@@ -56,12 +58,12 @@ fn timed_fetch(partitions: usize, wait_ms: i32) -> Vec<u8> {
     request(ApiKey::Fetch, 4, &[&head, &[0], &int(1), &text("t"), &int(partitions), &rows])
 }
 
-/// The core has had a turn since whatever was sent before.
+/// Waits until the shard has run a turn.
 fn settle(node: &Node) {
     assert_eq!(wire::call(node.address(), &versions(1)).letter(), 'a');
 }
 
-/// The code of the last row.
+/// Returns the last partition's error code.
 fn last_code(response: &Outcome) -> i16 {
     let Outcome::Response(body) = response else { panic!("not answered: {response:?}") };
     i16::from_be_bytes(*body.last_chunk().expect("a code"))
@@ -117,7 +119,7 @@ fn unread_large_responses_are_bounded_across_connections() {
         let broker = [&[4][..], &text("1"), &[0xff; 4]].concat();
         let describe = request(ApiKey::DescribeConfigs, 1, &[&int(100), &broker.repeat(100), &[1]]);
         let streams: Vec<_> = (0..80).map(|_| wire::send(node.address(), &describe)).collect();
-        // Each has the beginning of its answer, or its end.
+        // Waits until each connection has response bytes or is closed.
         streams.iter().for_each(|stream| drop(stream.peek(&mut [0])));
         assert_eq!(wire::call(node.address(), &describe).letter(), 'a', "who reads is answered");
         streams

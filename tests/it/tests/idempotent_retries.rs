@@ -1,5 +1,4 @@
-//! Five batches in flight whose answers never came, sent again across a start: each is answered with the offset it has, and
-//! nothing is there twice.
+//! Five in-flight batches are retried after a restart. Each gets its original offset, and none is duplicated.
 
 use client::{Connection, Error};
 use it::node::Node;
@@ -14,7 +13,7 @@ use std::time::{Duration, SystemTime};
 const TOPIC: &str = "t";
 const IN_FLIGHT: i32 = 5;
 const RECORDS: i32 = 4;
-/// Bytes of a record by partition: in the second one a segment rolls between the five.
+/// The record size by partition. In the second partition a segment rolls between the five batches.
 const RECORD_BYTES: [usize; 2] = [20, 100_000];
 const PARTITIONS: i32 = RECORD_BYTES.len() as i32;
 /// The last version that names topics.
@@ -64,7 +63,7 @@ fn wait_for_ends(node: &mut Node, end: i64) {
     });
 }
 
-/// Sends the batches `first` and the four behind it of both producers to each partition, and takes no answer.
+/// Sends five batches per producer to each partition, without reading the responses.
 fn send_five(node: &mut Node, producers: &[ProducerId; 2], first: i32) {
     for partition in 0..PARTITIONS {
         let mut connection = connect(node.address());
@@ -73,7 +72,7 @@ fn send_five(node: &mut Node, producers: &[ProducerId; 2], first: i32) {
                 connection.send(&request(id, partition, number), PRODUCE_VERSION).expect("it takes requests");
             }
         }
-        // Stays open until all of them are in the log.
+        // The connection stays open until all batches are appended.
         let end = i64::from((first + IN_FLIGHT) * 2 * RECORDS);
         node.wait_until("all are in the log", |node| {
             probe::end_offset_of(node.address(), TOPIC, partition) == Some(end)
@@ -81,7 +80,7 @@ fn send_five(node: &mut Node, producers: &[ProducerId; 2], first: i32) {
     }
 }
 
-/// Sends them again, all in flight at once; each must be answered with where it is.
+/// Retries the batches, all in flight at once. Each must get its original offset.
 fn resend_five(node: &Node, producers: &[ProducerId; 2], first: i32, after: &str) {
     for partition in 0..PARTITIONS {
         for (which, &id) in producers.iter().enumerate() {

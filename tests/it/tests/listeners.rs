@@ -1,4 +1,4 @@
-//! Listeners that are opened and closed while the node runs, as Kafka 4.4 has them: what clients are told of stays as the file says.
+//! Dynamic listeners. As in Kafka 4.4, the advertised listeners stay static.
 
 use client::Connection;
 use it::node::{Node, free_ports};
@@ -12,7 +12,7 @@ use std::time::Duration;
 const BROKER: i8 = 4;
 const INVALID_REQUEST: i16 = 42;
 
-/// Sets `listeners` of the broker to those of the file, but for those left out, and `others`; the error code.
+/// Sets `listeners` to the static listeners without `left_out`, plus `others`. Returns the error code.
 fn listen(node: &Node, left_out: &str, others: &[(&str, SocketAddr)]) -> i16 {
     let of_file =
         [("PLAINTEXT", node.address()), ("EXTERNAL", node.external()), ("CONTROLLER", node.controller())];
@@ -52,7 +52,7 @@ fn listeners_are_added_and_removed_dynamically() {
     node.wait_until("the new one serves", |_| listens(new) && probe::responds(new));
     node.wait_until("the other is missed", |node| node.times_logged("failed to open listener") > 0);
     drop(stranger);
-    // Clients are told of what the file advertises, and nothing else.
+    // Metadata returns only the statically advertised listeners.
     let brokers = connect(node.address()).metadata(Some(&[])).expect("a response").brokers.len();
     let reported = connect(new).metadata(Some(&[])).expect("a response").brokers.len();
     assert_eq!((brokers, reported), (1, 0));

@@ -1,5 +1,5 @@
-//! Other settings of log dirs than the ones before: no record is lost by them. What leads past the metadata log or past a
-//! partition's records is refused by name and changes nothing; what Kafka allows goes on.
+//! Changing the log dirs loses no records. A setting that would miss the metadata log or a partition's data
+//! fails startup and changes nothing. Changes that Kafka allows work.
 
 use client::Connection;
 use it::binary;
@@ -42,7 +42,7 @@ impl Dirs {
         self.folder.join(name)
     }
 
-    /// Names the log dirs, and that of the metadata log where it is not the first.
+    /// Sets `log.dirs` and optionally `metadata.log.dir`.
     fn set(&self, log_dirs: &[&str], metadata: Option<&str>) {
         let text = std::fs::read_to_string(self.node.properties()).expect("it is there");
         let is_kept = |line: &&str| !line.starts_with("log.dirs=") && !line.starts_with("metadata.log.dir=");
@@ -70,7 +70,7 @@ impl Dirs {
         assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     }
 
-    /// The start is refused with these words, and no file is another one than before.
+    /// Asserts that startup fails with this message and changes no file.
     fn assert_start_fails(&mut self, words: &str) {
         let before = self.files();
         std::fs::write(self.node.log_file(), "").expect("it can be written");
@@ -96,7 +96,7 @@ impl Dirs {
         files
     }
 
-    /// Starts, says where each partition of `t` ends, and stops.
+    /// Starts the node, reads the log end offsets of `t`, and stops it.
     fn ends(&mut self) -> Vec<i64> {
         self.node.start();
         self.node.wait_for_leaders("t", PARTITIONS);
@@ -201,7 +201,7 @@ fn log_dirs_can_be_added_removed_or_moved() {
     }
     assert_eq!(dirs.ends(), WHOLE);
 
-    // What lies in the one that is left out begins anew, as in Kafka, and both copies are kept apart from then on.
+    // Partitions of the omitted dir restart empty, as in Kafka. The two copies are never merged.
     dirs.set(&["a"], None);
     let expected: Vec<i64> =
         (0..PARTITIONS).map(|partition| i64::from(dirs.is_stored_in("a", partition))).collect();

@@ -1,4 +1,4 @@
-//! What the log tells an operator of what is not built, not readable or not theirs, and how loud it is.
+//! Log messages about corrupt or unknown files, and log levels.
 
 use client::Connection;
 use it::node::Node;
@@ -78,7 +78,7 @@ fn a_steady_produce_and_consume_load_logs_nothing() {
 fn broker_logger_level_is_dynamic() {
     let mut node = Node::up("told", &[]);
     let mut connection = connect(&node);
-    // Kafka's name of what serves clients.
+    // Kafka's logger name for the code that serves clients.
     let name = "kafka.server.KafkaApis".into();
     let config = AlterableConfig { name, config_operation: 0, value: Some("DEBUG".into()) };
     let resource = AlterConfigsResource {
@@ -89,7 +89,7 @@ fn broker_logger_level_is_dynamic() {
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
     let response = connection.call_highest(&request).expect("a response");
     assert_eq!(response.responses[0].error_code, 0, "{response:?}");
-    // A frame that is none.
+    // A malformed frame.
     let mut hostile = std::net::TcpStream::connect(node.address()).expect("the node listens");
     std::io::Write::write_all(&mut hostile, b"\0\0\0\x04\x7f\xff\0\0").expect("the produce succeeds");
     let mut rest = Vec::new();

@@ -1,4 +1,4 @@
-//! What a node tells of itself over HTTP, held against what was done with it.
+//! Checks a node's HTTP metrics and probes against the traffic it served.
 
 use bodies::otlp::{gauge, measured, sum};
 use client::{Connection, FetchOptions, ProduceOptions};
@@ -21,7 +21,7 @@ fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "metrics", Duration::from_secs(20)).expect("the node serves")
 }
 
-/// A new topic whose partitions can be written to.
+/// Also waits for the leaders.
 fn create_topic(node: &mut Node, topic: &str, partitions: i32) {
     connect(node).create_topic(topic, partitions, 1, &[]).expect("a new name");
     node.wait_for_leaders(topic, partitions);
@@ -54,7 +54,7 @@ fn topic_and_request_metrics_match_client_traffic() {
         fetched += response.expect("there is something").records.len() as i64;
     }
     assert_eq!(fetched, messages);
-    // One of them to a partition that is not there.
+    // One Produce goes to an unknown partition.
     let wrong = connection.produce("counted", 9, &batch(1), &ProduceOptions::default());
     assert_eq!(wrong.expect_err("the request is rejected").code(), Some(3));
 
@@ -134,8 +134,8 @@ fn the_queries_of_well_known_dashboards_find_their_series() {
     }
 }
 
-/// What Kafka has only with tiered storage, once something has failed or a share consumer has fetched, and what the rules that Strimzi
-/// ships leave out, or spell otherwise than the example of the exporter.
+/// Series missing from the recording. Kafka has them only with tiered storage, after a failure or after a
+/// ShareFetch, or Strimzi's rules omit or rename them.
 const BESIDE: [&str; 14] = [
     "kafka_server_delayedremote",
     "kafka_server_brokertopicmetrics_remote",
@@ -175,7 +175,7 @@ fn names_and_labels_are_those_of_kafka_behind_the_exporter() {
     assert!(wrong.is_empty(), "no such series of Kafka:\n{}", wrong.join("\n"));
 }
 
-/// Whoever looks at the node is shown what clients measure of themselves, and whatever they send, they say it of themselves alone.
+/// Client telemetry (KIP-714) cannot impersonate another client or the broker's own series.
 #[test]
 fn client_telemetry_appears_in_broker_metrics() {
     const CLIENT_METRICS: i8 = 16;
@@ -231,7 +231,7 @@ fn client_telemetry_appears_in_broker_metrics() {
     assert_eq!(own("org_apache_kafka_consumer_lag"), (1.5, labels_count + 2), "`node_id` and `_1`");
     assert_eq!(scrape.all("up", &[]).count(), 0);
     assert_eq!(scrape.all("kafka_log_log_size", &who).count(), 0);
-    // It comes again, while the node knows of no end of its earlier connections.
+    // The client reconnects while its earlier connections are still open.
     let successors = [2.5, 3.5].map(|lag| {
         let mut successor = connect(&node);
         call(&mut successor);

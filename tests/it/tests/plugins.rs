@@ -1,4 +1,4 @@
-//! What public plugins do for Kafka, as settings: quotas of all clients together, and policies for topics.
+//! Built-in equivalents of public Kafka plugins: static quotas and topic policies.
 
 use client::Connection;
 use it::node::Node;
@@ -33,7 +33,7 @@ fn set_min_isr(connection: &mut Connection, name: &str, value: &str) -> i16 {
     connection.call_highest(&request).expect("a response").responses[0].error_code
 }
 
-/// How long a producer is to wait after a record.
+/// Produces a record and returns the throttle time.
 fn throttled_ms(connection: &mut Connection, topic: &str) -> i32 {
     let mut batch = BatchBuilder::new(Offset(0));
     batch.append(Timestamp(1_700_000_000_000), None, Some(b"value"), []);
@@ -54,7 +54,7 @@ fn topic_policy_and_static_quota_plugin_settings_are_enforced() {
         ("topic.policy.all.pattern", "[a-z]+"),
         ("topic.policy.all.isr.min", "2"),
         ("client.quota.callback.class", "io.strimzi.kafka.quotas.StaticQuotaCallback"),
-        // No disk has more room than it is large.
+        // No disk can meet this ratio.
         ("client.quota.callback.static.storage.per.volume.limit.min.available.ratio", "1.0"),
     ];
     let mut node = Node::up("plugins", &settings);

@@ -1,6 +1,6 @@
-//! Space that is kept ahead of a log's tail: there with `preallocate=true` only, beyond the file's end, and given back by
-//! a stop, by recovery and by a roll. Skipped, with the reason printed, where the file system keeps none or keeps some
-//! of its own accord.
+//! With `preallocate=true`, space is reserved beyond the end of the active segment, and freed by shutdown,
+//! recovery and a roll. The tests are skipped, with a message, if the file system cannot preallocate or does
+//! so speculatively.
 
 use client::Connection;
 use it::folder::Folder;
@@ -16,14 +16,14 @@ use std::time::{Duration, Instant};
 
 const NOT_LEADER: i16 = 6;
 
-/// More than a file of this length takes by itself: file systems round up, and keep a few blocks for their own tables.
+/// Allows for the file system's block rounding and metadata.
 const ROUNDING: u64 = 128 << 10;
 
 fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "space", Duration::from_secs(20)).expect("the node serves")
 }
 
-/// Segments that end an hour of record time after they began.
+/// Segments roll after an hour of record time.
 const TOPIC: &[(&str, &str)] = &[("segment.ms", "3600000"), ("retention.ms", "-1")];
 
 /// Writes so many batches of 100 kB, all of one hour.
@@ -41,7 +41,7 @@ fn write(connection: &mut Connection, count: usize, hour: i64) {
     }
 }
 
-/// Bytes kept beyond the end of a file.
+/// Bytes allocated beyond the end of a file.
 fn kept(path: &Path) -> u64 {
     let meta = std::fs::metadata(path).expect("the segment is there");
     (meta.blocks() * 512).saturating_sub(meta.len())

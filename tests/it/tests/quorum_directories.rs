@@ -1,7 +1,7 @@
-//! Directories that Apache Kafka 4.4, 4.0 and 3.9 left, opened by the built binary: every topic, every record, and a
-//! metadata log that goes on as their finalised features allow.
+//! Directories that Apache Kafka 4.4, 4.0 and 3.9 left, opened by the built binary: every topic, every
+//! record, and a metadata log that continues as their finalised features allow.
 //!
-//! The archives were made by Kafka itself; the tables beside them are what Kafka's own clients said was in them.
+//! The archives were made by Kafka itself; the tables beside them are what Kafka's own clients reported.
 
 use client::{Connection, FetchOptions, FetchedRecord};
 use it::archive::{data, unpacked};
@@ -45,7 +45,7 @@ fn expected_topics(name: &str) -> BTreeMap<String, (String, usize)> {
         .collect()
 }
 
-/// Bytes as the tables write them; of long ones only the length.
+/// Formats bytes as in the tables. Long values show only their length.
 fn shown(bytes: Option<&[u8]>) -> String {
     match bytes {
         None => "-".to_owned(),
@@ -100,7 +100,7 @@ fn expected_records(name: &str) -> BTreeMap<(String, i32), Vec<String>> {
     all
 }
 
-/// The newest version of each kind of record that was appended behind `from`, by its number.
+/// Returns the highest version of each record type from offset `from` on.
 fn versions_after(log: &[u8], from: Offset) -> Map<u32, u32> {
     let mut versions = Map::default();
     for batch in Batches::new(log).map_while(Result::ok) {
@@ -120,7 +120,8 @@ fn versions_after(log: &[u8], from: Offset) -> Map<u32, u32> {
     versions
 }
 
-/// The metadata log, all segments in their order: how old the archive is decides whether a start begins a new one.
+/// The metadata log, all segments in their order: how old the archive is decides whether a start begins a new
+/// one.
 fn metadata_log(node: &Node, dir: &str) -> Vec<u8> {
     let entries = std::fs::read_dir(node.folder().join(dir).join("__cluster_metadata-0")).expect("its dir");
     let files = entries.map(|entry| entry.expect("an entry").path());
@@ -134,8 +135,9 @@ fn end(log: &[u8]) -> Offset {
     Batches::new(log).map_while(Result::ok).last().expect("it has batches").next_offset()
 }
 
-/// Opens a directory, compares it with its tables, and goes through a clean stop and a kill. The kinds of records of the
-/// metadata log with the newest version each may have there: RegisterBroker, PartitionChange, BrokerRegistrationChange.
+/// Opens a directory, compares it with its tables, and goes through a clean stop and a kill. The kinds of
+/// records of the metadata log with the newest version each may have there: RegisterBroker, PartitionChange,
+/// BrokerRegistrationChange.
 fn check(name: &str, metadata_dir: &str, versions_max: [(u32, u32); 3]) {
     let mut node = unpacked(name);
     let before = end(&metadata_log(&node, metadata_dir));
@@ -197,8 +199,9 @@ fn a_directory_of_3_9_opens_and_its_metadata_stays_what_3_9_reads() {
     check("kafka-3.9-clean", "data", versions);
 }
 
-/// The node was killed when a commit was decided and no partition had its marker. Kafka, started again, has no leader for a moment, takes the topic for
-/// deleted and calls the transaction complete: its records stay out of sight for good.
+/// The node was killed when a commit was decided and no partition had its marker. Kafka, started again, has
+/// no leader for a moment, takes the topic for deleted and calls the transaction complete: its records stay
+/// invisible forever.
 #[test]
 fn a_commit_that_was_decided_when_the_node_was_killed_is_seen_in_every_partition() {
     let mut node = unpacked("static-killed-3");
@@ -241,7 +244,7 @@ fn listing(dir: &Path) -> BTreeMap<PathBuf, (u64, std::time::SystemTime)> {
     found
 }
 
-/// The exit code of `corelog inspect`, and what it says.
+/// The exit code of `corelog inspect`, and its output.
 fn inspect(args: &[&Path]) -> (i32, String) {
     let output = Command::new(it::binary()).arg("inspect").args(args).output().expect("it runs");
     let text =
@@ -262,7 +265,7 @@ fn inspect_names_corrupt_files_of_the_quorum_and_rejects_what_is_no_log_dir() {
     assert_eq!(inspect(&[node.folder().path()]).0, 1);
 }
 
-/// A start would end there too: it applies what lies behind the newest snapshot.
+/// Startup would fail too, since it replays the records after the newest snapshot.
 #[test]
 fn inspect_takeover_rejects_an_invalid_metadata_record() {
     let node = unpacked("static-clean");
@@ -281,7 +284,7 @@ fn inspect_takeover_rejects_an_invalid_metadata_record() {
     assert!(code == 1 && text.contains("a transaction ends that did not begin"), "{text}");
 }
 
-/// Kafka leaves the indexes at full size then, and a start makes them anew.
+/// A killed Kafka leaves its indexes at full size, and startup rebuilds them.
 #[test]
 fn inspect_accepts_untrimmed_indexes_after_a_crash() {
     let node = unpacked("static-killed-3");

@@ -1,4 +1,4 @@
-//! The quorum of a running node: what it tells of itself, its snapshots, and the log dirs of replicas.
+//! The quorum of a running node: DescribeQuorum, its snapshots, and the log dirs of replicas.
 
 use client::Connection;
 use it::folder::Folder;

@@ -1,4 +1,5 @@
-//! The remote store as an operator meets it: development mode, its metrics and quota, and `corelog inspect --remote`.
+//! The remote store as an operator meets it: development mode, its metrics and quota, and `corelog inspect
+//! --remote`.
 
 use std::fs;
 use std::net::SocketAddr;

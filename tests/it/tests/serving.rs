@@ -1,6 +1,6 @@
-//! A node that serves: what it does about bad clients, about a kernel without io_uring, and about being stopped.
+//! A running node with bad clients, without io_uring, and during shutdown.
 //!
-//! What it answers is compared with Kafka's answers in `tests/compat`.
+//! `tests/compat` compares its responses with Kafka's.
 
 use client::Connection;
 use it::node::Node;
@@ -44,7 +44,7 @@ fn every_listener_opens() {
     assert!(probe::responds(node.controller()));
 }
 
-/// Host and port of the only broker, as a listener tells them.
+/// Returns the broker's host and port from Metadata on this listener.
 fn advertised_address(address: SocketAddr) -> (String, i32) {
     let mut connection =
         Connection::connect(address, "told", Duration::from_secs(20)).expect("the node serves");
@@ -146,7 +146,7 @@ fn corrupt_frame_does_not_affect_other_connections() {
         let mut stream = connect(&node);
         stream.set_read_timeout(Some(Duration::from_millis(20))).expect("a socket option");
         stream.write_all(&frame).expect("sent");
-        // An answer, an end, or silence where the frame now says that more is to come.
+        // The outcome is a response, a disconnect, or silence if the length grew.
         let _ = stream.read(&mut [0; 512]);
     }
     other.write_all(FRAME).expect("sent");
@@ -169,7 +169,7 @@ fn truncated_frame_gets_no_response() {
 
 #[test]
 fn simultaneous_signals_cause_one_clean_shutdown() {
-    // Both are there before the process sees either.
+    // Both signals are pending before the process handles either.
     let mut node = Node::up("together", &[]);
     for name in ["STOP", "TERM", "INT", "CONT"] {
         node.signal(name);
@@ -181,13 +181,13 @@ fn simultaneous_signals_cause_one_clean_shutdown() {
 #[test]
 fn repeated_signal_forces_exit_during_shutdown() {
     let mut node = Node::up("forced", &[]);
-    // The stop cannot end: its last step does not get at the file of the clean marker.
+    // The lease blocks the last step of shutdown, which writes the clean shutdown marker.
     let marker = node.data().join(".kafka_cleanshutdown");
     std::fs::write(&marker, "").expect("writable");
     let lease = lease::take(&marker);
     node.signal("TERM");
     node.wait_until("it stops", |node| node.times_logged("stopping") > 0);
-    // Those of the first second count for nothing, and it may be gone before the last.
+    // Signals in the first second are ignored, and the process may exit before the last signal.
     node.wait_until("it is forced to end", |node| {
         std::thread::sleep(Duration::from_millis(300));
         let pid = node.pid().expect("it was started").to_string();

@@ -1,4 +1,4 @@
-//! How a node starts, refuses to start, and ends; nothing of what it serves.
+//! Startup, startup failures and shutdown.
 
 #[path = "start_and_stop/manual.rs"]
 mod manual;
@@ -119,7 +119,7 @@ fn development_mode_formats_its_folder_once_and_says_what_to_try() {
         Process::start(command.stdout(Stdio::piped()).stderr(Stdio::null()))
     };
     let serves_and_ends = |node: &mut Process| {
-        // What it says goes out beside its opening for clients.
+        // The greeting can be printed before the listeners open.
         let is_serving = (0..400).any(|_| {
             let serves = probe::serves(address);
             std::thread::sleep(Duration::from_millis(if serves { 0 } else { 50 }));
@@ -146,7 +146,7 @@ fn development_mode_formats_its_folder_once_and_says_what_to_try() {
     let tries = greeting.lines().skip_while(|line| *line != "Try:").skip(1);
     assert_eq!(tries.take_while(|line| line.starts_with("  ")).count(), 3, "{greeting}");
 
-    // What is formatted stays; and that nobody listens to the greeting, as under `| head`, is no trouble.
+    // A restart keeps the formatted dir, and tolerates a closed stdout, as under `| head`.
     let mut node = start();
     drop(node.stdout.take());
     assert_eq!(serves_and_ends(&mut node), cluster);
@@ -284,7 +284,7 @@ fn links_named_like_kafkas_scripts_are_those_scripts() {
     );
 }
 
-/// Asks a node in the background to stop, however its test ends.
+/// Stops a background node on drop.
 struct Ended(i32);
 
 impl Drop for Ended {
@@ -304,7 +304,7 @@ fn kafkas_scripts_format_start_in_the_background_and_stop() {
         command
     };
     let [broker, controller] = free_ports();
-    // A number that no other node on this machine has, since the stop goes by it.
+    // `stop` selects by node id, so the id must be unique on this machine.
     let node_id = 1_000_000 + i32::from(broker);
     folder.file(
         "server.properties",
@@ -386,7 +386,8 @@ fn the_stop_script_finds_a_node_whose_executable_was_replaced() {
     ];
     for (number, upgrade) in upgrades.iter().enumerate() {
         for file in [&old, &new] {
-            // Not copied here: a file that this process has open for writing cannot be run, and tests beside this one fork.
+            // Not copied here: a file that this process has open for writing cannot be run, and tests beside
+            // this one fork.
             let copied = Command::new("cp").arg(binary()).arg(file).status().expect("cp is installed");
             assert!(copied.success());
         }
@@ -416,12 +417,12 @@ fn the_stop_script_finds_a_node_whose_executable_was_replaced() {
 fn the_stop_script_finds_a_node_of_development_mode_by_its_number() {
     let folder = Folder::new("stop-develop");
     let [broker, controller] = free_ports();
-    // A number that no other node on this machine has, since the stop goes by it.
+    // `stop` selects by node id, so the id must be unique on this machine.
     let node_id = 2_000_000 + i32::from(broker);
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{broker},CONTROLLER://127.0.0.1:{controller}");
     let quorum = format!("controller.quorum.bootstrap.servers=127.0.0.1:{controller}");
     let number = format!("node.id={node_id}");
-    // Said by the command line, and the second time only by the directory.
+    // The node id comes first from the command line, then from the log dir alone.
     for options in [&["--override", &number][..], &[]] {
         let mut command = Command::new(binary());
         command.args(["--override", &listeners, "--override", &quorum]).args(options);
@@ -435,7 +436,7 @@ fn the_stop_script_finds_a_node_of_development_mode_by_its_number() {
         }
         let stopped = Command::new(binary()).args(["stop", "--node-id", &node_id.to_string()]).output();
         assert!(stopped.as_ref().is_ok_and(|stopped| stopped.status.success()), "{stopped:?}");
-        // The rest of the greeting has to find a reader.
+        // Drains the rest of the greeting.
         let _ = std::io::copy(&mut printed, &mut std::io::sink());
         assert!(node.wait().expect("a child process").success());
     }

@@ -1,4 +1,4 @@
-//! What the binary does when nobody reads what it says, or when it cannot be written.
+//! The binary's behaviour when stdout or stderr is blocked or cannot be written.
 
 use it::folder::Folder;
 use it::node::free_ports;
@@ -10,7 +10,6 @@ use std::os::fd::AsRawFd;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// A pipe that takes not one byte more.
 fn full_pipe() -> (PipeReader, PipeWriter) {
     let (reader, mut writer) = pipe().expect("a pipe");
     // SAFETY: the descriptor is open, and no memory is involved.

@@ -1,4 +1,5 @@
-//! The `server.properties` that Kafka 4.4 ships, started as it is but for where it listens and keeps its data.
+//! The `server.properties` that Kafka 4.4 ships, started as it is but for where it listens and keeps its
+//! data.
 
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
@@ -39,7 +40,7 @@ log.retention.check.interval.ms=300000
 fn kafkas_stock_file_is_formatted_and_serves() {
     let folder = Folder::new("stock");
     let [broker, controller] = free_ports();
-    // The file's ports may be taken on the machine that runs the tests, and its folder is everybody's.
+    // The file's ports may be taken on the machine that runs the tests, and its folder is shared.
     let text = STOCK
         .replace("9092", &broker.to_string())
         .replace("9093", &controller.to_string())
@@ -72,7 +73,7 @@ fn kafkas_stock_file_is_formatted_and_serves() {
     );
 }
 
-/// Ends the node and gives what it has said.
+/// Stops the node and returns its stderr.
 fn end(mut node: Child) -> String {
     if !Command::new("kill").arg(node.id().to_string()).status().is_ok_and(|status| status.success()) {
         let _ = node.kill();

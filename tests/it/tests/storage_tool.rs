@@ -1,6 +1,7 @@
 //! The storage tool against what Apache Kafka 4.4.0's tool printed for the same commands.
 //!
-//! To record anew: `CORELOG_RECORD="$PWD/tests/compat/peer/kafka tool storage" cargo test -p it --test storage_tool`.
+//! To record again: `CORELOG_RECORD="$PWD/tests/compat/peer/kafka tool storage" cargo test -p it --test
+//! storage_tool`.
 
 use it::binary;
 use it::folder::Folder;

@@ -1,5 +1,5 @@
-//! Transactions while the node is killed again and again, with answers that are lost and requests that come late: what
-//! producers and readers did and saw is held against `history::check`.
+//! Runs transactions with repeated kills, lost responses and late requests, and checks the history with
+//! `history::check`.
 
 use client::Connection;
 use it::node::Node;

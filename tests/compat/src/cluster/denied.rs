@@ -1,4 +1,5 @@
-//! Clients that no node may serve. Each has a thread that keeps trying one listener of one node, also while that node restarts.
+//! Clients that no node may serve. Each has a thread that keeps trying one listener of one node, also while
+//! that node restarts.
 
 use super::security::{TIMEOUT, scram, tls};
 use crate::secured::data;

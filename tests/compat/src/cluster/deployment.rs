@@ -1,7 +1,8 @@
-//! A cluster whose nodes are of either kind, and the clients that work on it.
+//! A cluster of Kafka and Corelog nodes, and the clients that work on it.
 //!
-//! Invariant: between two steps all nodes run, all replicas are in sync and led by the preferred one, and clients have committed since.
-//! In a secured cluster, every node has also rejected every denied client since.
+//! Invariant: between two steps all nodes run, all replicas are in sync and led by the preferred one, and
+//! clients have committed since. In a secured cluster, every node has also rejected every denied client
+//! since.
 
 use super::denied::DeniedClients;
 use super::evidence::Evidence;
@@ -26,7 +27,7 @@ pub const SETTINGS: [(&str, &str); 12] = [
     ("broker.session.timeout.ms", "6000"),
     ("broker.heartbeat.interval.ms", "500"),
     ("log.cleaner.dedupe.buffer.size", "16777216"),
-    // Replicas are compared, and each compacts when it likes.
+    // Compaction would make the replicas differ, and they are compared byte by byte.
     ("log.cleaner.min.compaction.lag.ms", "86400000"),
     ("auto.create.topics.enable", "false"),
 ];
@@ -38,7 +39,7 @@ pub enum End {
 }
 
 pub struct Deployment {
-    /// Those that tell histories, then the pipeline.
+    /// The clients that record histories, then the pipeline.
     clients: Vec<RunningProgram>,
     /// In a secured cluster.
     denied: Option<DeniedClients>,
@@ -87,13 +88,13 @@ impl Deployment {
             deployment.evidence.client_errors.push(Arc::clone(&client.errors));
             deployment.clients.push(client);
         }
-        // The groups' topic needs three brokers to be made.
+        // Creating `__consumer_offsets` needs all three brokers.
         deployment.cluster.wait_for("__consumer_offsets", "it is there", |_| true);
         deployment.settle();
         Ok(deployment)
     }
 
-    /// The active one.
+    /// Returns the active controller.
     pub fn controller(&self) -> i32 {
         self.cluster.quorum().leader
     }
@@ -106,7 +107,7 @@ impl Deployment {
         self.replace(id, end, self.program(id));
     }
 
-    /// A node ends, clients go on without it, and a program is started on its directory.
+    /// Stops or kills a node, waits for client commits, and starts `program` on its log dir.
     pub fn replace(&mut self, id: i32, end: End, program: Broker) {
         self.end(id, end);
         self.await_commits();
@@ -127,7 +128,7 @@ impl Deployment {
         self.settle();
     }
 
-    /// Hears the clients, and compares the replicas.
+    /// Checks the clients' histories and compares the replicas.
     pub fn finish(mut self) -> Result<String, String> {
         self.clients.iter_mut().for_each(RunningProgram::request_stop);
         let mut remarks = vec![format!("{} kills", self.kills_count)];
@@ -156,7 +157,7 @@ impl Deployment {
         (1..).zip(&self.nodes).filter(move |(_, (roles, _))| roles.contains(role)).map(|(id, _)| id)
     }
 
-    /// Controllers join a dynamic quorum by themselves. Kafka's nodes begin on what their own tool has formatted.
+    /// Controllers join a dynamic quorum by themselves. Kafka's nodes are formatted by Kafka's storage tool.
     fn prepare(&self, id: i32, voters: Voters) {
         let node = &self.cluster[id];
         if voters == Voters::Dynamic && self.with_role(CONTROLLER).any(|controller| controller == id) {
@@ -222,7 +223,7 @@ pub fn await_preferred_leaders(cluster: &Cluster) {
             let is_whole =
                 metadata.brokers.len() == brokers.len() && rows().all(|row| row.isr_nodes.len() == 3);
             if is_whole && rows().any(|row| row.leader_id != row.replica_nodes[0]) {
-                // The next look shows what has come of it.
+                // The next poll checks the result.
                 let _ = cluster.tool("leader-election", "--election-type preferred --all-topic-partitions");
                 return None;
             }
@@ -239,7 +240,7 @@ pub fn await_commits(clients: &[RunningProgram]) {
     }
 }
 
-/// The batches of each partition in a log dir. Where a segment ends is every replica's own affair.
+/// The batches of each partition in a log dir. Segments are concatenated, since replicas roll independently.
 fn logs(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let list = |folder: &Path| {
         let mut paths: Vec<PathBuf> =

@@ -1,5 +1,5 @@
-//! What a failed scenario leaves behind, whether it returns an error or panics: a timeline of the nodes' programs and the clients'
-//! exceptions, and each node's log and copy of `__transaction_state`.
+//! Diagnostics saved by a failed scenario, whether it returns an error or panics: a timeline of the nodes'
+//! programs and the clients' exceptions, and each node's log and copy of `__transaction_state`.
 
 use std::fs;
 use std::io;

@@ -1,7 +1,9 @@
-//! Clusters of the tested binary and of Apache Kafka under real clients, while nodes are killed, stopped and replaced by the other kind.
+//! Clusters of the tested binary and of Apache Kafka under real clients, while nodes are killed, stopped and
+//! replaced by the other kind.
 //!
-//! A scenario is a list of steps. Through all of them kafka-clients and librdkafka tell histories of transactions, and a group consumes, transforms
-//! and produces what an idempotent producer feeds it. In the end nothing may be lost, twice or out of order, and all replicas have the same bytes.
+//! A scenario is a list of steps. Through all of them kafka-clients and librdkafka record histories of
+//! transactions, and a group consumes, transforms and produces the records of an idempotent producer. In the
+//! end nothing may be lost, duplicated or out of order, and all replicas have the same bytes.
 
 mod denied;
 mod deployment;
@@ -27,7 +29,7 @@ struct Scenario {
     steps: fn(&mut Deployment, is_full: bool),
 }
 
-/// The first is that of the default run.
+/// The default run uses only the first scenario.
 const SCENARIOS: [Scenario; 9] = [
     Scenario {
         name: "kills",
@@ -137,12 +139,12 @@ const SCENARIOS: [Scenario; 9] = [
     },
 ];
 
-/// Runs those that are named; without names the first, or with `is_full` all. Returns how many failed.
+/// Runs the named scenarios. The default is the first, or all with `is_full`. Returns how many failed.
 pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("cluster");
     let known = if only.is_empty() && !is_full { &SCENARIOS[..1] } else { &SCENARIOS };
     for scenario in known.iter().filter(|scenario| only.is_empty() || only.contains(&scenario.name)) {
-        // Who waits for a cluster in vain panics, and shows the logs.
+        // A wait that times out panics and prints the node logs.
         let run_program = || {
             let mut deployment =
                 Deployment::up(scenario.name, scenario.nodes, scenario.voters, scenario.is_secured)?;

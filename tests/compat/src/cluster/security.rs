@@ -1,7 +1,8 @@
 //! The settings, users and certificate rotation of a secured cluster. It has no PLAINTEXT listener.
 //!
-//! Nodes and the test's admin use mutual TLS, clients SASL_SSL with SCRAM. `allow.everyone.if.no.acl.found` is on and every
-//! resource has an ACL, so a node that served before it had loaded the ACLs would serve the denied clients.
+//! Nodes and the test's admin use mutual TLS, clients SASL_SSL with SCRAM. `allow.everyone.if.no.acl.found`
+//! is on and every resource has an ACL, so a node that served before it had loaded the ACLs would serve the
+//! denied clients.
 
 use crate::secured::{SCRAM, append, data, scram_env};
 use client::{Connection, Error};
@@ -42,7 +43,8 @@ pub fn configure(cluster: &mut Cluster) {
     cluster.connect_as(&tls("ca.crt", Some(&data("client.pem"))));
 }
 
-/// Creates the users `app`, which has ACLs, and `stranger`. Returns the addresses and the environment of clients that run as `app`.
+/// Creates the users `app`, which has ACLs, and `stranger`. Returns the addresses and the environment of
+/// clients that run as `app`.
 pub fn add_users(cluster: &Cluster) -> (Vec<SocketAddr>, Vec<(&'static str, String)>) {
     let admin =
         |tool: &str, args: &str| cluster.tool(tool, args).unwrap_or_else(|printed| panic!("{printed}"));
@@ -63,8 +65,9 @@ pub fn add_users(cluster: &Cluster) -> (Vec<SocketAddr>, Vec<(&'static str, Stri
     (addresses, scram_env("app"))
 }
 
-/// Gives every listener of every node a new key by replacing the file, then the clients' listener its old one again by
-/// IncrementalAlterConfigs. Meanwhile no new connection may fail. `after_each` runs when a node has changed.
+/// Gives every listener of every node a new key by replacing the file, then the clients' listener its old one
+/// again by IncrementalAlterConfigs. Meanwhile no new connection may fail. `after_each` runs when a node has
+/// changed.
 pub fn rotate(cluster: &Cluster, after_each: impl Fn()) {
     let admin = |trusted: &str| tls(trusted, Some(&data("client.pem")));
     let app = |trusted: &str| scram(trusted, "app", "app");

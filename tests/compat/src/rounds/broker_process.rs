@@ -1,5 +1,5 @@
-//! Whoever has the directory: Kafka or the tested binary, started with the same file, the latter by a link with the name of Kafka's
-//! script. Also what is asked of the log and of the files that either leaves.
+//! Starts Kafka or Corelog from the same properties, Corelog through a `kafka-server-start.sh` link. Also
+//! checks the log output and the files that each leaves.
 
 use crate::here;
 use crate::host::Broker;
@@ -13,14 +13,13 @@ use std::time::{Duration, Instant, SystemTime};
 
 const WAIT_MAX: Duration = Duration::from_secs(600);
 
-/// A broker that runs.
 pub struct BrokerProcess {
     side: Broker,
     process: Process,
     log: PathBuf,
 }
 
-/// Kafka as a tool is started: with the first compiler alone, which is the cheapest for a life of seconds.
+/// Runs Kafka with only the C1 compiler, which is cheapest for a run of seconds.
 fn kafka_tool(version: &str) -> Command {
     let mut command = Command::new(here().join("peer/kafka"));
     command.env("KAFKA_VERSION", version).arg("tool");
@@ -63,7 +62,7 @@ impl BrokerProcess {
         BrokerProcess { side, process: Process::start(&mut command), log }
     }
 
-    /// How long it took.
+    /// Returns the startup time.
     pub fn wait_until_it_serves(&mut self, node: &Node) -> Duration {
         let began = Instant::now();
         while !probe::serves(node.address()) {
@@ -104,7 +103,7 @@ impl BrokerProcess {
         crate::exchange::last_lines(&self.log())
     }
 
-    /// All of the log but what only informs, and its end. The cause of a failed start stands far above that.
+    /// Returns the log without INFO lines, and its tail. The cause of a failed startup is far above the tail.
     fn complaints(&self) -> String {
         let log = self.log();
         let is_setting = |line: &str| line.starts_with('\t') && line.contains(" = ");
@@ -113,7 +112,8 @@ impl BrokerProcess {
         format!("{}\n...\n{}", lines.join("\n"), self.log_end())
     }
 
-    /// A fault of Kafka's at a start (`docs/differences.md`): committed readers see nothing behind that transaction there.
+    /// Detects a Kafka startup bug (`docs/differences.md`) that blocks `read_committed` consumers at a
+    /// transaction.
     pub fn has_skipped_markers(&self) -> bool {
         self.log().contains("these partitions are likely deleted already and hence can be skipped")
     }
@@ -144,7 +144,7 @@ fn entries(dir: &Path) -> impl Iterator<Item = (PathBuf, String)> + use<> {
     entries.map(|entry| (entry.path(), entry.file_name().to_string_lossy().into_owned()))
 }
 
-/// Whatever in a log dir has a name that Kafka would not have written.
+/// Lists the files in a log dir whose names Kafka would not use.
 pub fn foreign_names(data: &Path) -> Vec<PathBuf> {
     const OF_DIR: [&str; 8] = [
         ".lock",
@@ -178,7 +178,8 @@ pub fn foreign_names(data: &Path) -> Vec<PathBuf> {
     foreign
 }
 
-/// Copies the segments and snapshots that were written since some time, so that one run of Kafka's dump reads those of many turns.
+/// Copies the segments and snapshots that were written since some time, so that one run of Kafka's dump reads
+/// those of many turns.
 pub fn copy_written(data: &Path, since: SystemTime, to: &Path) {
     for (dir, name) in entries(data).filter(|(path, name)| path.is_dir() && !name.contains('.')) {
         let to = to.join(name);

@@ -1,8 +1,8 @@
-//! What clients do while a broker is stopped or killed, and the book of all that was acknowledged to them: records of an idempotent and
-//! of a transactional producer in a compacted and two deleting topics, offsets, DeleteRecords, configs, topics that come and go.
+//! Client traffic during a shutdown or kill, with a ledger of acknowledged operations: idempotent and
+//! transactional produces, offset commits, DeleteRecords, config changes, and topic creation and deletion.
 //!
-//! One step is under way at a time. The one that the broker's end cuts off is taken again at the next broker, and an open transaction
-//! goes on there; behind that nothing is in doubt. All names begin with [`PREFIX`].
+//! One step is in flight at a time. An interrupted step is retried on the next broker, where an open
+//! transaction also continues, so no outcome stays in doubt. All names begin with [`PREFIX`].
 
 use super::Client;
 use super::seen::Peer;
@@ -23,9 +23,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Also the name of the group and the transactional id.
 pub const PREFIX: &str = "busy";
 pub const COMPACTED: &str = "busy-compacted";
-/// Records leave it by DeleteRecords.
+/// The topic that DeleteRecords trims.
 const CUT: &str = "busy-cut";
-/// Records leave it by retention.
+/// The topic that retention trims.
 const RETAINED: &str = "busy-retained";
 const TOPICS: [&str; 3] = [COMPACTED, CUT, RETAINED];
 /// Transactions commit its offsets.
@@ -49,25 +49,26 @@ enum Step {
     Delete(String),
 }
 
-/// What holds when the open transaction is committed.
+/// The changes that apply when the open transaction commits.
 #[derive(Default)]
 struct Open {
     records: Vec<(&'static str, i64, Record)>,
     offset: Option<i64>,
 }
 
-/// See the module's comment.
 pub struct Traffic {
     rng: Rng,
-    /// Records are dated a millisecond later with each step, so that a slow machine rolls no more segments than a fast one.
+    /// Records are dated a millisecond later with each step, so that a slow machine rolls no more segments
+    /// than a fast one.
     began: Timestamp,
-    /// `transaction.version` 2: brokers add partitions themselves, and each transaction has an epoch of its own.
+    /// `transaction.version` 2: brokers add partitions themselves, and each transaction has an epoch of its
+    /// own.
     is_version_2: bool,
-    /// The idempotent and the transactional one.
+    /// The idempotent and the transactional producer.
     producers: [Producer; 2],
     pending: Option<Step>,
     open: Option<Open>,
-    /// All that a committed reader was ever to see, by topic and offset.
+    /// Every committed record, by topic and offset.
     records: BTreeMap<&'static str, BTreeMap<i64, Record>>,
     committed: BTreeMap<&'static str, i64>,
     config: Option<i64>,
@@ -76,7 +77,7 @@ pub struct Traffic {
     log_start: (i64, i64),
     /// Acknowledged so far.
     pub steps: i64,
-    /// Records that compaction had taken at the last check.
+    /// Records that compaction had removed at the last check.
     pub compacted: usize,
 }
 
@@ -114,7 +115,7 @@ impl Traffic {
         }
     }
 
-    /// Takes the step that has failed again, or a new one.
+    /// Retries the failed step, or runs a new step.
     pub fn step(&mut self, broker: &mut Client) -> Result<(), Error> {
         let step = self.pending.take().unwrap_or_else(|| self.choose());
         self.take(&mut broker.0, step.clone()).inspect_err(|_| self.pending = Some(step))?;
@@ -126,15 +127,15 @@ impl Traffic {
     pub fn step_with_retries(&mut self, broker: &mut Client) {
         let code = workload::with_retries(|| match self.step(broker) {
             Ok(()) => 0,
-            // NOT_LEADER_OR_FOLLOWER: after a start, a partition rejects the producer of an open transaction until
-            // the coordinator has loaded and confirmed that transaction. Every client retries this.
+            // NOT_LEADER_OR_FOLLOWER: after a start, a partition rejects the producer of an open transaction
+            // until the coordinator has loaded and confirmed that transaction. Every client retries this.
             Err(error) if error.code() == Some(6) => 14,
             Err(error) => error.code().unwrap_or_else(|| panic!("{error}")),
         });
         assert_eq!(code, 0, "step {} ({:?})", self.steps, self.pending.as_ref().map(std::mem::discriminant));
     }
 
-    /// The broker that has ended was one that keeps what it has acknowledged of DeleteRecords.
+    /// Records that the stopped broker has persisted every acknowledged DeleteRecords.
     pub fn log_start_is_durable(&mut self) {
         self.log_start.0 = self.log_start.1;
     }
@@ -176,10 +177,10 @@ impl Traffic {
         Step::Produce { topic, batch: batch.finish(), records, is_transactional }
     }
 
-    /// Asks, and books what is acknowledged.
+    /// Sends the step's requests and records the acknowledged result.
     fn take(&mut self, to: &mut Connection, step: Step) -> Result<(), Error> {
         let (producer_id, producer_epoch) = (self.producers[1].id.0, self.producers[1].epoch.0);
-        // Of TxnOffsetCommit and of EndTxn alike.
+        // The version of both TxnOffsetCommit and EndTxn.
         let version = if self.is_version_2 { 5 } else { 3 };
         let transactional_id = PREFIX.into();
         match step {
@@ -282,7 +283,7 @@ impl Traffic {
         assert!(before.is_none(), "offset {offset} of {topic} was given twice");
     }
 
-    /// Ends what the last broker has left in doubt or open, and holds this one to the book.
+    /// Completes the pending step and open transaction, then compares the broker with the ledger.
     pub fn check(&mut self, broker: &mut Client) {
         if self.pending.is_some() {
             self.step_with_retries(broker);
@@ -301,7 +302,7 @@ impl Traffic {
             let seen = response.topics.first().map(|topic| topic.partitions[0].committed_offset);
             assert_eq!(seen, self.committed.get(group).copied(), "the offset of group {group}");
         }
-        // Kafka's broker hears of a change a moment after its controller has acknowledged it.
+        // Kafka's broker applies a change a moment after its controller has acknowledged it.
         it::cluster::wait_until("the topics and the config are as acknowledged", || {
             let configuration_keys = Some(vec![CONFIG.into()]);
             let resources = vec![DescribeConfigsResource {
@@ -358,7 +359,8 @@ impl Traffic {
             );
             self.log_start = (least, start);
         } else {
-            // Values do not compress, and a record takes less than this beside its value, even alone in its batch.
+            // Values do not compress, and a record takes less than this beside its value, even alone in its
+            // batch.
             let kept: usize = read.iter().map(|record| 150 + record.value.as_ref().map_or(0, Vec::len)).sum();
             assert!(start == 0 || kept >= RETENTION_BYTES, "retention has left only {kept} bytes");
         }
@@ -373,7 +375,7 @@ fn or_done_before(result: Result<(), Error>, code: i16) -> Result<(), Error> {
     result.or_else(|error| if error.code() == Some(code) { Ok(()) } else { Err(error) })
 }
 
-/// The log start, and all that a committed reader sees from there.
+/// Returns the log start offset and all committed records.
 fn read(broker: &mut Client, topic: &str) -> (i64, Vec<FetchedRecord>) {
     const OFFSET_OUT_OF_RANGE: i16 = 1;
     let start = broker.offset(topic, 0, -2).expect("the broker is the leader");

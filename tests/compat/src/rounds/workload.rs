@@ -1,5 +1,5 @@
-//! What clients do between two stops, by chance: producers of all kinds that go on where they were, transactions that are committed,
-//! aborted and left open for the next broker, groups of both protocols, deleted records, changed configs.
+//! A random workload between two restarts: producers that keep their sequences, transactions that commit,
+//! abort or stay open for the next broker, groups of both protocols, DeleteRecords and config changes.
 
 use super::Client;
 use super::seen::Peer;
@@ -35,13 +35,12 @@ pub struct Producer {
     pub next: BTreeMap<(&'static str, i32), i32>,
 }
 
-/// See the module's comment.
 pub struct Workload {
     rng: Rng,
     producers: Vec<Producer>,
-    /// The last batch of a producer that keeps count, with its offset: sent again, it is not written again.
+    /// The last idempotent batch and its offset. A retry must be deduplicated.
     last: Option<((&'static str, i32), Vec<u8>, i64)>,
-    /// The end of the transaction that was left open.
+    /// The EndTxn request for the transaction that was left open.
     open: Option<EndTxnRequest<'static>>,
     /// Whether the directory's features allow groups of KIP-848.
     has_consumer_groups: bool,
@@ -59,7 +58,7 @@ impl Workload {
                 if topic == "small" { &[("segment.index.bytes", "48")] } else { &[] };
             broker.0.create_topic(topic, partitions, 1, configs).expect("the topic is created");
         }
-        // Those of coordinators are made for the first who asks.
+        // The first FindCoordinator creates the coordinator's topic.
         for key_type in [0, 1] {
             with_retries(|| {
                 let request = FindCoordinatorRequest { key: "x".into(), key_type, ..Default::default() };
@@ -80,9 +79,10 @@ impl Workload {
         (name, self.rng.below(count as u64) as i32)
     }
 
-    /// A turn's work. A Kafka that is going to be killed is spared two things: it would forget what DeleteRecords has removed, and after a
-    /// restart it may put more into a segment of `small` than its own recovery can index (`docs/differences.md`). In its first life it
-    /// does write there, so that Corelog recovers a tiny index of Kafka's.
+    /// A turn's work. A Kafka that is going to be killed is spared two things: it would forget what
+    /// DeleteRecords has removed, and after a restart it may put more into a segment of `small` than its own
+    /// recovery can index (`docs/differences.md`). In its first run it does write there, so that Corelog
+    /// recovers a tiny index of Kafka's.
     pub fn run(&mut self, broker: &mut Client, is_doomed_kafka: bool) {
         self.turn += 1;
         // First of all: Kafka's broker shows a config a moment after it was acknowledged.
@@ -133,7 +133,8 @@ impl Workload {
         }
     }
 
-    /// A batch, and whether its producer keeps count. `of` says who sends it, and whether in a transaction.
+    /// Returns whether the batch is idempotent, and the batch. `of` has the producer's index and whether it
+    /// is transactional.
     fn batch(&mut self, of: Option<(usize, bool)>, target: (&'static str, i32)) -> (bool, Vec<u8>) {
         let (codec, count) = (self.one_of(&CODECS), 1 + self.rng.below(12) as i32);
         let mut batch = BatchBuilder::new(Offset(0)).compression(Compression::new(codec));
@@ -143,7 +144,8 @@ impl Workload {
             batch = batch.producer(producer.id, producer.epoch, *next).transactional(is_transactional);
             *next += count;
         }
-        // No two of one time: Kafka 3.6 would name the last of them as the newest, later ones name the first.
+        // Timestamps are distinct: on a tie for the maximum, Kafka 3.6 returns the last record and later
+        // versions the first.
         for later_ms in 0..i64::from(count) {
             let size_max = if self.rng.one_in(8) { 9000 } else { 48 };
             let value = vec![b'a' + self.rng.below(26) as u8; self.rng.below(size_max) as usize];
@@ -153,7 +155,7 @@ impl Workload {
         (of.is_some(), batch.finish())
     }
 
-    /// One that is committed, aborted or, of an id of its own, left open.
+    /// Runs a transaction that commits, aborts, or stays open under its own transactional id.
     fn transaction(&mut self, broker: &mut Client, number: u32) {
         let stays_open = number == 3;
         let id = if stays_open { format!("open-{}", self.turn) } else { format!("x-{number}") };
@@ -252,7 +254,7 @@ impl Workload {
     }
 }
 
-/// Of the topic `plain`, in version 0 of consumers' own formats.
+/// The topic `plain` in version 0 of the consumer protocol.
 const SUBSCRIPTION: &[u8] = b"\0\0\0\0\0\x01\0\x05plain\xff\xff\xff\xff";
 const ASSIGNMENT: &[u8] = b"\0\0\0\0\0\x01\0\x05plain\0\0\0\x01\0\0\0\0\xff\xff\xff\xff";
 
@@ -273,7 +275,7 @@ pub fn add_partition<'a>(
     }
 }
 
-/// Of somebody who is no member.
+/// Builds an OffsetCommit from outside the group.
 pub fn commit<'a>(group: &'a str, target: (&'a str, i32), offset: i64) -> OffsetCommitRequest<'a> {
     let partitions = vec![OffsetCommitRequestPartition {
         partition_index: target.1,
@@ -313,7 +315,7 @@ pub fn now() -> Timestamp {
     Timestamp(since.as_millis() as i64)
 }
 
-/// Asks again while a coordinator is being found or loaded, or the transaction before is still ending.
+/// Retries on coordinator errors and CONCURRENT_TRANSACTIONS.
 pub fn with_retries(mut call: impl FnMut() -> i16) -> i16 {
     for _ in 0..400 {
         match call() {
@@ -324,7 +326,7 @@ pub fn with_retries(mut call: impl FnMut() -> i16) -> i16 {
     panic!("still not after twenty seconds")
 }
 
-/// Takes an id. What was open under a transactional one is aborted first.
+/// Sends InitProducerId, which aborts any open transaction of the transactional id.
 pub fn producer(broker: &mut Client, id: Option<&str>) -> Producer {
     let mut given = None;
     let code = with_retries(|| {
@@ -344,7 +346,7 @@ pub fn producer(broker: &mut Client, id: Option<&str>) -> Producer {
     Producer { id, epoch, next: BTreeMap::new() }
 }
 
-/// Appends a batch; its offset.
+/// Produces a batch and returns its base offset.
 fn produce(broker: &mut Client, id: Option<&str>, target: (&'static str, i32), batch: Vec<u8>) -> i64 {
     let partition_data = vec![PartitionProduceData { index: target.1, records: Some(batch.into()) }];
     let topic_data = vec![TopicProduceData { name: target.0.into(), partition_data, ..Default::default() }];

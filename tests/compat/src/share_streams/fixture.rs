@@ -1,4 +1,5 @@
-//! The nodes of a scenario, its one topic of two partitions, and the way to their leaders and coordinators.
+//! The nodes of a scenario, its one topic of two partitions, and connections to their leaders and
+//! coordinators.
 
 use std::time::Duration;
 
@@ -100,7 +101,7 @@ impl Fixture {
         self.leader_and_epoch(partition).0
     }
 
-    /// All brokers must name the same one.
+    /// All brokers must return the same coordinator.
     pub fn coordinator(&self, key_type: i8, key: &str) -> i32 {
         let request =
             FindCoordinatorRequest { key_type, coordinator_keys: vec![key.into()], ..Default::default() };

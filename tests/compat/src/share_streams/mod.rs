@@ -1,8 +1,8 @@
 //! Live share and streams groups between Apache Kafka and the tested binary.
 //!
-//! `handover` passes one directory from Kafka to the binary and back. Each must describe the groups as the other did, keep their
-//! members, and deliver exactly the records that are left. `mixed` runs one broker of each, with the group coordinator, the
-//! partition leader and the share coordinator on either.
+//! `handover` passes one directory from Kafka to the binary and back. Each must describe the groups as the
+//! other did, keep their members, and deliver exactly the records that are left. `mixed` runs one broker of
+//! each, with the group coordinator, the partition leader and the share coordinator on either.
 
 mod fixture;
 mod share;
@@ -19,7 +19,7 @@ use fixture::{Fixture, GROUP};
 use share::ShareGroup;
 use streams::StreamsGroup;
 
-/// Runs those that are named, or both. Returns how many failed.
+/// Runs the named scenarios, or both. Returns how many failed.
 pub fn run(only: &[&str]) -> u32 {
     let mut report = Report::new("share-streams");
     let scenarios = [
@@ -54,7 +54,7 @@ fn handover() {
         let before = (share.describe(&fixture), streams.describe(&fixture));
         fixture.cluster[1].kill();
         fixture.start(1, next);
-        // The members go on in their epochs.
+        // The members keep their epochs.
         share.heartbeat(&fixture);
         streams.settle(&fixture);
         assert_eq!(

@@ -72,7 +72,8 @@ impl ShareGroup {
         self.heartbeat(fixture);
     }
 
-    /// Acquires exactly the open records, each with the next delivery count. Some are released, so that the stored state has holes.
+    /// Acquires exactly the open records, each with the next delivery count. Some are released, so that the
+    /// stored state has holes.
     pub fn consume(&mut self, fixture: &Fixture) {
         self.heartbeat(fixture);
         for partition in [0, 1] {
@@ -130,7 +131,7 @@ impl ShareGroup {
         });
     }
 
-    /// The share coordinators forget it too.
+    /// Deletes the group and checks that its share state is gone.
     pub fn delete(mut self, fixture: &Fixture) {
         self.leave(fixture);
         let request = DeleteGroupsRequest { groups_names: vec![self.name.as_str().into()] };
@@ -233,7 +234,7 @@ impl ShareGroup {
         })
     }
 
-    /// What the share coordinator returns to the partition's leader; `None` if it has no state.
+    /// Returns the ReadShareGroupState result, or `None` without state.
     fn state(&self, fixture: &Fixture, partition: i32) -> Option<String> {
         eventually("the share state is read", || {
             let partitions =

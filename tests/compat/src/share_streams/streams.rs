@@ -1,4 +1,5 @@
-//! A streams group of two members. Its topology repartitions the topic into a store: four tasks, two of them with a standby.
+//! A streams group of two members. Its topology repartitions the topic into a store: four tasks, two of them
+//! with a standby.
 
 use client::Connection;
 use protocol::client::offset_commit::{
@@ -35,7 +36,8 @@ impl StreamsGroup {
         group
     }
 
-    /// Heartbeats until the tasks are spread evenly in one epoch. A coordinator that has lost a member fails it.
+    /// Heartbeats until the tasks are spread evenly in one epoch. A coordinator that has lost a member fails
+    /// it.
     pub fn settle(&mut self, fixture: &Fixture) {
         let Self { name, members } = self;
         fixture.at_coordinator(name, "the tasks are assigned", |connection| {

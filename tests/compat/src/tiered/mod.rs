@@ -1,8 +1,9 @@
 //! A tiered topic between Apache Kafka and the tested binary, on the objects of Kafka's `LocalTieredStorage`.
 //!
-//! `handover` passes one directory and its store from Kafka to the binary and back. `mixed` runs one broker of each, and moves the
-//! topic and `__remote_log_metadata` between them, so that each is a new follower of the other and reads and writes its metadata.
-//! After every change of leader, the new one must respond as the old one did.
+//! `handover` passes one directory and its store from Kafka to the binary and back. `mixed` runs one broker
+//! of each, and moves the topic and `__remote_log_metadata` between them, so that each is a new follower of
+//! the other and reads and writes its metadata. After every change of leader, the new one must respond as the
+//! old one did.
 
 mod responses;
 
@@ -22,7 +23,7 @@ use responses::Responses;
 const KAFKA: i32 = 1;
 const CORELOG: i32 = 2;
 
-/// Runs those that are named, or both. Returns how many failed.
+/// Runs the named scenarios, or both. Returns how many failed.
 pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("tiered");
     let mut check = |name: &str, title: &str, roles: &[&'static str], scenario: &dyn Fn(&mut Tiered)| {
@@ -114,8 +115,8 @@ fn mixed(tiered: &mut Tiered) {
     tiered.delete_topic();
 }
 
-/// The new replica copies only the leader's local log, or only the part of it that is not in the store yet (KIP-1023).
-/// Then it follows the leader's next copies with its own local retention.
+/// The new replica copies only the leader's local log, or only the part of it that is not in the store yet
+/// (KIP-1023). Then it follows the leader's next copies with its own local retention.
 fn add_replica(tiered: &mut Tiered, leader: i32, follower: i32, starts_at_last_tiered: bool) {
     eventually("the former replica is deleted", || tiered.local_segments(follower).is_empty().then_some(()));
     tiered.configure("local.retention.bytes=-2");

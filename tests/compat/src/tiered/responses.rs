@@ -1,5 +1,5 @@
-//! The leader's responses about every offset, timestamp and epoch of a tiered partition that nothing is written to. They must not
-//! depend on whether the leader is Kafka or Corelog.
+//! The leader's responses about every offset, timestamp and epoch of a tiered partition that nothing is
+//! written to. They must not depend on whether the leader is Kafka or Corelog.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// One line for each request.
 pub struct Responses {
-    /// The epochs below this one were asked about.
+    /// OffsetForLeaderEpoch was sent for every lower epoch.
     epoch: i32,
     lines: Vec<String>,
 }
@@ -84,7 +84,7 @@ fn list_offset(leader: &mut Connection, timestamp: i64, isolation_level: i8) -> 
     Some((row.error_code, row.offset, row.timestamp, row.leader_epoch))
 }
 
-/// With `read_committed` and room for one batch, whose header is shown.
+/// Fetches one batch with `read_committed` and formats its header.
 fn fetch(leader: &mut Connection, fetch_offset: i64) -> Option<String> {
     const HEADER_BYTES: usize = 61;
     let partitions = vec![FetchPartition { fetch_offset, partition_max_bytes: 1, ..Default::default() }];

@@ -1,4 +1,4 @@
-//! Configs of a broker that change while it runs, also where its controller is another node, with another file.
+//! Dynamic broker configs, including with a separate controller that has other static configs.
 
 use it::cluster::{BROKER, CONTROLLER, Cluster, corelog, eventually};
 use it::folder::Folder;

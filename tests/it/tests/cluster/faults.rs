@@ -1,7 +1,7 @@
 //! Nodes are killed, frozen and restarted under load: nothing is lost, doubled or out of order.
 //!
-//! How long partitions took no records is printed and not asserted. `CLUSTER_KILLS` says how many kills there are, and
-//! `CLUSTER_SEED` in which order.
+//! How long partitions took no records is printed and not asserted. `CLUSTER_KILLS` says how many kills there
+//! are, and `CLUSTER_SEED` in which order.
 
 use crate::SHORT_SESSIONS;
 use crate::load::Load;
@@ -20,7 +20,7 @@ fn under_load(word: &str, settings: &[(&str, &str)]) -> (Cluster, Load) {
     (cluster, load)
 }
 
-/// Who leads the first partition then.
+/// Returns the leader of partition 0.
 fn wait_until_in_sync(cluster: &Cluster) -> i32 {
     cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3)[0].leader
 }
@@ -72,7 +72,7 @@ fn frozen_node_rejoins_the_isr_without_data_loss() {
             since.elapsed()
         );
         cluster[frozen].signal("CONT");
-        // Until it has read on, it believes to be in sync.
+        // The node's stale metadata shows it in the ISR until it catches up.
         cluster.create(&format!("after-{is_controller}"), 1, 1);
         wait_until_in_sync(&cluster);
     }

@@ -1,4 +1,5 @@
-//! An idempotent producer with `acks=all` for each partition of the topic `t`, which follows its leader as Kafka's clients do.
+//! An idempotent producer with `acks=all` for each partition of the topic `t`, which follows its leader as
+//! Kafka's clients do.
 
 use client::Connection;
 use it::cluster::{Cluster, connect, eventually, partitions};
@@ -11,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// What a client tries again without telling its application.
+/// Errors that a client retries transparently.
 const RETRIABLE: [ErrorCode; 5] = [
     ErrorCode::NotLeaderOrFollower,
     ErrorCode::NotEnoughReplicas,
@@ -20,11 +21,11 @@ const RETRIABLE: [ErrorCode; 5] = [
     ErrorCode::UnknownTopicOrPartition,
 ];
 
-/// Of each producer the rounds that were acknowledged. It ends when nobody looks at them any more.
+/// Each producer's count of acknowledged rounds. A producer stops when its counter is dropped.
 pub struct Load(Vec<(Arc<AtomicU64>, JoinHandle<Ledger>)>);
 
 impl Load {
-    /// Makes the topic, with three replicas.
+    /// Creates the topic, with three replicas.
     pub fn start(cluster: &Cluster, count: i32) -> Self {
         cluster.create("t", count, 3);
         let producer = |partition| {
@@ -48,7 +49,8 @@ impl Load {
         });
     }
 
-    /// Ends the load. Every record is there once, in order and where it was acknowledged, and all replicas have the same bytes.
+    /// Ends the load. Every record is there once, in order and where it was acknowledged, and all replicas
+    /// have the same bytes.
     pub fn check(self, cluster: &Cluster) {
         let threads: Vec<_> = self.0.into_iter().map(|(_, thread)| thread).collect();
         for thread in threads {
@@ -64,7 +66,7 @@ impl Load {
     }
 }
 
-/// One behind the other: replicas roll at different places.
+/// Concatenates the segments, since replicas roll at different offsets.
 fn segments(dir: &Path) -> Vec<u8> {
     let mut files: Vec<_> =
         dir.read_dir().expect("it has a replica").flatten().map(|entry| entry.path()).collect();

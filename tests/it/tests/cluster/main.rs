@@ -9,7 +9,7 @@ mod operator;
 mod queue;
 mod quorum;
 
-/// Where a test has to wait for the end of a session.
+/// For tests that wait for a broker session to expire.
 const SHORT_SESSIONS: [(&str, &str); 2] =
     [("broker.session.timeout.ms", "2500"), ("broker.heartbeat.interval.ms", "300")];
 

@@ -1,4 +1,4 @@
-//! The network between nodes fails under load, while the node that is cut off goes on believing that it leads.
+//! Network partitions under load, in which the isolated node still acts as leader.
 
 use crate::SHORT_SESSIONS;
 use crate::load::Load;
@@ -48,7 +48,7 @@ fn partitioned_controller_leaves_and_rejoins_the_isr() {
     load.check(&cluster);
 }
 
-/// Runs itself again in a network of its own, where the kernel's rules are its to change.
+/// Reruns itself in a network namespace, where it can change the routing rules.
 #[test]
 fn dropped_packets_replace_a_controller_and_shrink_an_isr() {
     const NETWORK: &str = "ip link set lo up && ip rule add pref 100 lookup local && ip rule del pref 0 \
@@ -81,7 +81,7 @@ fn dropped_packets_replace_a_controller_and_shrink_an_isr() {
         load.wait_for_progress();
         rule(format!("del {dropped}"));
     }
-    // Heartbeats go on, so only the leader can tell that nobody follows it.
+    // Heartbeats continue, so only the leader can detect that its followers stopped fetching.
     cluster.create("lag", 1, 3);
     let leader = cluster.wait_for("lag", "all are in sync", |partition| partition.isr.len() == 3)[0].leader;
     let mut connection = connect(cluster[leader].address()).expect("the node listens");

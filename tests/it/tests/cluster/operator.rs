@@ -21,7 +21,7 @@ pub fn add_controller(cluster: &Cluster, id: i32) {
 #[test]
 fn cluster_start_keeps_topics_across_a_restart() {
     let folder = Folder::new("local");
-    // Below those of all other tests.
+    // These ports are below those of all other tests.
     let is_free =
         |first: &u16| (*first..first + 40).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
     let port = (12_000 + (std::process::id() % 100) as u16 * 40..19_000)
@@ -109,7 +109,7 @@ fn cluster_recover_restores_the_quorum_from_a_lagging_voter() {
         String::from_utf8_lossy(&read()).contains("kept").then_some(())
     });
     cluster[1].kill();
-    // The partition's log gets epochs that the survivor has never heard of.
+    // The partition's log gets epochs that the survivor has never seen.
     assert!(cluster[4].stop().success());
     cluster.start([4]);
     write();

@@ -1,7 +1,8 @@
 //! A share group works through a topic while nodes are killed; `history::share` checks what its members saw.
 //!
-//! The members that keep the history send raw requests, two to each node. A console share consumer in a second group finds its
-//! coordinator and leaders by itself. `QUEUE_KILLS` says how many kills there are, and `CLUSTER_SEED` in which order.
+//! The members that keep the history send raw requests, two to each node. A console share consumer in a
+//! second group finds its coordinator and leaders by itself. `QUEUE_KILLS` says how many kills there are, and
+//! `CLUSTER_SEED` in which order.
 
 use crate::SHORT_SESSIONS;
 use crate::load::Load;

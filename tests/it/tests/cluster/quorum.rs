@@ -1,4 +1,4 @@
-//! Controllers elect, follow, catch up, come and go; brokers follow whoever leads.
+//! Controller elections, catch-up and voter changes, and brokers that follow the active controller.
 
 use crate::{SHORT_SESSIONS, set};
 use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, Voters, connect, eventually, partitions};
@@ -8,7 +8,7 @@ fn wait_for_voters(cluster: &Cluster, voters: &[i32]) {
     eventually(&format!("the voters are {voters:?}"), || (cluster.quorum().voters == voters).then_some(()));
 }
 
-/// Timeouts are longer than the test's patience: only the refused connections can tell that the node is gone.
+/// The timeouts outlast the test, so only ECONNREFUSED can reveal that the node is down.
 #[test]
 fn a_killed_node_is_replaced_as_controller_and_fenced_as_broker_without_any_timeout() {
     let never = [("broker.session.timeout.ms", "600000"), ("controller.quorum.fetch.timeout.ms", "600000")];
@@ -58,7 +58,7 @@ fn lagging_nodes_catch_up_with_fetch_snapshot() {
     for topic in ["a", "b", "c", "d"] {
         cluster.create(topic, 30, 1);
     }
-    // One has a log that ends before the leader's begins, the other has none.
+    // Node 3's log ends before the leader's log start offset, and node 4 has no log.
     cluster.start([3, 4]);
     for id in [3, 4] {
         assert!(cluster[id].stop().success());
@@ -82,7 +82,7 @@ fn uncommitted_metadata_records_are_truncated() {
         if String::from_utf8_lossy(&std::fs::read(log).expect("it is there")).contains("uncommitted") {
             return Some((leader, others));
         }
-        // On a slow machine it has given up before it was asked.
+        // On a slow machine the leader resigns before the request arrives.
         cluster.start(1..=3);
         None
     });
@@ -106,7 +106,7 @@ fn dynamic_quorum_adds_auto_joins_and_removes_voters() {
     wait_for_voters(&cluster, &[1, 3]);
     crate::operator::add_controller(&cluster, 2);
 
-    // With another disk it takes its own place.
+    // With a new directory id, the controller replaces its old voter entry.
     let old = directory(&cluster, 3);
     cluster[3].kill();
     let new = "BBBBBBBBBBBBBBBBBBBBBA";

@@ -1,4 +1,5 @@
-//! Security settings that are altered while the node runs: what is rejected before it is forwarded, and what takes effect when.
+//! Security settings that are altered while the node runs: what is rejected before it is forwarded, and what
+//! takes effect when.
 
 use std::net::TcpStream;
 
@@ -190,7 +191,7 @@ fn a_secured_listener_is_added_and_comes_back_with_another_protocol() {
     let is_served =
         |properties: &str| connect_to(port, properties).is_ok_and(|mut it| it.metadata(None).is_ok());
     let requires_a_login = || {
-        // One on each shard.
+        // Opens a connection on each shard.
         let _open = [(); 2].map(|()| connect_to(port, &sasl("alice-secret")).unwrap());
         assert!(!is_served(&sasl("wrong")) && !is_served(&ssl) && !is_served(""));
     };

@@ -62,8 +62,8 @@ fn read_frame(socket: &mut TcpStream) -> Option<Vec<u8>> {
     socket.read_exact(&mut body).ok().map(|()| body)
 }
 
-/// Relays a tool's connection, with its GSSAPI login turned into SaslHandshake v0 and bare tokens. Reports each request that
-/// got its response.
+/// Relays a tool's connection, with its GSSAPI login turned into SaslHandshake v0 and bare tokens. Reports
+/// each request that got its response.
 fn relay_as_v0(mut tool: TcpStream, mut node: TcpStream, served: &Sender<ApiKey>) -> Option<()> {
     let mut tokens_count = 0;
     loop {

@@ -1,4 +1,5 @@
-//! Strimzi's config providers against a mock of the Kubernetes API on loopback, in a node's file, at run time and in a tool.
+//! Strimzi's config providers against a mock of the Kubernetes API on loopback, in a node's file, at run time
+//! and in a tool.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};

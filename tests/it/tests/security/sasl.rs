@@ -1,4 +1,4 @@
-//! SASL on one node: who is served, and what happens to everything else that a client may send.
+//! SASL on one node: authentication, and the handling of unauthenticated requests.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! Which clients a node trusts beyond its static trust store: JVM options, CRL files, and stores that are lost.
+//! Which clients a node trusts beyond its static trust store: JVM options, CRL files, and stores that are
+//! lost.
 
 use std::process::Command;
 
@@ -21,7 +22,7 @@ fn node(settings: &[(&str, &str)]) -> Node {
     )
 }
 
-/// For each of `CLIENTS`.
+/// Returns whether each of `CLIENTS` is served.
 fn served(node: &Node) -> [bool; 2] {
     CLIENTS.map(|store| {
         let (ca, store) = (data("ca.crt"), data(store));

@@ -1,7 +1,9 @@
-//! Runs every `sh` block of the README, the quick start and the pages on queues, tiered storage and migration, in order.
+//! Runs every `sh` block of the README, the quick start and the pages on queues, tiered storage and
+//! migration, in order.
 //!
-//! A `text` block after it is the expected output: its lines must appear in that order, and `...` matches anything. Ports and
-//! Kafka's paths are replaced, the built binary stands in for `cargo run --release`, and `tests/run` only lists its parts.
+//! A `text` block after it is the expected output: its lines must appear in that order, and `...` matches
+//! anything. Ports and Kafka's paths are replaced, the built binary stands in for `cargo run --release`, and
+//! `tests/run` only lists its parts.
 
 use it::folder::Folder;
 use it::node::{Node, free_ports};
@@ -99,7 +101,8 @@ fn repository() -> PathBuf {
 
 /// A user who types what a page says.
 struct Reader {
-    /// The commands that keep running, each with the file of its output. Declared first, to end before the folder goes.
+    /// The commands that keep running, each with the file of its output. Declared first, to end before the
+    /// folder goes.
     terminals: Vec<(Process, PathBuf)>,
     folder: Folder,
     port: u16,

@@ -1,5 +1,5 @@
-//! What operators rely on around a start: the behaviour of `kafka-server-start.sh`, warnings about settings and variables, and
-//! commands that can be pasted from a message.
+//! What operators rely on around a start: the behaviour of `kafka-server-start.sh`, warnings about settings
+//! and variables, and commands that can be pasted from a message.
 
 use it::folder::Folder;
 use it::node::{Node, free_ports};
@@ -88,7 +88,8 @@ fn a_daemon_logs_beside_bin_without_stale_lines_and_ignores_sighup() {
     let daemon = Daemon::of(node.properties());
     assert!(!output.contains("previous run") && output.matches(STARTED[1]).count() == 1, "{output}");
     wait_for(&node.folder().join("kafka/logs/server.log"), STARTED[1]);
-    // Of two pending signals the lower number is delivered first, so a SIGHUP that counted would be the one logged.
+    // Of two pending signals the lower number is delivered first, so a SIGHUP that counted would be the one
+    // logged.
     for signal in ["HUP", "TERM"] {
         assert!(Command::new("kill").args(["-s", signal, &daemon.0]).status().expect("it runs").success());
     }

@@ -50,7 +50,8 @@ fn pause(soak: &mut Soak) {
     node.signal("CONT");
 }
 
-/// Takes one broker's replicas of a tiered topic away, rebuilds them as leaders, and moves them to one log dir.
+/// Takes one broker's replicas of a tiered topic away, rebuilds them as leaders, and moves them to one log
+/// dir.
 fn reassign(soak: &mut Soak) {
     let topic = TIERED_TOPICS[soak.rng.below(TIERED_TOPICS.len() as u64) as usize];
     let mut brokers = [1, 2, 3];
