@@ -8,7 +8,7 @@ use it::node::{Node, free_ports};
 use it::probe;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 const COUNT: u32 = 2_000;

@@ -1,7 +1,7 @@
 //! SeaweedFS as a real S3 server on loopback, with the bucket `bucket` and the access key `test`.
 
 use std::fs::{self, File};
-use std::io::{ErrorKind, Read, Write};
+use std::io::{ErrorKind, Write};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
 use std::time::Duration;

@@ -2,9 +2,9 @@
 //! duplicates. The clean shutdowns that follow must need no recovery.
 
 use client::Connection;
+use it::lacks;
 use it::ledger::{Ledger, ProducerState};
 use it::node::Node;
-use it::{lacks, probe};
 use protocol::Rng;
 use std::time::{Duration, SystemTime};
 

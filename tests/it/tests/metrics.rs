@@ -4,7 +4,6 @@ use bodies::otlp::{gauge, measured, sum};
 use client::{Connection, FetchOptions, ProduceOptions};
 use it::http::{call, get};
 use it::node::Node;
-use it::probe;
 use it::scrape::Scrape;
 use protocol::client::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
 use protocol::client::incremental_alter_configs::{

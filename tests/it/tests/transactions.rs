@@ -3,7 +3,6 @@
 
 use client::Connection;
 use it::node::Node;
-use it::probe;
 use it::transactions::{self, Plan, Protocol};
 use std::time::{Duration, Instant};
 

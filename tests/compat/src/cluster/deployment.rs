@@ -7,13 +7,12 @@
 use super::denied::DeniedClients;
 use super::evidence::Evidence;
 use super::security;
+use crate::client_history;
 use crate::host::{Broker, kafka_tool};
 use crate::programs::RunningProgram;
-use crate::{client_history, here};
 use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, eventually};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 
 pub const SETTINGS: [(&str, &str); 12] = [

@@ -12,7 +12,7 @@ use it::{archive, binary};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 #[test]
 fn the_readme_runs_as_printed() {
