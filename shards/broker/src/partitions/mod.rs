@@ -91,7 +91,7 @@ pub struct Partitions {
     entries: Map<PartitionKey, Entry>,
     operations: Map<Token, (PartitionKey, Operation)>,
     /// Who hears of a partition, whether it is here or not.
-    feeds: Map<PartitionKey, Vec<Requester>>,
+    subscribers: Map<PartitionKey, Vec<Requester>>,
     /// Partitions with something to write at the end of the pass.
     dirty: Vec<PartitionKey>,
     page_cache: PageCache,
@@ -99,8 +99,8 @@ pub struct Partitions {
     finds: SerialJobs,
     spare: Vec<Vec<Bytes>>,
     /// File work that found its log dir full or no descriptor, to be tried again at `again_at`.
-    again: Vec<(PartitionKey, Retry)>,
-    again_at: Option<Mono>,
+    retries: Vec<(PartitionKey, Retry)>,
+    retry_at: Option<Mono>,
     lifecycle: Lifecycle,
     pub replication: Replication,
     schedule: Schedule,
@@ -115,7 +115,7 @@ pub struct Partitions {
 enum Retry {
     Work(Box<Work>),
     Sync(Box<SyncPlan>),
-    Mend(Box<Rollback>),
+    Rollback(Box<Rollback>),
     Replace(Box<Replacing>),
 }
 
@@ -132,7 +132,7 @@ enum Operation {
     Replace(Box<Replacing>),
     /// A job of the log's own.
     Work(Box<Work>),
-    Mend(Box<Rollback>),
+    Rollback(Box<Rollback>),
     /// Its log is opened in this log dir.
     Open(u16),
     /// Its log is closed; whether nothing of it was left undone.
@@ -140,9 +140,9 @@ enum Operation {
         is_whole: bool,
     },
     /// The checkpoint files are written without it.
-    Forget,
+    RemoveCheckpoint,
     /// Those of the log dir that it moves to are written with it.
-    Note,
+    CheckpointMove,
     /// They are written with a log start of at least this, before retention deletes the segments below it.
     CheckpointStart(Offset),
     /// A copy of it in another log dir is worked on.
@@ -171,13 +171,13 @@ impl Partitions {
             identity: Arc::clone(identity),
             entries: Map::default(),
             operations: Map::default(),
-            feeds: Map::default(),
+            subscribers: Map::default(),
             dirty: Vec::new(),
             page_cache: PageCache::new(identity.memory_bytes, identity.shards),
             finds: SerialJobs::of(JobQueue::Compute),
             spare: Vec::new(),
-            again: Vec::new(),
-            again_at: None,
+            retries: Vec::new(),
+            retry_at: None,
             lifecycle: Lifecycle::default(),
             replication: Replication::new(identity),
             schedule: Schedule::new(identity),
@@ -219,24 +219,24 @@ impl Partitions {
         node: &mut Node,
         requester: Requester,
         key: PartitionKey,
-        ask: PartitionRequest,
+        request: PartitionRequest,
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
-        if matches!(ask, PartitionRequest::Subscribe) {
-            return Some(self.follow(requester, key));
+        if matches!(request, PartitionRequest::Subscribe) {
+            return Some(self.subscribe(requester, key));
         }
         // While the node stops nothing new is begun: a log that is never idle would never be closed.
         let is_open = self.lifecycle.queue.stage < Stage::Closing;
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_open) else {
-            let ask = self.wait_for_log(now, node, requester, key, ask)?;
-            let error = self.missing(node, key);
-            if let PartitionRequest::Produce { info, .. } = &ask {
+            let request = self.wait_for_log(now, node, requester, key, request)?;
+            let error = self.missing_error(node, key);
+            if let PartitionRequest::Produce { info, .. } = &request {
                 self.rejections.insert(now.mono, key, info.into(), error);
             }
-            return Some(absent(&ask, error));
+            return Some(unavailable_response(&request, error));
         };
         partition.log.enter_age(self.page_cache.age());
-        match ask {
+        match request {
             // It comes again, and finds it decided.
             PartitionRequest::Produce { info, .. } if partition.is_in_doubt(info.producer_id) => {
                 self.rejections.insert(now.mono, key, (&info).into(), ErrorCode::NotLeaderOrFollower);
@@ -254,17 +254,17 @@ impl Partitions {
                     return Some(partition::error_response(error, None));
                 }
                 self.page_cache.pass(records.len() as u64);
-                let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
-                if let Some(ShardResponse::Produce { error, .. }) = answer {
+                let response = partition.produce(now, records, &info, acks, requester, &mut self.spare);
+                if let Some(ShardResponse::Produce { error, .. }) = response {
                     self.rejections.insert(now.mono, key, (&info).into(), error);
                     if error == ErrorCode::InvalidProducerEpoch {
                         partition.log_fenced_producer(now.mono, node, &info, None, effects);
                     }
                 }
-                if answer.is_none() && !std::mem::replace(&mut partition.dirty, true) {
+                if response.is_none() && !std::mem::replace(&mut partition.dirty, true) {
                     self.dirty.push(key);
                 }
-                answer
+                response
             }
             PartitionRequest::Append { records, epoch, origin } => {
                 self.page_cache.pass(records.len() as u64);
@@ -276,55 +276,57 @@ impl Partitions {
             }
             PartitionRequest::WriteMarker { marker } => self.mark(now, node, key, requester, &marker),
             PartitionRequest::Subscribe => None,
-            PartitionRequest::Rejected { error, details: why } => {
+            PartitionRequest::Rejected { error, details } => {
                 Some(match partition.check_leader(protocol::LeaderEpoch::NONE) {
-                    Ok(_) => partition.produce_error_response(error, why),
+                    Ok(_) => partition.produce_error_response(error, details),
                     Err(code) => partition::error_response(code, None),
                 })
             }
-            PartitionRequest::Fetch(ask) => {
+            PartitionRequest::Fetch(request) => {
                 node.metrics.topics.of(partition.place).fetches += 1;
-                let partition = match &ask.by {
-                    FetchedBy::Follower(replica) => match self.on_follower(now, node, key, &ask, replica) {
-                        Some(row) => return Some(ShardResponse::Fetch(row)),
+                let partition = match &request.by {
+                    FetchedBy::Follower(replica) => match self.on_follower(now, node, key, &request, replica)
+                    {
+                        Some(result) => return Some(ShardResponse::Fetch(result)),
                         None => {
                             self.entries.get_mut(&key).and_then(Entry::open).expect("a fetch closes no log")
                         }
                     },
                     FetchedBy::Consumer { neighbour: Some(neighbour) } => {
-                        if let Some(preferred) = partition.closest(node, *neighbour, ask.offset)
-                            && partition.objection(&ask).is_none()
+                        if let Some(preferred) =
+                            partition.preferred_read_replica(node, *neighbour, request.offset)
+                            && partition.validate_fetch(&request).is_none()
                         {
                             return Some(ShardResponse::Fetch(FetchResult {
                                 preferred,
                                 readiness: Readiness::Urgent,
-                                ..partition.row(false)
+                                ..partition.empty_result(false)
                             }));
                         }
                         partition
                     }
                     _ => partition,
                 };
-                match partition.fetch(&ask, reads::UnknownEnd::LookUp) {
-                    FetchStep::Done(mut row) => {
-                        if let Some(plan) = row.plan.as_ref().filter(|plan| !plan.resident) {
+                match partition.fetch(&request, reads::UnknownEnd::LookUp) {
+                    FetchStep::Done(mut result) => {
+                        if let Some(plan) = result.plan.as_ref().filter(|plan| !plan.resident) {
                             self.page_cache.pass(u64::from(plan.len));
                         }
-                        partition.hand_out(&ask, requester, &mut row);
-                        Some(ShardResponse::Fetch(row))
+                        partition.maybe_watch(&request, requester, &mut result);
+                        Some(ShardResponse::Fetch(result))
                     }
                     FetchStep::Lookup(lookup) => {
-                        self.go_on(node, key, requester, Search::fetch(ask, lookup), effects)
+                        self.continue_search(node, key, requester, Search::fetch(request, lookup), effects)
                     }
                 }
             }
-            PartitionRequest::FetchAfterCorruption { params: ask, segment, position } => {
-                let stopped = BlockedRequest::fetch(ask);
-                let step = match partition.log.scan_corruption(segment, position, ask.offset) {
-                    Some(survey) => Step::CorruptionScan(stopped, survey),
-                    None => stopped.again(partition),
+            PartitionRequest::FetchAfterCorruption { params: request, segment, position } => {
+                let stopped = BlockedRequest::fetch(request);
+                let step = match partition.log.scan_corruption(segment, position, request.offset) {
+                    Some(scan) => Step::CorruptionScan(stopped, scan),
+                    None => stopped.retry(partition),
                 };
-                self.go_on(node, key, requester, step, effects)
+                self.continue_search(node, key, requester, step, effects)
             }
             PartitionRequest::FetchRemote(params) => {
                 self.fetch_remote(now, node, requester, key, params, effects)
@@ -333,13 +335,13 @@ impl Partitions {
                 self.list_offset(now, node, requester, key, query, effects)
             }
             PartitionRequest::DeleteRecords { .. } if partition.log.is_held() => {
-                self.moves.delete_later(key, requester, ask);
+                self.moves.delete_later(key, requester, request);
                 None
             }
             PartitionRequest::DeleteRecords { before, deadline } => {
-                let answer = self.delete_records(now, node, requester, key, before, deadline);
+                let response = self.delete_records(now, node, requester, key, before, deadline);
                 self.work(node, key, effects);
-                answer
+                response
             }
             PartitionRequest::AlterLogDir { to } => self.move_log(now, node, requester, key, to, effects),
             PartitionRequest::OffsetForLeaderEpoch { current, epoch } => {
@@ -352,7 +354,7 @@ impl Partitions {
     }
 
     /// Goes on with a question that is not answered at once; the answer if it is.
-    fn go_on(
+    fn continue_search(
         &mut self,
         node: &mut Node,
         key: PartitionKey,
@@ -361,7 +363,7 @@ impl Partitions {
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
         match step {
-            Step::Done(answer) => return Some(answer),
+            Step::Done(response) => return Some(response),
             Step::Read(search, ReadRequest { file, position, len }) => {
                 let token = self.begin(node, key, Operation::Search(requester, search));
                 effects.push(Effect::Read { token, file, position, len });
@@ -371,13 +373,13 @@ impl Partitions {
                 let job = move |disk: &dyn Disk| JobResult::RecordSearched(token, io_result(find.run(disk)));
                 self.finds.add(token, job, effects);
             }
-            Step::CorruptionScan(stopped, survey) => {
+            Step::CorruptionScan(stopped, scan) => {
                 let token =
-                    self.begin(node, key, Operation::CorruptionScan(requester, stopped, survey.segment));
+                    self.begin(node, key, Operation::CorruptionScan(requester, stopped, scan.segment));
                 let replicated =
                     self.get(key).filter(|it| it.replica_count > 1).map(|it| it.log.dir().to_owned());
                 effects.job(JobQueue::File, move |disk| {
-                    let found = perform::scan_corruption(disk, &survey);
+                    let found = perform::scan_corruption(disk, &scan);
                     let marked = match (&found, &replicated) {
                         (Ok(Some(hole)), Some(dir)) => hole_marks::add(disk, dir, hole),
                         _ => Ok(()),
@@ -401,7 +403,7 @@ impl Partitions {
             return;
         };
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            self.responses.push((requester, stopped.fail(self.missing(node, key))));
+            self.responses.push((requester, stopped.fail(self.missing_error(node, key))));
             return self.step(node, key, effects);
         };
         match measured {
@@ -409,26 +411,26 @@ impl Partitions {
                 if let Some(hole) = hole.filter(|_| partition.log.has_file(file)) {
                     if hole.end > partition.log.log_start() {
                         let what = "found corrupt batches; fetches of these offsets fail";
-                        effects.log(Level::Error, what, damaged(partition, &hole));
+                        effects.log(Level::Error, what, hole_fields(partition, &hole));
                     }
                     partition.log.mark_hole(hole);
                 }
-                let step = stopped.again(partition);
-                if let Some(answer) = self.go_on(node, key, requester, step, effects) {
-                    self.responses.push((requester, answer));
+                let step = stopped.retry(partition);
+                if let Some(response) = self.continue_search(node, key, requester, step, effects) {
+                    self.responses.push((requester, response));
                 }
             }
             Err(IoFailure::NotFound) => {
                 // Deleted meanwhile: the log start says so.
-                let step = stopped.again(partition);
-                if let Some(answer) = self.go_on(node, key, requester, step, effects) {
-                    self.responses.push((requester, answer));
+                let step = stopped.retry(partition);
+                if let Some(response) = self.continue_search(node, key, requester, step, effects) {
+                    self.responses.push((requester, response));
                 }
             }
             Err(failure) => {
                 let dir = partition.dir;
                 self.responses.push((requester, stopped.fail(ErrorCode::KafkaStorageError)));
-                self.failed(node, dir, failure, effects);
+                self.on_io_failure(node, dir, failure, effects);
             }
         }
         self.step(node, key, effects);
@@ -438,7 +440,7 @@ impl Partitions {
     /// the log is not open.
     pub fn readable_from(&mut self, key: PartitionKey, offset: Offset) -> Option<Offset> {
         let partition = self.get(key)?;
-        Some(partition.behind_holes(offset.max(partition.log.log_start())))
+        Some(partition.skip_holes(offset.max(partition.log.log_start())))
     }
 
     /// An open partition that this broker leads, and its leader epoch.
@@ -448,7 +450,7 @@ impl Partitions {
         key: PartitionKey,
     ) -> Result<(&Partition, protocol::LeaderEpoch), ErrorCode> {
         if self.get(key).is_none() {
-            return Err(self.missing(node, key));
+            return Err(self.missing_error(node, key));
         }
         let partition = &*self.get(key).expect("it is open");
         Ok((partition, partition.check_leader(protocol::LeaderEpoch::NONE)?))
@@ -487,7 +489,7 @@ impl Partitions {
             IoFailure::NotFound => Ok(Bytes::new()),
             other => Err(other),
         });
-        self.searched(node, token, result.map(SearchInput::Bytes), effects);
+        self.on_search_input(node, token, result.map(SearchInput::Bytes), effects);
     }
 
     /// A batch was searched.
@@ -498,15 +500,15 @@ impl Partitions {
         result: IoResult<FoundRecord>,
         effects: &mut Effects,
     ) {
-        self.finds.ended(token, effects);
-        let brought = match result {
+        self.finds.on_completed(token, effects);
+        let input = match result {
             Err(IoFailure::NotFound) => Ok(SearchInput::Gone),
             result => result.map(SearchInput::Record),
         };
-        self.searched(node, token, brought, effects);
+        self.on_search_input(node, token, input, effects);
     }
 
-    fn searched(
+    fn on_search_input(
         &mut self,
         node: &mut Node,
         token: Token,
@@ -515,24 +517,24 @@ impl Partitions {
     ) {
         let Some((key, Operation::Search(requester, search))) = self.end(token) else { return };
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            self.responses.push((requester, search.fail(self.missing(node, key))));
+            self.responses.push((requester, search.fail(self.missing_error(node, key))));
             return self.step(node, key, effects);
         };
         match result {
-            Ok(brought) => {
-                let asked = search.fetch_params();
-                let mut step = search.step(partition, &brought);
-                if let (Some(ask), Step::Done(ShardResponse::Fetch(row))) = (asked, &mut step) {
-                    partition.hand_out(&ask, requester, row);
+            Ok(input) => {
+                let requested = search.fetch_params();
+                let mut step = search.step(partition, &input);
+                if let (Some(request), Step::Done(ShardResponse::Fetch(result))) = (requested, &mut step) {
+                    partition.maybe_watch(&request, requester, result);
                 }
-                if let Some(answer) = self.go_on(node, key, requester, step, effects) {
-                    self.responses.push((requester, answer));
+                if let Some(response) = self.continue_search(node, key, requester, step, effects) {
+                    self.responses.push((requester, response));
                 }
             }
             Err(failure) => {
                 let dir = partition.dir;
                 self.responses.push((requester, search.fail(ErrorCode::KafkaStorageError)));
-                self.failed(node, dir, failure, effects);
+                self.on_io_failure(node, dir, failure, effects);
             }
         }
         self.step(node, key, effects);
@@ -551,7 +553,7 @@ impl Partitions {
         let Some((key, operation)) = self.end(token) else { return };
         match operation {
             Operation::Sync(plan) => self.complete_sync(now, node, key, plan, result, effects),
-            Operation::Mend(back) => self.on_mended(now, node, key, back, result, effects),
+            Operation::Rollback(back) => self.on_rollback_completed(now, node, key, back, result, effects),
             Operation::Work(work) => self.on_work(now, node, key, *work, result, effects),
             Operation::Replace(replacing) => {
                 self.on_replaced(now, node, key, replacing, result, effects);
@@ -559,8 +561,8 @@ impl Partitions {
             Operation::Clean => self.cleaner.end(node, key),
             Operation::Close { .. }
             | Operation::Rename(_)
-            | Operation::Forget
-            | Operation::Note
+            | Operation::RemoveCheckpoint
+            | Operation::CheckpointMove
             | Operation::CheckpointStart(_)
             | Operation::Move
             | Operation::Truncate
@@ -573,7 +575,7 @@ impl Partitions {
     }
 
     /// An operation on files of a log dir failed.
-    fn failed(&mut self, node: &mut Node, dir: u16, failure: IoFailure, effects: &mut Effects) {
+    fn on_io_failure(&mut self, node: &mut Node, dir: u16, failure: IoFailure, effects: &mut Effects) {
         node.metrics.faults.without_room += u64::from(matches!(failure, IoFailure::Full(_)));
         match failure {
             IoFailure::Full(lack) if node.dirs.record_space(dir, false) => {
@@ -628,7 +630,8 @@ impl Partitions {
             if partition.may_write() {
                 let token = node.token(Issuer::Partition);
                 partition.write(token, node.dirs.spare_bytes(partition.dir), effects);
-                if partition.log.preallocated_bytes() > 0 && !std::mem::replace(&mut partition.is_ahead, true)
+                if partition.log.preallocated_bytes() > 0
+                    && !std::mem::replace(&mut partition.is_preallocating, true)
                 {
                     self.schedule.preallocating.push(key);
                 }
@@ -643,13 +646,13 @@ impl Partitions {
 
     /// A fetch is over: its watch on a partition goes.
     pub fn unwatch(&mut self, requester: Requester, key: PartitionKey) {
-        if !self.feeds.is_empty()
-            && let Some(subscribers) = self.feeds.get_mut(&key)
+        if !self.subscribers.is_empty()
+            && let Some(subscribers) = self.subscribers.get_mut(&key)
         {
             subscribers.retain(|other| *other != requester);
             let subscribers = subscribers.clone();
             if subscribers.is_empty() {
-                self.feeds.remove(&key);
+                self.subscribers.remove(&key);
             }
             if let Some(partition) = self.get(key) {
                 partition.subscribers = subscribers;
@@ -670,7 +673,7 @@ impl Partitions {
     }
 
     /// Why a partition is not here: it does not exist, its log is still being opened or closed, or its log dir has failed.
-    fn missing(&self, node: &Node, key: PartitionKey) -> ErrorCode {
+    fn missing_error(&self, node: &Node, key: PartitionKey) -> ErrorCode {
         let state = self.entries.get(&key).map(|entry| &entry.state);
         match node.image.partition(key.topic, key.partition) {
             None => ErrorCode::UnknownTopicOrPartition,
@@ -684,8 +687,8 @@ impl Partitions {
     }
 }
 
-fn absent(ask: &PartitionRequest, error: ErrorCode) -> ShardResponse {
-    match ask {
+fn unavailable_response(request: &PartitionRequest, error: ErrorCode) -> ShardResponse {
+    match request {
         PartitionRequest::Produce { .. } | PartitionRequest::Rejected { .. } => {
             partition::error_response(error, None)
         }
@@ -720,7 +723,7 @@ impl Partition {
 }
 
 /// The fields of a log line about a hole.
-pub fn damaged(partition: &Partition, hole: &Hole) -> Vec<(&'static str, String)> {
+pub fn hole_fields(partition: &Partition, hole: &Hole) -> Vec<(&'static str, String)> {
     vec![
         ("partition", DirName::current(&partition.topic, partition.key.partition)),
         partition.epoch_field(),

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_ages_fit_into_what_pages_used_once_have() {
+    fn two_page_cache_ages_fit_in_the_inactive_list() {
         for (memory, parts) in [(8 << 30, 16), (100 << 30, 32), (1020 << 30, 101)] {
             let shards = 4;
             let mut cache = PageCache::new(memory, shards);

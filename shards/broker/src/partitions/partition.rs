@@ -63,7 +63,7 @@ struct Produce {
 
 impl Produce {
     /// The answer where nobody will say any more what becomes of its batch.
-    fn lost(&self, code: ErrorCode) -> ShardResponse {
+    fn fail(&self, code: ErrorCode) -> ShardResponse {
         if self.is_marker { ShardResponse::WriteMarker(code) } else { error_response(code, None) }
     }
 }
@@ -78,7 +78,7 @@ struct Queued {
 }
 
 /// The write under way.
-struct Flight {
+struct WriteInFlight {
     token: Token,
     /// Exclusive.
     end: Offset,
@@ -140,20 +140,20 @@ pub struct Partition {
     /// Whether it is in the list of partitions that may have to be synced for the age of their records.
     pub is_unsynced: bool,
     /// Whether it is in the list of partitions that keep room ahead of their logs' tails.
-    pub is_ahead: bool,
+    pub is_preallocating: bool,
     /// When it is looked whether produces have waited for replicas long enough; `NEVER` where no timer runs.
-    looked_at: Mono,
+    expiry_timer_at: Mono,
     /// Who hears of everything that becomes of it.
     pub subscribers: Vec<Requester>,
     /// More than one where a segment was rolled between them.
     queued: VecDeque<Queued>,
-    flight: Option<Flight>,
+    write_in_flight: Option<WriteInFlight>,
     /// Each by rising ends: those that wait for this log, and those that wait for all replicas in sync. The first do not
     /// stand behind the second.
     produces: [VecDeque<Produce>; 2],
     pub(super) watches: Vec<Watch>,
     /// A failed write, or what a follower has given up, is being cut off the file: nothing is planned until that is done.
-    pub(super) mending: bool,
+    pub(super) is_rolling_back: bool,
     /// Since when a sync is under way.
     syncing: Option<Mono>,
 }
@@ -193,29 +193,29 @@ impl Partition {
             checkpointed_end,
             idle_since: Mono(0),
             is_unsynced: false,
-            is_ahead: false,
-            looked_at: Mono::NEVER,
+            is_preallocating: false,
+            expiry_timer_at: Mono::NEVER,
             subscribers: Vec::new(),
             queued: VecDeque::new(),
-            flight: None,
+            write_in_flight: None,
             produces: Default::default(),
             watches: Vec::new(),
-            mending: false,
+            is_rolling_back: false,
             syncing: None,
         }
     }
 
     /// Checks the leader epoch that a client believes in; -1 is no check. Answers the epoch in which this broker leads.
-    pub fn check_leader(&self, believed: LeaderEpoch) -> Result<LeaderEpoch, ErrorCode> {
+    pub fn check_leader(&self, client_epoch: LeaderEpoch) -> Result<LeaderEpoch, ErrorCode> {
         match self.role {
             Role::Offline => Err(ErrorCode::KafkaStorageError),
             Role::Leader(epoch) if bugs::is_back("KAFKA-7395") => Ok(epoch),
             Role::Leader(epoch) | Role::Follower(_, epoch)
-                if believed != LeaderEpoch::NONE && believed < epoch =>
+                if client_epoch != LeaderEpoch::NONE && client_epoch < epoch =>
             {
                 Err(ErrorCode::FencedLeaderEpoch)
             }
-            Role::Leader(epoch) | Role::Follower(_, epoch) if believed > epoch => {
+            Role::Leader(epoch) | Role::Follower(_, epoch) if client_epoch > epoch => {
                 Err(ErrorCode::UnknownLeaderEpoch)
             }
             Role::Leader(epoch) => Ok(epoch),
@@ -247,7 +247,7 @@ impl Partition {
             }
             _ => {}
         }
-        if self.mending {
+        if self.is_rolling_back {
             return Some(error_response(ErrorCode::KafkaStorageError, None));
         }
         let placement = match self.log.plan_append(now, epoch, Origin::Client, &mut records, info) {
@@ -263,12 +263,12 @@ impl Partition {
                     deadline,
                 });
             }
-            Err(refusal) => {
-                let (error, why) = error::of_append(&refusal);
+            Err(rejection) => {
+                let (error, details) = error::of_append(&rejection);
                 // Kafka throws this one before it has looked at anything.
-                return Some(match refusal {
-                    AppendError::LargerThanSegment => error_response(error, why),
-                    _ => self.produce_error_response(error, why),
+                return Some(match rejection {
+                    AppendError::LargerThanSegment => error_response(error, details),
+                    _ => self.produce_error_response(error, details),
                 });
             }
         };
@@ -291,7 +291,7 @@ impl Partition {
         if self.check_leader(epoch)? != epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
-        let placed = self.place(now, records, epoch, origin, spare)?;
+        let placed = self.plan_internal(now, records, epoch, origin, spare)?;
         Ok(placed.1)
     }
 
@@ -314,7 +314,7 @@ impl Partition {
         let origin = Origin::Marker(transaction_version);
         let placed = self.check_leader(LeaderEpoch::NONE).and_then(|epoch| {
             let records = BytesMut::from(Bytes::from(batch));
-            self.place(now, records, epoch, origin, spare)
+            self.plan_internal(now, records, epoch, origin, spare)
         });
         let (base, end) = match placed {
             Ok(placed) => placed,
@@ -329,7 +329,7 @@ impl Partition {
     }
 
     /// Gives a batch of this node's own its place: first offset and end.
-    fn place(
+    fn plan_internal(
         &mut self,
         now: Now,
         mut records: BytesMut,
@@ -340,14 +340,14 @@ impl Partition {
         if self.is_under_min_isr() {
             return Err(ErrorCode::NotEnoughReplicas);
         }
-        if self.mending {
+        if self.is_rolling_back {
             return Err(ErrorCode::KafkaStorageError);
         }
         let info = BatchInfo::parse(&records).ok_or(ErrorCode::CorruptMessage)?;
         let placement = self
             .log
             .plan_append(now, epoch, origin, &mut records, &info)
-            .map_err(|refusal| error::of_append(&refusal).0)?;
+            .map_err(|rejection| error::of_append(&rejection).0)?;
         let base = placement.base;
         Ok((base, self.enqueue(placement, records.freeze(), spare)))
     }
@@ -358,9 +358,9 @@ impl Partition {
             Acks::Leader => Mono::NEVER,
             Acks::All { timeout_ms } => now.mono.after_ms(i64::from(timeout_ms.max(0))),
         };
-        if deadline < self.looked_at {
+        if deadline < self.expiry_timer_at {
             // The timer that runs comes too late for this one.
-            self.looked_at = Mono::NEVER;
+            self.expiry_timer_at = Mono::NEVER;
         }
         deadline
     }
@@ -404,12 +404,12 @@ impl Partition {
     /// Answers a batch that is in the log already, or makes it wait for the original as the original waits: what is only
     /// planned may still be taken back, and then both fail.
     fn await_original(&mut self, produce: Produce) -> Option<ShardResponse> {
-        if self.is_answerable(&produce) {
+        if self.can_acknowledge(&produce) {
             return Some(self.appended_at(&produce));
         }
         let queue = self.queue_of(produce.acks);
-        let behind = queue.partition_point(|waiting| waiting.end <= produce.end);
-        queue.insert(behind, produce);
+        let index = queue.partition_point(|waiting| waiting.end <= produce.end);
+        queue.insert(index, produce);
         None
     }
 
@@ -419,23 +419,24 @@ impl Partition {
 
     /// When the first of the produces that wait for replicas has waited long enough, unless a timer runs already.
     pub fn next_expiry(&mut self) -> Option<Mono> {
-        if self.looked_at != Mono::NEVER {
+        if self.expiry_timer_at != Mono::NEVER {
             return None;
         }
         let (hw, end) = (self.hw(), self.safe_end());
         let kept = self.produces[1].iter().take_while(|produce| produce.end <= end);
-        self.looked_at = kept.filter(|produce| produce.end > hw).map(|produce| produce.deadline).min()?;
-        Some(self.looked_at)
+        self.expiry_timer_at =
+            kept.filter(|produce| produce.end > hw).map(|produce| produce.deadline).min()?;
+        Some(self.expiry_timer_at)
     }
 
     /// Answers the produces that replicas have not got in time. They stay in the log. What waits for a write or a sync of
     /// this broker is not timed.
     pub fn expire_produces(&mut self, now: Mono, responses: &mut Responses) {
-        if self.looked_at != Mono::NEVER && now < self.looked_at {
+        if self.expiry_timer_at != Mono::NEVER && now < self.expiry_timer_at {
             // Another timer has taken the place of this one.
             return;
         }
-        self.looked_at = Mono::NEVER;
+        self.expiry_timer_at = Mono::NEVER;
         let (hw, end) = (self.hw(), self.safe_end());
         let mut produces = std::mem::take(&mut self.produces[1]);
         produces.retain(|produce| {
@@ -449,7 +450,7 @@ impl Partition {
     }
 
     /// Whether a produce's batch is as safe as its answer says.
-    fn is_answerable(&self, produce: &Produce) -> bool {
+    fn can_acknowledge(&self, produce: &Produce) -> bool {
         produce.end <= self.log.end()
             && (produce.acks == Acks::Leader || produce.end <= self.hw())
             && produce.end.0 - self.log.synced_end().0 < self.log.config().flush_messages
@@ -457,11 +458,11 @@ impl Partition {
 
     /// The answer for a batch that is in the log, and not with all who should have it.
     fn unreplicated(&self, produce: &Produce, code: ErrorCode) -> ShardResponse {
-        let mut answer = self.appended_at(produce);
-        if let ShardResponse::Produce { error, .. } | ShardResponse::WriteMarker(error) = &mut answer {
+        let mut response = self.appended_at(produce);
+        if let ShardResponse::Produce { error, .. } | ShardResponse::WriteMarker(error) = &mut response {
             *error = code;
         }
-        answer
+        response
     }
 
     fn appended_at(&self, produce: &Produce) -> ShardResponse {
@@ -479,31 +480,36 @@ impl Partition {
 
     /// The answer to a Produce that stores nothing, by a log that was looked at.
     #[must_use]
-    pub fn produce_error_response(&self, error: ErrorCode, why: Option<Box<ErrorDetails>>) -> ShardResponse {
+    pub fn produce_error_response(
+        &self,
+        error: ErrorCode,
+        details: Option<Box<ErrorDetails>>,
+    ) -> ShardResponse {
         ShardResponse::Produce {
             error,
             base_offset: Offset::NONE,
             log_append_time: Timestamp::NONE,
             log_start: self.log.log_start(),
-            details: why,
+            details,
         }
     }
 
     /// Whether batches wait and no write is under way.
     #[must_use]
     pub fn may_write(&self) -> bool {
-        self.flight.is_none() && !self.queued.is_empty() && !self.log.is_held()
+        self.write_in_flight.is_none() && !self.queued.is_empty() && !self.log.is_held()
     }
 
     /// Ends a pass: what was queued leaves. Of `room`, what the log dir can spare, some may be kept ahead.
-    pub fn write(&mut self, token: Token, room: &mut u64, effects: &mut Effects) {
+    pub fn write(&mut self, token: Token, spare_bytes: &mut u64, effects: &mut Effects) {
         let Some(queued) = self.queued.pop_front() else { return };
-        assert!(self.flight.is_none(), "one write is under way at a time");
-        if let Some(ahead) = self.log.preallocation(*room) {
-            *room = room.saturating_sub(ahead.len);
+        assert!(self.write_in_flight.is_none(), "one write is under way at a time");
+        if let Some(ahead) = self.log.preallocation(*spare_bytes) {
+            *spare_bytes = spare_bytes.saturating_sub(ahead.len);
             effects.push(Effect::Allocate { file: ahead.file, from: ahead.from, len: ahead.len });
         }
-        self.flight = Some(Flight { token, end: queued.end, size: queued.next - queued.position });
+        self.write_in_flight =
+            Some(WriteInFlight { token, end: queued.end, size: queued.next - queued.position });
         effects.push(Effect::Append {
             token,
             file: queued.file,
@@ -515,7 +521,7 @@ impl Partition {
     /// Bytes of the write under way.
     #[must_use]
     pub fn written_size(&self) -> u64 {
-        self.flight.as_ref().map_or(0, |flight| flight.size)
+        self.write_in_flight.as_ref().map_or(0, |write_in_flight| write_in_flight.size)
     }
 
     /// A write of this partition ended. Returns what must be mended if it failed.
@@ -525,19 +531,20 @@ impl Partition {
         result: IoResult<()>,
         responses: &mut Responses,
     ) -> Option<Rollback> {
-        let flight = self.flight.take_if(|flight| flight.token == token)?;
+        let write_in_flight =
+            self.write_in_flight.take_if(|write_in_flight| write_in_flight.token == token)?;
         if result.is_ok() {
-            self.log.written(flight.end);
+            self.log.written(write_in_flight.end);
             self.advance(responses);
             return None;
         }
         self.queued.clear();
-        self.mending = true;
+        self.is_rolling_back = true;
         // Earlier batches stay in the log. An error for them would make their producers store them twice.
         for queue in &mut self.produces {
             let written_count = queue.partition_point(|produce| produce.end <= self.log.end());
             responses.extend(
-                queue.drain(written_count..).map(|it| (it.requester, it.lost(ErrorCode::KafkaStorageError))),
+                queue.drain(written_count..).map(|it| (it.requester, it.fail(ErrorCode::KafkaStorageError))),
             );
         }
         let back = self.log.roll_back();
@@ -548,13 +555,13 @@ impl Partition {
             self.isr.epoch_start = self.log.end();
             self.log.assign_epoch(epoch);
         }
-        self.tell_feed(PartitionChange::RolledBack(self.log.end()), responses);
+        self.notify_subscribers(PartitionChange::RolledBack(self.log.end()), responses);
         Some(back)
     }
 
     /// The log lies in another directory from now on. What waits is written there.
     pub fn on_moved(&mut self, dir: std::path::PathBuf) {
-        assert!(self.flight.is_none(), "a write would land in the old file");
+        assert!(self.write_in_flight.is_none(), "a write would land in the old file");
         self.log.moved(dir);
         for queued in &mut self.queued {
             queued.file = self.log.counterpart(&queued.file);
@@ -569,12 +576,12 @@ impl Partition {
 
     /// The rest of a failed write is off the file.
     pub fn on_rolled_back(&mut self) {
-        self.mending = false;
+        self.is_rolling_back = false;
     }
 
     /// Whether something unsynced gets too old one day (`flush.ms`), or is too much since `flush.messages` was lowered.
     #[must_use]
-    pub fn ages(&self) -> bool {
+    pub fn needs_sync_check(&self) -> bool {
         let (config, unsynced) = (self.log.config(), self.log.end().0 - self.log.synced_end().0);
         unsynced > 0 && (config.flush_ms < i64::MAX || unsynced >= config.flush_messages)
     }
@@ -627,14 +634,14 @@ impl Partition {
                 let end = self.isr.replicated(self.safe_end());
                 if self.hw() < end {
                     self.log.on_high_watermark(end);
-                    self.tell_feed(PartitionChange::Committed(end), responses);
+                    self.notify_subscribers(PartitionChange::Committed(end), responses);
                 }
             }
             Role::Follower(..) => self.follow_leader(),
             Role::Offline => {}
         }
         for queue in 0..self.produces.len() {
-            while self.produces[queue].front().is_some_and(|produce| self.is_answerable(produce)) {
+            while self.produces[queue].front().is_some_and(|produce| self.can_acknowledge(produce)) {
                 let produce = self.produces[queue].pop_front().expect("it was there a line ago");
                 responses.push((produce.requester, self.appended_at(&produce)));
             }
@@ -667,23 +674,28 @@ impl Partition {
                 ErrorCode::NotLeaderOrFollower
             };
             for produce in self.produces.iter_mut().flat_map(|queue| queue.drain(..)) {
-                responses.push((produce.requester, produce.lost(code)));
+                responses.push((produce.requester, produce.fail(code)));
             }
             responses.extend(
                 self.deletions.drain(..).map(|deletion| (deletion.requester, delete_records_error(code))),
             );
         }
-        self.tell_feed(self.current_state(), responses);
+        self.notify_subscribers(self.current_state(), responses);
         self.fire_all(fired);
     }
 
     /// Panics where something does not hold that must between two turns.
     pub(super) fn check(&self) {
         let (log, key) = (&self.log, self.key);
-        let on_its_way = self.queued.back().map(|queued| queued.end);
-        let on_its_way = on_its_way.or(self.flight.as_ref().map(|flight| flight.end));
-        assert_eq!(on_its_way.unwrap_or(log.end()), log.planned_end(), "{key:?}: what is planned is written");
-        let is_written = self.queued.is_empty() || self.flight.is_some() || log.is_held();
+        let pending_end = self.queued.back().map(|queued| queued.end);
+        let pending_end =
+            pending_end.or(self.write_in_flight.as_ref().map(|write_in_flight| write_in_flight.end));
+        assert_eq!(
+            pending_end.unwrap_or(log.end()),
+            log.planned_end(),
+            "{key:?}: what is planned is written"
+        );
+        let is_written = self.queued.is_empty() || self.write_in_flight.is_some() || log.is_held();
         assert!(is_written, "{key:?}: batches wait for a write alone");
         for waiting in &self.produces {
             let is_leader = matches!(self.role, Role::Leader(_));
@@ -691,7 +703,7 @@ impl Partition {
             assert!(waiting.iter().is_sorted_by_key(|produce| produce.end), "{key:?}: Produces out of order");
             assert!(waiting.iter().all(|produce| produce.end <= log.planned_end()), "{key:?}: taken back");
             assert!(
-                !waiting.front().is_some_and(|first| self.is_answerable(first)),
+                !waiting.front().is_some_and(|first| self.can_acknowledge(first)),
                 "{key:?}: an answer is due"
             );
         }
@@ -710,7 +722,7 @@ impl Partition {
         }
     }
 
-    fn tell_feed(&self, change: PartitionChange, responses: &mut Responses) {
+    fn notify_subscribers(&self, change: PartitionChange, responses: &mut Responses) {
         responses.extend(
             self.subscribers.iter().map(|requester| (*requester, ShardResponse::Notification(change))),
         );
@@ -748,13 +760,13 @@ pub fn delete_records_error(error: ErrorCode) -> ShardResponse {
 
 /// The answer to a Produce that stores nothing.
 #[must_use]
-pub fn error_response(error: ErrorCode, why: Option<Box<ErrorDetails>>) -> ShardResponse {
+pub fn error_response(error: ErrorCode, details: Option<Box<ErrorDetails>>) -> ShardResponse {
     ShardResponse::Produce {
         error,
         base_offset: Offset::NONE,
         log_append_time: Timestamp::NONE,
         log_start: Offset::NONE,
-        details: why,
+        details,
     }
 }
 

@@ -66,36 +66,36 @@ impl Partition {
 
     /// The row for a fetch that has come to the wrong broker, or whose offset is not of this log.
     #[inline]
-    pub(super) fn objection(&self, ask: &FetchParams) -> Option<FetchResult> {
-        if let Err(code) = self.check_leader(ask.leader_epoch) {
-            let serves = matches!(ask.by, FetchedBy::Consumer { .. })
+    pub(super) fn validate_fetch(&self, params: &FetchParams) -> Option<FetchResult> {
+        if let Err(code) = self.check_leader(params.leader_epoch) {
+            let serves = matches!(params.by, FetchedBy::Consumer { .. })
                 && self.followed().is_some()
-                && self.following.cut.is_none();
+                && self.following.truncation.is_none();
             if code != ErrorCode::NotLeaderOrFollower || !serves {
                 return Some(FetchResult::error(code));
             }
         }
-        if ask.offset < self.log.log_start() {
+        if params.offset < self.log.log_start() {
             return Some(FetchResult::error(ErrorCode::OffsetOutOfRange));
         }
-        if ask.last_fetched_epoch.0 >= 0 {
-            match self.diverging(ask) {
+        if params.last_fetched_epoch.0 >= 0 {
+            match self.diverging(params) {
                 Ok(None) => {}
                 Ok(Some((epoch, end))) => {
                     let alternative = Some(Box::new(Alternative::Diverging(epoch, end)));
-                    return Some(FetchResult { alternative, ..self.row(false) });
+                    return Some(FetchResult { alternative, ..self.empty_result(false) });
                 }
                 Err(code) => return Some(FetchResult::error(code)),
             }
         }
         // A new leader may still be writing what it has fetched, and a follower may know that more is committed than it has.
-        let is_beyond =
-            ask.offset > self.log.end() && ask.offset > self.isr.epoch_start.max(self.following.leader_hw);
+        let is_beyond = params.offset > self.log.end()
+            && params.offset > self.isr.epoch_start.max(self.following.leader_hw);
         is_beyond.then(|| FetchResult::error(ErrorCode::OffsetOutOfRange))
     }
 
     /// The first offset from this one on that lies in no hole.
-    pub(super) fn behind_holes(&self, from: Offset) -> Offset {
+    pub(super) fn skip_holes(&self, from: Offset) -> Offset {
         // In the order of their offsets.
         self.log
             .holes()
@@ -104,49 +104,49 @@ impl Partition {
     }
 
     /// Finds what a fetch may read.
-    pub fn fetch(&mut self, ask: &FetchParams, unknown_end: UnknownEnd) -> FetchStep {
-        if let Some(row) = self.objection(ask) {
-            return FetchStep::Done(row);
+    pub fn fetch(&mut self, params: &FetchParams, unknown_end: UnknownEnd) -> FetchStep {
+        if let Some(result) = self.validate_fetch(params) {
+            return FetchStep::Done(result);
         }
-        let limit = self.end_for(ask.end());
-        let mut offset = ask.offset;
-        if ask.end() == ReadEnd::LogEnd {
-            let behind = self.behind_holes(offset);
-            if offset < behind && behind < limit && self.isr.maybe_give_up(behind) {
+        let limit = self.end_for(params.end());
+        let mut offset = params.offset;
+        if params.end() == ReadEnd::LogEnd {
+            let behind = self.skip_holes(offset);
+            if offset < behind && behind < limit && self.isr.maybe_skip_hole(behind) {
                 offset = behind;
             }
         }
         if offset >= limit {
-            return FetchStep::Done(self.row(ask.committed));
+            return FetchStep::Done(self.empty_result(params.committed));
         }
-        let Ok(most) = u32::try_from(ask.max_bytes) else {
+        let Ok(most) = u32::try_from(params.max_bytes) else {
             return FetchStep::Done(FetchResult::error(ErrorCode::UnknownServerError));
         };
         match self.log.locate(offset, most, limit, true) {
-            Ok(Located::Empty) => FetchStep::Done(self.row(ask.committed)),
+            Ok(Located::Empty) => FetchStep::Done(self.empty_result(params.committed)),
             Ok(Located::Lookup(lookup)) => FetchStep::Lookup(lookup),
             Ok(Located::Range(range)) => {
-                let mut row = self.row(false);
-                if ask.committed {
-                    match self.aborted_in(&range, ask.offset, limit, unknown_end) {
-                        Ok(aborted) => row.aborted = Some(aborted),
+                let mut result = self.empty_result(false);
+                if params.committed {
+                    match self.aborted_in(&range, params.offset, limit, unknown_end) {
+                        Ok(aborted) => result.aborted = Some(aborted),
                         Err(lookup) => return FetchStep::Lookup(lookup),
                     }
                 }
-                row.plan = Some(range);
-                FetchStep::Done(row)
+                result.plan = Some(range);
+                FetchStep::Done(result)
             }
-            Err(_) if self.log.config().tiering.is_some() && self.is_remote(ask, offset) => {
-                FetchStep::Done(self.remote_row(ask))
+            Err(_) if self.log.config().tiering.is_some() && self.is_remote(params, offset) => {
+                FetchStep::Done(self.remote_result(params))
             }
             Err(ReadError::OutOfRange) => FetchStep::Done(FetchResult::error(ErrorCode::OffsetOutOfRange)),
-            Err(ReadError::Damaged) => FetchStep::Done(FetchResult::corrupt(self.behind_holes(offset))),
+            Err(ReadError::Damaged) => FetchStep::Done(FetchResult::corrupt(self.skip_holes(offset))),
         }
     }
 
     /// Whether a fetch that the local log cannot serve belongs to the remote tier. A consumer may also find the records of a hole there.
-    fn is_remote(&self, ask: &FetchParams, offset: Offset) -> bool {
-        offset < self.log.local_start() || ask.end() != ReadEnd::LogEnd
+    fn is_remote(&self, params: &FetchParams, offset: Offset) -> bool {
+        offset < self.log.local_start() || params.end() != ReadEnd::LogEnd
     }
 
     /// The aborted transactions that reach into `range`, which begins at `from` and lies below `limit`; or the look-up that has to
@@ -176,7 +176,7 @@ impl Partition {
     }
 
     /// A row without records. Whoever reads committed hears of what was aborted, even if that is nothing.
-    pub(super) fn row(&self, committed: bool) -> FetchResult {
+    pub(super) fn empty_result(&self, committed: bool) -> FetchResult {
         FetchResult {
             error: ErrorCode::None,
             hw: self.hw(),
@@ -194,37 +194,42 @@ impl Partition {
     }
 
     /// Where the client's log and this one part ways (KIP-595), if they do.
-    fn diverging(&self, ask: &FetchParams) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
-        let Some((epoch, end)) = self.log.end_offset_for_epoch(ask.last_fetched_epoch) else {
+    fn diverging(&self, params: &FetchParams) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
+        let Some((epoch, end)) = self.log.end_offset_for_epoch(params.last_fetched_epoch) else {
             return Err(ErrorCode::OffsetOutOfRange);
         };
-        let is_unknown = epoch < ask.last_fetched_epoch && !bugs::is_back("KAFKA-6361");
-        Ok((is_unknown || end < ask.offset).then_some((epoch, end)))
+        let is_unknown = epoch < params.last_fetched_epoch && !bugs::is_back("KAFKA-6361");
+        Ok((is_unknown || end < params.offset).then_some((epoch, end)))
     }
 
     /// A row is about to be given to a fetch. One that has not found enough leaves a watch.
-    pub(super) fn hand_out(&mut self, ask: &FetchParams, requester: Requester, row: &mut FetchResult) {
-        if row.error != ErrorCode::None {
+    pub(super) fn maybe_watch(
+        &mut self,
+        params: &FetchParams,
+        requester: Requester,
+        result: &mut FetchResult,
+    ) {
+        if result.error != ErrorCode::None {
             return;
         }
-        let found = row.plan.as_ref().map_or(0, |plan| plan.len);
-        let (mut follower, mut from, mut hw) = (BrokerId::NONE, ask.offset, Offset(i64::MAX));
-        if let FetchedBy::Follower(replica) = &ask.by {
-            (follower, from) = (replica.id, row.log_start);
+        let found = result.plan.as_ref().map_or(0, |plan| plan.len);
+        let (mut follower, mut from, mut hw) = (BrokerId::NONE, params.offset, Offset(i64::MAX));
+        if let FetchedBy::Follower(replica) = &params.by {
+            (follower, from) = (replica.id, result.log_start);
             // A follower's high watermark goes no further than its log.
-            if replica.hw < ask.offset {
-                hw = replica.hw.max(row.hw);
+            if replica.hw < params.offset {
+                hw = replica.hw.max(result.hw);
             }
             let is_awaited = !self.deletions.is_empty() && (Offset::ZERO..from).contains(&replica.log_start);
             if is_awaited {
-                row.readiness = Readiness::Urgent;
+                result.readiness = Readiness::Urgent;
             }
-            row.is_throttled = self.is_throttled;
+            result.is_throttled = self.is_throttled;
         }
-        if i64::from(found) < i64::from(ask.watch_below) && row.readiness != Readiness::Urgent {
-            let end = ask.end();
+        if i64::from(found) < i64::from(params.watch_below) && result.readiness != Readiness::Urgent {
+            let end = params.end();
             self.watches.push(Watch { requester, follower, end, hw, from, seen: self.end_for(end) });
-            row.readiness = Readiness::Watching;
+            result.readiness = Readiness::Watching;
         }
     }
 

@@ -20,17 +20,17 @@ use crate::partitions::records::{Find, RecordQuery};
 pub struct Search {
     goal: Goal,
     step: Reading,
-    surveys: u8,
+    scans_count: u8,
 }
 
 /// A question that waits until damage in its way is measured.
 pub struct BlockedRequest {
     goal: Goal,
-    surveys: u8,
+    scans_count: u8,
 }
 
 /// Holes that one question may find before it is refused.
-const SURVEYS_MAX: u8 = 8;
+const SCANS_MAX: u8 = 8;
 
 #[derive(Clone, Copy)]
 enum Goal {
@@ -72,33 +72,33 @@ pub enum Step {
 impl BlockedRequest {
     /// A fetch whose bytes were no sound batch where the answer to it said.
     #[must_use]
-    pub fn fetch(ask: FetchParams) -> Self {
-        Self { goal: Goal::Fetch(ask, UnknownEnd::LookUp), surveys: 1 }
+    pub fn fetch(params: FetchParams) -> Self {
+        Self { goal: Goal::Fetch(params, UnknownEnd::LookUp), scans_count: 1 }
     }
 
     /// Asks again.
     #[must_use]
-    pub fn again(self, partition: &mut Partition) -> Step {
-        let Self { goal, surveys } = self;
+    pub fn retry(self, partition: &mut Partition) -> Step {
+        let Self { goal, scans_count } = self;
         match goal {
-            Goal::Fetch(ask, unknown_end) => match partition.fetch(&ask, unknown_end) {
-                FetchStep::Done(row) => Step::Done(ShardResponse::Fetch(row)),
-                FetchStep::Lookup(lookup) => Search::read(goal, lookup, surveys),
+            Goal::Fetch(params, unknown_end) => match partition.fetch(&params, unknown_end) {
+                FetchStep::Done(result) => Step::Done(ShardResponse::Fetch(result)),
+                FetchStep::Lookup(lookup) => Search::read(goal, lookup, scans_count),
             },
             Goal::Time(timestamp, _) => match partition.log.offset_for_timestamp(timestamp) {
                 storage::log::TimestampSearch::None => Step::Done(nothing()),
-                storage::log::TimestampSearch::Lookup(lookup) => Search::read(goal, lookup, surveys),
+                storage::log::TimestampSearch::Lookup(lookup) => Search::read(goal, lookup, scans_count),
             },
-            Goal::Max(_, end) => Search::max(partition, end, surveys),
+            Goal::Max(_, end) => Search::max(partition, end, scans_count),
         }
     }
 
     /// A segment could not be read. That is no fault where retention or compaction has taken it meanwhile.
     fn unread(self, partition: &mut Partition, segment: SegmentId) -> Step {
-        if partition.log.has_file(segment) || self.surveys >= SURVEYS_MAX {
+        if partition.log.has_file(segment) || self.scans_count >= SCANS_MAX {
             return Step::Done(self.fail(ErrorCode::KafkaStorageError));
         }
-        Self { surveys: self.surveys + 1, ..self }.again(partition)
+        Self { scans_count: self.scans_count + 1, ..self }.retry(partition)
     }
 
     /// The answer where it cannot go on.
@@ -136,19 +136,19 @@ pub mod special {
 impl Search {
     /// A fetch that has to find its first batch.
     #[must_use]
-    pub fn fetch(ask: FetchParams, lookup: Box<Lookup>) -> Step {
-        Self::read(Goal::Fetch(ask, UnknownEnd::LookUp), lookup, 0)
+    pub fn fetch(params: FetchParams, lookup: Box<Lookup>) -> Step {
+        Self::read(Goal::Fetch(params, UnknownEnd::LookUp), lookup, 0)
     }
 
-    fn read(goal: Goal, lookup: Box<Lookup>, surveys: u8) -> Step {
+    fn read(goal: Goal, lookup: Box<Lookup>, scans_count: u8) -> Step {
         let wanted = lookup.wanted();
-        Step::Read(Box::new(Self { goal, step: Reading::Lookup(lookup), surveys }), wanted)
+        Step::Read(Box::new(Self { goal, step: Reading::Lookup(lookup), scans_count }), wanted)
     }
 
     /// Serves ListOffsets from the local log, at once where memory knows.
     pub fn offset(partition: &mut Partition, query: &OffsetQuery) -> Step {
         let &OffsetQuery { timestamp, end, .. } = query;
-        let epoch = match partition.check_lister(query) {
+        let epoch = match partition.validate_list_offsets(query) {
             Ok(epoch) => epoch,
             Err(code) => return Step::Done(crate::partitions::partition::list_offsets_error(code)),
         };
@@ -178,14 +178,14 @@ impl Search {
         }
     }
 
-    fn max(partition: &mut Partition, end: ReadEnd, surveys: u8) -> Step {
+    fn max(partition: &mut Partition, end: ReadEnd, scans_count: u8) -> Step {
         let none = || Step::Done(nothing());
         let Some((timestamp, offset)) = partition.log.max_timestamp() else { return none() };
         let goal = Goal::Max(timestamp, end);
         match partition.log.locate_batch(offset) {
-            Ok(storage::Located::Lookup(lookup)) => Self::read(goal, lookup, surveys),
+            Ok(storage::Located::Lookup(lookup)) => Self::read(goal, lookup, scans_count),
             Ok(storage::Located::Range(range)) => {
-                Box::new(Self { goal, step: Reading::Batch(None, range), surveys }).find(partition)
+                Box::new(Self { goal, step: Reading::Batch(None, range), scans_count }).find(partition)
             }
             _ => none(),
         }
@@ -195,15 +195,15 @@ impl Search {
     #[must_use]
     pub fn fetch_params(&self) -> Option<FetchParams> {
         match self.goal {
-            Goal::Fetch(ask, _) => Some(ask),
+            Goal::Fetch(params, _) => Some(params),
             _ => None,
         }
     }
 
     /// Nobody waits for what it finds any more.
     pub fn leave_no_watch(&mut self) {
-        if let Goal::Fetch(ask, _) = &mut self.goal {
-            ask.watch_below = 0;
+        if let Goal::Fetch(params, _) = &mut self.goal {
+            params.watch_below = 0;
         }
     }
 
@@ -214,11 +214,11 @@ impl Search {
     }
 
     /// Takes what it wanted.
-    pub fn step(mut self: Box<Self>, partition: &mut Partition, brought: &SearchInput) -> Step {
-        match (self.step, brought) {
+    pub fn step(mut self: Box<Self>, partition: &mut Partition, input: &SearchInput) -> Step {
+        match (self.step, input) {
             (Reading::Lookup(mut lookup), SearchInput::Bytes(bytes)) => {
                 let Some(outcome) = lookup.step(bytes) else {
-                    return Self::read(self.goal, lookup, self.surveys);
+                    return Self::read(self.goal, lookup, self.scans_count);
                 };
                 if let Goal::Fetch(_, unknown_end) = &mut self.goal
                     && lookup.is_by_position()
@@ -226,22 +226,22 @@ impl Search {
                     *unknown_end = UnknownEnd::Overestimate;
                 }
                 if let Outcome::Damaged { segment, position, from, .. } = outcome
-                    && self.surveys < SURVEYS_MAX
-                    && let Some(survey) = partition.log.scan_corruption(segment, position, from)
+                    && self.scans_count < SCANS_MAX
+                    && let Some(scan) = partition.log.scan_corruption(segment, position, from)
                 {
                     return Step::CorruptionScan(
-                        BlockedRequest { goal: self.goal, surveys: self.surveys + 1 },
-                        survey,
+                        BlockedRequest { goal: self.goal, scans_count: self.scans_count + 1 },
+                        scan,
                     );
                 }
                 match (self.goal, outcome) {
-                    (Goal::Fetch(ask, unknown_end), outcome) => {
+                    (Goal::Fetch(params, unknown_end), outcome) => {
                         if !lookup.is_by_position() || matches!(outcome, Outcome::Found(_)) {
                             partition.log.learn(&outcome);
                         }
-                        match partition.fetch(&ask, unknown_end) {
-                            FetchStep::Done(row) => Step::Done(ShardResponse::Fetch(row)),
-                            FetchStep::Lookup(lookup) => Self::read(self.goal, lookup, self.surveys),
+                        match partition.fetch(&params, unknown_end) {
+                            FetchStep::Done(result) => Step::Done(ShardResponse::Fetch(result)),
+                            FetchStep::Lookup(lookup) => Self::read(self.goal, lookup, self.scans_count),
                         }
                     }
                     (_, Outcome::Found(spot)) => match partition.log.range_of(&spot) {
@@ -250,8 +250,9 @@ impl Search {
                             self.find(partition)
                         }
                         // Another file has taken the place of the one that was looked through: that of a move, or of a compaction.
-                        None if self.surveys < SURVEYS_MAX => {
-                            BlockedRequest { goal: self.goal, surveys: self.surveys + 1 }.again(partition)
+                        None if self.scans_count < SCANS_MAX => {
+                            BlockedRequest { goal: self.goal, scans_count: self.scans_count + 1 }
+                                .retry(partition)
                         }
                         None => Step::Done(nothing()),
                     },
@@ -259,18 +260,19 @@ impl Search {
                         match partition.log.offset_for_timestamp_after(segment, timestamp) {
                             storage::log::TimestampSearch::None => Step::Done(nothing()),
                             storage::log::TimestampSearch::Lookup(lookup) => {
-                                Self::read(self.goal, lookup, self.surveys)
+                                Self::read(self.goal, lookup, self.scans_count)
                             }
                         }
                     }
                     (_, Outcome::Past { .. }) => Step::Done(nothing()),
                     (goal, Outcome::Damaged { segment, .. }) => {
-                        BlockedRequest { goal, surveys: self.surveys }.unread(partition, segment)
+                        BlockedRequest { goal, scans_count: self.scans_count }.unread(partition, segment)
                     }
                 }
             }
             (Reading::Batch(_, range), SearchInput::Gone) => {
-                BlockedRequest { goal: self.goal, surveys: self.surveys }.unread(partition, range.segment)
+                BlockedRequest { goal: self.goal, scans_count: self.scans_count }
+                    .unread(partition, range.segment)
             }
             (Reading::Batch(looked_up, range), SearchInput::Record(found)) => match (*found, self.goal) {
                 (Some((offset, _)), Goal::Time(_, end) | Goal::Max(_, end))
@@ -291,7 +293,7 @@ impl Search {
                 }),
                 (None, Goal::Time(..)) => match looked_up {
                     Some((lookup, spot)) => {
-                        Self::read(self.goal, Box::new(lookup.behind(&spot)), self.surveys)
+                        Self::read(self.goal, Box::new(lookup.behind(&spot)), self.scans_count)
                     }
                     None => Step::Done(nothing()),
                 },
@@ -320,7 +322,7 @@ impl Search {
 
 impl Partition {
     /// Checks that this replica may serve a ListOffsets. Returns the current leader epoch.
-    pub(super) fn check_lister(&self, query: &OffsetQuery) -> Result<LeaderEpoch, ErrorCode> {
+    pub(super) fn validate_list_offsets(&self, query: &OffsetQuery) -> Result<LeaderEpoch, ErrorCode> {
         match (self.check_leader(query.leader_epoch), self.role) {
             (Err(ErrorCode::NotLeaderOrFollower), Role::Follower(_, epoch)) if query.any_replica => Ok(epoch),
             (checked, _) => checked,

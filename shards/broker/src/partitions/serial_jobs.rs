@@ -11,15 +11,15 @@ use crate::messages::job::{Job, JobQueue, JobResult};
 
 /// See the module's comment.
 pub struct SerialJobs {
-    lane: JobQueue,
+    queue: JobQueue,
     waiting: VecDeque<(Token, Job)>,
     at: Option<Token>,
 }
 
 impl SerialJobs {
     /// None yet, for this lane.
-    pub fn of(lane: JobQueue) -> Self {
-        Self { lane, waiting: VecDeque::new(), at: None }
+    pub fn of(queue: JobQueue) -> Self {
+        Self { queue, waiting: VecDeque::new(), at: None }
     }
 
     /// Runs a job in its turn. What it brings back carries the token.
@@ -36,7 +36,7 @@ impl SerialJobs {
     }
 
     /// A job has ended. If it was one of these, the next one runs.
-    pub fn ended(&mut self, token: Token, effects: &mut Effects) {
+    pub fn on_completed(&mut self, token: Token, effects: &mut Effects) {
         if self.at == Some(token) {
             self.next(effects);
         }
@@ -51,7 +51,7 @@ impl SerialJobs {
         let next = self.waiting.pop_front();
         self.at = next.as_ref().map(|(token, _)| *token);
         if let Some((_, job)) = next {
-            effects.push(Effect::Job { queue: self.lane, job });
+            effects.push(Effect::Job { queue: self.queue, job });
         }
     }
 }

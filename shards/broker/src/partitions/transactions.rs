@@ -38,7 +38,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    fn place(&self, partition: PartitionKey) -> ProducerPartition {
+    fn producer_partition(&self, partition: PartitionKey) -> ProducerPartition {
         ProducerPartition { partition, producer: self.info.producer_id }
     }
 }
@@ -59,7 +59,7 @@ impl Partition {
     }
 
     /// What is open by now may be known to nobody else.
-    pub fn doubt(&mut self) {
+    pub fn mark_in_doubt(&mut self) {
         let ongoing = self.log.producers().ongoing();
         self.in_doubt = ongoing.map(|transaction| (transaction.producer_id, transaction.first)).collect();
     }
@@ -97,7 +97,7 @@ impl Partitions {
     /// Everything that is open in any partition is in doubt: another coordinator has taken the place of the one that knew of it.
     pub fn mark_all_in_doubt(&mut self) {
         for partition in self.entries.values_mut().filter_map(Entry::open) {
-            partition.doubt();
+            partition.mark_in_doubt();
             if !partition.in_doubt.is_empty() && matches!(partition.role, Role::Leader(_)) {
                 self.in_doubt.push(partition.key);
             }
@@ -167,8 +167,8 @@ impl Partitions {
                 (info, Origin::Marker(marker.transaction_version))
             }
         };
-        let refusal = self.get(key)?.log.producers().check(&info, origin).err()?;
-        Some(error::of_append(&refusal.into()).0)
+        let rejection = self.get(key)?.log.producers().check(&info, origin).err()?;
+        Some(error::of_append(&rejection.into()).0)
     }
 
     /// A batch comes whose transaction is not open in the partition. Its answer, if it is refused at once.
@@ -205,34 +205,35 @@ impl Partitions {
             name: partition.topic.to_string().into(),
             partitions: vec![key.partition.0],
         };
-        let (place, transaction) = (batch.place(key), Arc::clone(&batch.transaction));
+        let (producer_partition, transaction) =
+            (batch.producer_partition(key), Arc::clone(&batch.transaction));
         let (epoch, sequence) = (batch.info.producer_epoch, batch.info.base_sequence);
         let mut decided = Vec::new();
-        if self.verifier.enqueue(place, epoch, sequence, batch, &mut decided) {
-            let question = AddPartitionsToTxnTransaction {
+        if self.verifier.enqueue(producer_partition, epoch, sequence, batch, &mut decided) {
+            let request = AddPartitionsToTxnTransaction {
                 transactional_id: transaction.id.clone().into(),
-                producer_id: place.producer.0,
+                producer_id: producer_partition.producer.0,
                 producer_epoch: epoch.0,
                 verify_only: !adds,
                 topics: vec![topic],
             };
-            self.ask_coordinator(now, node, place, question);
+            self.send_verification(now, node, producer_partition, request);
         }
         self.decide(now, key, decided);
         None
     }
 
-    fn ask_coordinator(
+    fn send_verification(
         &mut self,
         now: Now,
         node: &mut Node,
-        place: ProducerPartition,
-        question: AddPartitionsToTxnTransaction<'static>,
+        producer_partition: ProducerPartition,
+        request: AddPartitionsToTxnTransaction<'static>,
     ) {
-        let Some(batch) = self.verifier.first(place) else { return };
+        let Some(batch) = self.verifier.first(producer_partition) else { return };
         let (token, produce) = (node.token(Issuer::Partition), Arc::clone(&batch.transaction));
-        self.verifier.on_request_sent(now.mono, place, token, &question);
-        self.verifications.push(token, question, produce);
+        self.verifier.on_request_sent(now.mono, producer_partition, token, &request);
+        self.verifications.push(token, request, produce);
     }
 
     /// The coordinator of a transaction has answered.
@@ -241,18 +242,20 @@ impl Partitions {
         now: Now,
         node: &mut Node,
         token: Token,
-        answer: ShardResponse,
+        response: ShardResponse,
     ) {
-        let ShardResponse::Transaction(response) = answer else { return };
+        let ShardResponse::Transaction(response) = response else { return };
         let Response::AddPartitions(result) = *response else { return };
         let mut retry_at = None;
         for (token, code) in self.verifications.on_response(token, &result) {
             let mut decided = Vec::new();
-            let Some((place, again)) = self.verifier.on_response(now.mono, token, code, &mut decided) else {
+            let Some((producer_partition, next_retry)) =
+                self.verifier.on_response(now.mono, token, code, &mut decided)
+            else {
                 continue;
             };
-            retry_at = retry_at.or(again);
-            self.decide(now, place.partition, decided);
+            retry_at = retry_at.or(next_retry);
+            self.decide(now, producer_partition.partition, decided);
         }
         if let Some(at) = retry_at {
             node.timers.insert(at, Timer::RetryVerification);
@@ -260,9 +263,9 @@ impl Partitions {
     }
 
     /// Coordinators that were ending the transaction before may be done with it.
-    pub(super) fn retry_partition(&mut self, now: Now, node: &mut Node) {
-        while let Some((place, question)) = self.verifier.due(now.mono) {
-            self.ask_coordinator(now, node, place, question);
+    pub(super) fn retry_verifications(&mut self, now: Now, node: &mut Node) {
+        while let Some((producer_partition, request)) = self.verifier.due(now.mono) {
+            self.send_verification(now, node, producer_partition, request);
         }
     }
 
@@ -270,15 +273,15 @@ impl Partitions {
     fn decide(&mut self, now: Now, key: PartitionKey, decided: Decided<Batch>) {
         for (batch, code) in decided {
             let requester = batch.requester;
-            let answer = match code {
+            let response = match code {
                 ErrorCode::None => self.write_batch(now, key, batch),
-                code => Some(self.refuse(now, key, &batch, code)),
+                code => Some(self.reject(now, key, &batch, code)),
             };
-            self.responses.extend(answer.map(|answer| (requester, answer)));
+            self.responses.extend(response.map(|response| (requester, response)));
         }
     }
 
-    fn refuse(&mut self, now: Now, key: PartitionKey, batch: &Batch, code: ErrorCode) -> ShardResponse {
+    fn reject(&mut self, now: Now, key: PartitionKey, batch: &Batch, code: ErrorCode) -> ShardResponse {
         match self.entries.get_mut(&key).and_then(Entry::open) {
             // Kafka meets this one in the log.
             Some(partition) if code == ErrorCode::OutOfOrderSequenceNumber => {
@@ -289,16 +292,16 @@ impl Partitions {
                 )
             }
             _ => {
-                let (code, why) = error::of_admission(code, batch.transaction.version);
+                let (code, details) = error::of_admission(code, batch.transaction.version);
                 self.rejections.insert(now.mono, key, (&batch.info).into(), code);
-                error_response(code, why)
+                error_response(code, details)
             }
         }
     }
 
     /// Writes a batch that need not wait.
     fn write_batch(&mut self, now: Now, key: PartitionKey, batch: Batch) -> Option<ShardResponse> {
-        let place = batch.place(key);
+        let producer_partition = batch.producer_partition(key);
         let Batch { records, info, acks, requester, transaction, .. } = batch;
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
             return Some(error_response(ErrorCode::NotLeaderOrFollower, None));
@@ -312,17 +315,17 @@ impl Partitions {
             return Some(partition.produce_error_response(ErrorCode::OutOfOrderSequenceNumber, None));
         }
         self.page_cache.pass(records.len() as u64);
-        let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
-        if let Some(ShardResponse::Produce { error, .. }) = answer {
+        let response = partition.produce(now, records, &info, acks, requester, &mut self.spare);
+        if let Some(ShardResponse::Produce { error, .. }) = response {
             self.rejections.insert(now.mono, key, (&info).into(), error);
         }
         if !partition.needs_verification(&info) {
-            self.verifier.on_opened(place);
+            self.verifier.on_opened(producer_partition);
         }
-        if answer.is_none() && !std::mem::replace(&mut partition.dirty, true) {
+        if response.is_none() && !std::mem::replace(&mut partition.dirty, true) {
             self.dirty.push(key);
         }
-        answer
+        response
     }
 
     /// Ends a transaction in a partition. What waits to become part of it comes too late.
@@ -338,9 +341,9 @@ impl Partitions {
             return Some(ShardResponse::WriteMarker(ErrorCode::NotLeaderOrFollower));
         };
         let timeout_ms = node.identity.config.fixed.request_timeout_ms;
-        let answer = partition.mark(now, marker, timeout_ms, requester, &mut self.spare);
-        if answer.is_some() {
-            return answer;
+        let response = partition.mark(now, marker, timeout_ms, requester, &mut self.spare);
+        if response.is_some() {
+            return response;
         }
         if !std::mem::replace(&mut partition.dirty, true) {
             self.dirty.push(key);

@@ -126,8 +126,10 @@ impl Verifications {
     ) -> Vec<(Token, ErrorCode)> {
         let mut codes = Map::default();
         for topic in &result.topic_results {
-            let rows = topic.results_by_partition.iter();
-            codes.extend(rows.map(|row| ((&*topic.name, row.partition_index), row.partition_error_code)));
+            let entries = topic.results_by_partition.iter();
+            codes.extend(
+                entries.map(|entry| ((&*topic.name, entry.partition_index), entry.partition_error_code)),
+            );
         }
         let Some(request) = self.in_flight.remove(&token) else { return Vec::new() };
         // Nothing was added, and the batches are retried.

@@ -24,7 +24,7 @@ use crate::node::Node;
 /// Spare lists of write buffers that are kept.
 const SPARE_MAX: usize = 256;
 /// How long work that found no room waits.
-const AGAIN_MS: i64 = 250;
+const RETRY_BACKOFF_MS: i64 = 250;
 
 impl Partitions {
     /// A write ended.
@@ -65,7 +65,7 @@ impl Partitions {
         match result {
             Ok(()) => self.record_space(node, dir, effects),
             Err(failure) => {
-                self.failed(node, dir, failure, effects);
+                self.on_io_failure(node, dir, failure, effects);
                 self.on_unwritable(now, node, key, size, failure, effects);
             }
         }
@@ -83,7 +83,7 @@ impl Partitions {
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        self.note_changed(key);
+        self.mark_changed(key);
         self.watch_produces(node, key);
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
             let dropped = partition.log.producers().dropped_count();
@@ -97,7 +97,7 @@ impl Partitions {
             if let Some(plan) = partition.sync_due(now) {
                 self.sync(node, key, plan, effects);
             }
-            self.note_unsynced(key);
+            self.mark_unsynced(key);
             self.work(node, key, effects);
         }
         self.step(node, key, effects);
@@ -162,7 +162,7 @@ impl Partitions {
                     self.on_unwritable(now, node, key, 0, failure, effects);
                 }
                 // It has not begun, and counts as under way until it has ended.
-                self.later(now, node, key, Retry::Sync(plan));
+                self.retry_later(now, node, key, Retry::Sync(plan));
                 return self.step(node, key, effects);
             }
             let took = partition.on_synced(plan.upto, now, result, &mut self.responses);
@@ -170,10 +170,10 @@ impl Partitions {
             partition.fire(&mut self.fired);
             let dir = partition.dir;
             if let Err(failure) = result {
-                self.failed(node, dir, failure, effects);
+                self.on_io_failure(node, dir, failure, effects);
             }
         }
-        self.idle_synced(now, node, key, effects);
+        self.on_synced_idle(now, node, key, effects);
         self.after_write(now, node, key, effects);
     }
 
@@ -204,7 +204,7 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        let (dir, blocks_truncation) = (partition.dir, partition.following.cut.is_some());
+        let (dir, blocks_truncation) = (partition.dir, partition.following.truncation.is_some());
         match (work, result) {
             (Work::Finish(finish), Ok(())) => {
                 partition.log.finished(&finish);
@@ -218,13 +218,13 @@ impl Partitions {
                 partition.log.deleted(&segments);
                 self.retention.remove_later(now, node, segments.delay_ms, Removal::Segments(segments));
             }
-            (work, Err(IoFailure::Full(_))) => self.later(now, node, key, Retry::Work(Box::new(work))),
+            (work, Err(IoFailure::Full(_))) => self.retry_later(now, node, key, Retry::Work(Box::new(work))),
             _ => {}
         }
         // The recovery point may have moved.
-        self.note_changed(key);
+        self.mark_changed(key);
         if let Err(failure) = result {
-            self.failed(node, dir, failure, effects);
+            self.on_io_failure(node, dir, failure, effects);
             if blocks_truncation {
                 self.on_unwritable(now, node, key, 0, failure, effects);
             }
@@ -236,14 +236,15 @@ impl Partitions {
         node: &mut Node,
         key: PartitionKey,
         back: Box<Rollback>,
-        lane: JobQueue,
+        queue: JobQueue,
         effects: &mut Effects,
     ) {
-        let token = self.begin(node, key, Operation::Mend(back.clone()));
-        effects.job(lane, move |disk| JobResult::FileWork(token, io_result(perform::roll_back(disk, &back))));
+        let token = self.begin(node, key, Operation::Rollback(back.clone()));
+        effects
+            .job(queue, move |disk| JobResult::FileWork(token, io_result(perform::roll_back(disk, &back))));
     }
 
-    pub(super) fn on_mended(
+    pub(super) fn on_rollback_completed(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -257,39 +258,39 @@ impl Partitions {
         match result {
             Ok(()) => partition.on_rolled_back(),
             Err(failure) => {
-                self.failed(node, dir, failure, effects);
+                self.on_io_failure(node, dir, failure, effects);
                 // The next start cuts off what is left on a disk that has failed.
                 if !node.dirs.is_failed(dir) {
-                    self.later(now, node, key, Retry::Mend(back));
+                    self.retry_later(now, node, key, Retry::Rollback(back));
                     self.on_unwritable(now, node, key, 0, failure, effects);
                 }
             }
         }
     }
 
-    pub(super) fn later(&mut self, now: Now, node: &mut Node, key: PartitionKey, what: Retry) {
-        self.again.push((key, what));
-        if self.again_at.is_none() {
-            let at = now.mono.after_ms(AGAIN_MS);
-            self.again_at = Some(at);
+    pub(super) fn retry_later(&mut self, now: Now, node: &mut Node, key: PartitionKey, what: Retry) {
+        self.retries.push((key, what));
+        if self.retry_at.is_none() {
+            let at = now.mono.after_ms(RETRY_BACKOFF_MS);
+            self.retry_at = Some(at);
             node.timers.insert(at, Timer::RetryFileWork);
         }
     }
 
     /// Tries again what found no room.
     pub(super) fn retry_all(&mut self, node: &mut Node, effects: &mut Effects) {
-        self.again_at = None;
-        for (key, what) in std::mem::take(&mut self.again) {
+        self.retry_at = None;
+        for (key, what) in std::mem::take(&mut self.retries) {
             match what {
                 // Something newer may have gone out meanwhile.
                 Retry::Work(work) => match self.get(key) {
                     // Its files are about to lie elsewhere. Tried again when it is released.
-                    Some(partition) if partition.log.is_held() => self.again.push((key, Retry::Work(work))),
+                    Some(partition) if partition.log.is_held() => self.retries.push((key, Retry::Work(work))),
                     Some(partition) if partition.log.is_pending(&work) => {
                         self.work_on(node, key, *work, effects);
                     }
                     // A truncation may have waited for it.
-                    _ => self.replication.cuts.push(key),
+                    _ => self.replication.pending_truncations.push(key),
                 },
                 Retry::Sync(plan) => {
                     if self.get(key).is_some() {
@@ -298,7 +299,7 @@ impl Partitions {
                         self.idle.forget_sync(key);
                     }
                 }
-                Retry::Mend(back) => {
+                Retry::Rollback(back) => {
                     if self.get(key).is_some() {
                         self.roll_back(node, key, back, JobQueue::File, effects);
                     }
@@ -317,7 +318,7 @@ impl Partitions {
     /// Gives up trying again, because the log is about to be closed. False if something is left undone by that: the log
     /// must be recovered at the next start.
     pub(super) fn abandon(&mut self, node: &mut Node, key: PartitionKey) -> bool {
-        let is_whole = !self.forget_again(node, key);
+        let is_whole = !self.cancel_retries(node, key);
         if !is_whole && let Some(partition) = self.get(key) {
             // Closing cuts the file to its written end all the same.
             partition.on_rolled_back();
@@ -326,8 +327,8 @@ impl Partitions {
     }
 
     /// Nothing of a partition is tried again any more. Whether that leaves something undone.
-    pub(super) fn forget_again(&mut self, node: &mut Node, key: PartitionKey) -> bool {
-        let of_it = self.again.extract_if(.., |(other, _)| *other == key);
+    pub(super) fn cancel_retries(&mut self, node: &mut Node, key: PartitionKey) -> bool {
+        let of_it = self.retries.extract_if(.., |(other, _)| *other == key);
         let of_it: Vec<Retry> = of_it.map(|(_, what)| what).collect();
         if of_it.iter().any(|what| matches!(what, Retry::Replace(_))) {
             self.cleaner.end(node, key);

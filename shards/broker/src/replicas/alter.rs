@@ -24,13 +24,13 @@ const PARTITIONS_MAX: usize = 2_000;
 
 /// See the module's comment.
 #[derive(Default)]
-pub(super) struct Alterations {
+pub(super) struct AlterPartitionSender {
     pub unsent: BTreeSet<PartitionKey>,
     in_flight: Option<(Token, Vec<(PartitionKey, Proposal)>)>,
     backoff: Backoff,
 }
 
-impl Alterations {
+impl AlterPartitionSender {
     /// Sends what waits, or says when it will.
     pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
         if self.in_flight.is_some() || self.unsent.is_empty() {
@@ -71,21 +71,23 @@ impl Alterations {
 
     /// The controller has answered, or nobody did.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, body: Option<&[u8]>) {
-        let Some((_, proposals)) = self.in_flight.take_if(|(asked, _)| *asked == token) else { return };
+        let Some((_, proposals)) = self.in_flight.take_if(|(sent, _)| *sent == token) else { return };
         let response = body.and_then(|body| peers::read::<AlterPartitionRequest>(body).ok());
-        let mut rows = Map::default();
+        let mut entries = Map::default();
         for topic in response.iter().filter(|response| response.error_code == 0).flat_map(|it| &it.topics) {
-            rows.extend(topic.partitions.iter().map(|row| ((topic.topic_id, row.partition_index), row)));
+            entries.extend(
+                topic.partitions.iter().map(|entry| ((topic.topic_id, entry.partition_index), entry)),
+            );
         }
         let mut has_failed = false;
         for (key, proposal) in proposals {
-            let is_again = rows.get(&(key.topic, key.partition.0)).is_none_or(|row| {
-                let result = match error_of(row.error_code) {
-                    ErrorCode::None if row.leader_epoch != proposal.leader_epoch.0 => {
+            let must_retry = entries.get(&(key.topic, key.partition.0)).is_none_or(|entry| {
+                let result = match error_of(entry.error_code) {
+                    ErrorCode::None if entry.leader_epoch != proposal.leader_epoch.0 => {
                         Err(ErrorCode::FencedLeaderEpoch)
                     }
                     ErrorCode::None => {
-                        Ok((row.isr.iter().copied().map(BrokerId).collect(), row.partition_epoch))
+                        Ok((entry.isr.iter().copied().map(BrokerId).collect(), entry.partition_epoch))
                     }
                     error => Err(error),
                 };
@@ -98,7 +100,7 @@ impl Alterations {
                     turn.effects,
                 )
             });
-            if is_again {
+            if must_retry {
                 has_failed = true;
                 self.unsent.insert(key);
             }

@@ -37,7 +37,7 @@ const THROTTLED_MS_MAX: i64 = 1_000;
 /// See the module's comment.
 pub(super) struct Fetcher {
     leader: BrokerId,
-    members: Map<PartitionKey, Member>,
+    partitions: Map<PartitionKey, PartitionState>,
     session: Session,
     /// To be looked at before the next fetch; those that have left too.
     dirty: BTreeSet<PartitionKey>,
@@ -47,33 +47,33 @@ pub(super) struct Fetcher {
     backing_off: BTreeSet<(Mono, PartitionKey)>,
     /// The next fetch waits for these, until `patient_until`.
     writing: BTreeSet<PartitionKey>,
-    patient_until: Mono,
+    append_deadline: Mono,
     /// For the next ListOffsets.
-    out_of_range: BTreeMap<PartitionKey, (Position, Wanted)>,
+    out_of_range: BTreeMap<PartitionKey, (Position, OffsetSpec)>,
     /// For the next OffsetForLeaderEpoch. Until then `previous_epoch` is the epoch of the boundary itself.
     boundaries: BTreeMap<PartitionKey, (Position, TierBoundary)>,
-    in_flight: Option<(Token, Asked)>,
+    in_flight: Option<(Token, SentRequest)>,
     backoff: Backoff,
 }
 
 #[derive(Default)]
-struct Member {
+struct PartitionState {
     backoff: Backoff,
     /// What it last asked with. A backoff ends with that leader epoch.
-    asked: Option<Position>,
+    sent: Option<Position>,
     /// Records have come for that.
     was_served: bool,
 }
 
-enum Asked {
+enum SentRequest {
     Fetch,
-    Offsets(Vec<(PartitionKey, (Position, Wanted))>),
+    Offsets(Vec<(PartitionKey, (Position, OffsetSpec))>),
     Epochs(Vec<(PartitionKey, (Position, TierBoundary))>),
 }
 
 /// An offset of the leader's log. The tiered ones carry its log start offset.
 #[derive(Clone, Copy)]
-enum Wanted {
+enum OffsetSpec {
     Start,
     End,
     LocalStart(Offset),
@@ -84,13 +84,13 @@ impl Fetcher {
     pub fn new(leader: BrokerId) -> Self {
         Self {
             leader,
-            members: Map::default(),
+            partitions: Map::default(),
             session: Session::default(),
             dirty: BTreeSet::new(),
             paused: BTreeSet::new(),
             backing_off: BTreeSet::new(),
             writing: BTreeSet::new(),
-            patient_until: Mono(0),
+            append_deadline: Mono(0),
             out_of_range: BTreeMap::new(),
             boundaries: BTreeMap::new(),
             in_flight: None,
@@ -100,25 +100,25 @@ impl Fetcher {
 
     /// A partition is new here, or something has happened to it.
     pub fn mark_dirty(&mut self, key: PartitionKey) {
-        self.members.entry(key).or_insert_with(|| {
+        self.partitions.entry(key).or_insert_with(|| {
             // Who is given partitions is alive.
             self.backoff = Backoff::default();
-            Member::default()
+            PartitionState::default()
         });
         self.dirty.insert(key);
     }
 
     pub fn remove(&mut self, key: PartitionKey) {
-        self.members.remove(&key);
+        self.partitions.remove(&key);
         self.dirty.insert(key);
     }
 
     pub fn is_over(&self) -> bool {
-        self.members.is_empty() && self.in_flight.is_none()
+        self.partitions.is_empty() && self.in_flight.is_none()
     }
 
     pub fn awaits(&self, token: Token) -> bool {
-        self.in_flight.as_ref().is_some_and(|(asked, _)| *asked == token)
+        self.in_flight.as_ref().is_some_and(|(sent, _)| *sent == token)
     }
 
     /// Sends the next request if it can. Says when to come again, unless something will happen by itself.
@@ -131,43 +131,43 @@ impl Fetcher {
             return Some(self.backoff.until);
         }
         if !self.out_of_range.is_empty() {
-            self.ask_offsets(turn);
+            self.send_list_offsets(turn);
             return None;
         }
         if !self.boundaries.is_empty() {
-            self.ask_epochs(turn);
+            self.send_offset_for_leader_epoch(turn);
             return None;
         }
         while self.backing_off.first().is_some_and(|(until, _)| *until <= now) {
             self.dirty.extend(self.backing_off.pop_first().map(|(_, key)| key));
         }
         while let Some(key) = self.dirty.pop_first() {
-            let position = self.look_at(turn, key);
+            let position = self.next_position(turn, key);
             self.session.set(key, position);
         }
-        if !self.writing.is_empty() && now < self.patient_until {
-            return Some(self.patient_until);
+        if !self.writing.is_empty() && now < self.append_deadline {
+            return Some(self.append_deadline);
         }
         self.paused.append(&mut self.writing);
         // Nothing can be added to a fetch that is parked.
-        let rested = self.backing_off.first().map(|(until, _)| *until);
+        let backoff_end = self.backing_off.first().map(|(until, _)| *until);
         let mut wait_ms = i64::from(turn.node.identity.config.fixed.replica_fetch_wait_max_ms);
-        if let Some(until) = rested {
+        if let Some(until) = backoff_end {
             wait_ms = wait_ms.min(until.since(now).as_millis() as i64 + 1);
         }
         if !self.paused.is_empty() {
             wait_ms = wait_ms.min(APPEND_WAIT_MS_MAX);
         }
-        let Some(request) = self.session.request(turn.node, wait_ms as i32) else { return rested };
-        self.send(turn, &request, Asked::Fetch);
+        let Some(request) = self.session.request(turn.node, wait_ms as i32) else { return backoff_end };
+        self.send(turn, &request, SentRequest::Fetch);
         None
     }
 
     /// The leader has answered, or nobody did.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) {
         let result = match self.in_flight.take() {
-            Some((_, Asked::Offsets(asked))) => return self.on_offsets(turn, asked, body),
-            Some((_, Asked::Epochs(asked))) => return self.on_epochs(turn, asked, body),
+            Some((_, SentRequest::Offsets(sent))) => return self.on_offsets(turn, sent, body),
+            Some((_, SentRequest::Epochs(sent))) => return self.on_epochs(turn, sent, body),
             _ => self.on_fetched(turn, body),
         };
         let Err(error) = result else {
@@ -182,44 +182,44 @@ impl Fetcher {
     }
 
     /// From where a partition is fetched next, if it is.
-    fn look_at(&mut self, turn: &mut Turn<'_>, key: PartitionKey) -> Option<Position> {
+    fn next_position(&mut self, turn: &mut Turn<'_>, key: PartitionKey) -> Option<Position> {
         let now = turn.now.mono;
         let was_paused = self.paused.remove(&key);
         self.writing.remove(&key);
-        let member = self.members.get_mut(&key)?;
+        let state = self.partitions.get_mut(&key)?;
         match turn.partitions.readiness(turn.now, turn.node, key) {
             Readiness::Ready(position) => {
-                let (asked, was_served) =
-                    (member.asked.replace(position), std::mem::take(&mut member.was_served));
-                if asked
+                let (sent, was_served) =
+                    (state.sent.replace(position), std::mem::take(&mut state.was_served));
+                if sent
                     .is_none_or(|it| it.leader_epoch != position.leader_epoch || it.offset < position.offset)
                 {
-                    member.backoff = Backoff::default();
-                } else if was_served && asked.is_some_and(|it| it.offset == position.offset) {
+                    state.backoff = Backoff::default();
+                } else if was_served && sent.is_some_and(|it| it.offset == position.offset) {
                     // They could not be written, as on a full disk.
-                    member.backoff.fail(turn);
+                    state.backoff.fail(turn);
                 }
-                if member.backoff.until <= now {
+                if state.backoff.until <= now {
                     return Some(position);
                 }
-                self.backing_off.insert((member.backoff.until, key))
+                self.backing_off.insert((state.backoff.until, key))
             }
             Readiness::Writing if !was_paused => self.writing.insert(key),
             Readiness::Writing | Readiness::Paused => self.paused.insert(key),
             Readiness::Throttled(wait_ms) => {
-                if member.backoff.until <= now {
-                    member.backoff.until = now.after_ms(wait_ms.min(THROTTLED_MS_MAX));
+                if state.backoff.until <= now {
+                    state.backoff.until = now.after_ms(wait_ms.min(THROTTLED_MS_MAX));
                 }
-                self.backing_off.insert((member.backoff.until, key))
+                self.backing_off.insert((state.backoff.until, key))
             }
         };
         None
     }
 
-    fn send<'m>(&mut self, turn: &mut Turn<'_>, request: &impl Request<'m>, asked: Asked) {
+    fn send<'m>(&mut self, turn: &mut Turn<'_>, request: &impl Request<'m>, sent: SentRequest) {
         let token =
             peers::send(turn.node, Issuer::Replicas, Peer::Broker(self.leader), request, None, turn.effects);
-        self.in_flight = Some((token.expect("numbers and names of topics can always be written"), asked));
+        self.in_flight = Some((token.expect("numbers and names of topics can always be written"), sent));
     }
 
     fn on_fetched(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) -> Result<(), ErrorCode> {
@@ -229,62 +229,64 @@ impl Fetcher {
             return Err(error_of(response.error_code));
         }
         self.session.on_response(response.session_id);
-        self.patient_until = turn.now.mono.after_ms(APPEND_WAIT_MS_MAX);
+        self.append_deadline = turn.now.mono.after_ms(APPEND_WAIT_MS_MAX);
         for topic in &response.responses {
-            for row in &topic.partitions {
+            for entry in &topic.partitions {
                 let key =
-                    PartitionKey { topic: topic.topic_id, partition: PartitionIndex(row.partition_index) };
-                let (Some(asked), Some(member)) = (self.session.position(key), self.members.get_mut(&key))
+                    PartitionKey { topic: topic.topic_id, partition: PartitionIndex(entry.partition_index) };
+                let (Some(sent), Some(state)) = (self.session.position(key), self.partitions.get_mut(&key))
                 else {
                     continue;
                 };
                 self.dirty.insert(key);
-                match error_of(row.error_code) {
+                match error_of(entry.error_code) {
                     ErrorCode::None => {
                         match turn.partitions.replicate(
                             turn.now,
                             turn.node,
                             key,
-                            &asked,
-                            row,
+                            &sent,
+                            entry,
                             body,
                             turn.effects,
                         ) {
-                            Ok(()) if row.records.as_ref().is_some_and(|records| !records.is_empty()) => {
-                                (member.was_served, self.session.last_served) = (true, Some(key));
+                            Ok(()) if entry.records.as_ref().is_some_and(|records| !records.is_empty()) => {
+                                (state.was_served, self.session.last_served) = (true, Some(key));
                             }
-                            Ok(()) => member.backoff = Backoff::default(),
-                            Err(ReplicationFailure::Retry) => self.set_back(turn, key, ErrorCode::None),
+                            Ok(()) => state.backoff = Backoff::default(),
+                            Err(ReplicationFailure::Retry) => self.back_off(turn, key, ErrorCode::None),
                             Err(ReplicationFailure::Corrupt) => {
-                                self.set_back(turn, key, ErrorCode::CorruptMessage)
+                                self.back_off(turn, key, ErrorCode::CorruptMessage)
                             }
                         }
                     }
-                    ErrorCode::OffsetOutOfRange => _ = self.out_of_range.insert(key, (asked, Wanted::Start)),
-                    ErrorCode::OffsetMovedToTieredStorage if row.log_start_offset >= 0 => {
-                        let wanted = match turn.partitions.starts_at_last_tiered(turn.node, key) {
-                            true => Wanted::PendingUpload(Offset(row.log_start_offset)),
-                            false => Wanted::LocalStart(Offset(row.log_start_offset)),
-                        };
-                        self.out_of_range.insert(key, (asked, wanted));
+                    ErrorCode::OffsetOutOfRange => {
+                        _ = self.out_of_range.insert(key, (sent, OffsetSpec::Start))
                     }
-                    error => self.set_back(turn, key, error),
+                    ErrorCode::OffsetMovedToTieredStorage if entry.log_start_offset >= 0 => {
+                        let wanted = match turn.partitions.starts_at_last_tiered(turn.node, key) {
+                            true => OffsetSpec::PendingUpload(Offset(entry.log_start_offset)),
+                            false => OffsetSpec::LocalStart(Offset(entry.log_start_offset)),
+                        };
+                        self.out_of_range.insert(key, (sent, wanted));
+                    }
+                    error => self.back_off(turn, key, error),
                 }
             }
         }
         Ok(())
     }
 
-    fn ask_offsets(&mut self, turn: &mut Turn<'_>) {
-        let asked: Vec<_> = std::mem::take(&mut self.out_of_range).into_iter().collect();
-        let topics = by_topic(&asked, |partition_index, &(position, wanted)| ListOffsetsPartition {
+    fn send_list_offsets(&mut self, turn: &mut Turn<'_>) {
+        let sent: Vec<_> = std::mem::take(&mut self.out_of_range).into_iter().collect();
+        let topics = by_topic(&sent, |partition_index, &(position, wanted)| ListOffsetsPartition {
             partition_index,
             current_leader_epoch: position.leader_epoch.0,
             timestamp: match wanted {
-                Wanted::Start => special::EARLIEST,
-                Wanted::End => special::LATEST,
-                Wanted::LocalStart(_) => special::EARLIEST_LOCAL,
-                Wanted::PendingUpload(_) => special::EARLIEST_PENDING_UPLOAD,
+                OffsetSpec::Start => special::EARLIEST,
+                OffsetSpec::End => special::LATEST,
+                OffsetSpec::LocalStart(_) => special::EARLIEST_LOCAL,
+                OffsetSpec::PendingUpload(_) => special::EARLIEST_PENDING_UPLOAD,
             },
         });
         let topics = topics.filter_map(|(id, partitions)| {
@@ -295,42 +297,43 @@ impl Fetcher {
             topics: topics.collect(),
             ..Default::default()
         };
-        self.send(turn, &request, Asked::Offsets(asked));
+        self.send(turn, &request, SentRequest::Offsets(sent));
     }
 
     fn on_offsets(
         &mut self,
         turn: &mut Turn<'_>,
-        asked: Vec<(PartitionKey, (Position, Wanted))>,
+        sent: Vec<(PartitionKey, (Position, OffsetSpec))>,
         body: Option<&Bytes>,
     ) {
         let response = body.and_then(|body| peers::read::<ListOffsetsRequest<'_>>(body).ok());
         let mut offsets = Map::default();
         for topic in response.iter().flat_map(|response| &response.topics) {
             let Some(id) = turn.node.topic_named(&topic.name).map(|topic| topic.id) else { continue };
-            let rows = topic.partitions.iter().filter(|row| row.error_code == 0 && row.offset >= 0);
-            offsets.extend(
-                rows.map(|row| {
-                    ((id, row.partition_index), (Offset(row.offset), LeaderEpoch(row.leader_epoch)))
-                }),
-            );
+            let entries = topic.partitions.iter().filter(|entry| entry.error_code == 0 && entry.offset >= 0);
+            offsets.extend(entries.map(|entry| {
+                ((id, entry.partition_index), (Offset(entry.offset), LeaderEpoch(entry.leader_epoch)))
+            }));
         }
-        for (key, (position, wanted)) in asked {
+        for (key, (position, wanted)) in sent {
             let Turn { partitions, node, effects, .. } = turn;
             // The offset to request next, if any.
             let next = match (offsets.get(&(key.topic, key.partition.0)).copied(), wanted) {
-                (Some((start, _)), Wanted::Start)
+                (Some((start, _)), OffsetSpec::Start)
                     if start > position.offset && partitions.starts_at_last_tiered(node, key) =>
                 {
-                    Ok(Some(Wanted::PendingUpload(start)))
+                    Ok(Some(OffsetSpec::PendingUpload(start)))
                 }
-                (Some((start, _)), Wanted::Start) => partitions
+                (Some((start, _)), OffsetSpec::Start) => partitions
                     .on_leader_start(node, key, &position, start, effects)
-                    .map(|is_explained| (!is_explained).then_some(Wanted::End)),
-                (Some((end, _)), Wanted::End) => {
+                    .map(|is_explained| (!is_explained).then_some(OffsetSpec::End)),
+                (Some((end, _)), OffsetSpec::End) => {
                     partitions.on_leader_end(node, key, &position, end, effects).map(|()| None)
                 }
-                (Some((offset, epoch)), Wanted::LocalStart(log_start) | Wanted::PendingUpload(log_start)) => {
+                (
+                    Some((offset, epoch)),
+                    OffsetSpec::LocalStart(log_start) | OffsetSpec::PendingUpload(log_start),
+                ) => {
                     let boundary = TierBoundary { log_start, offset, previous_epoch: epoch };
                     if offset <= log_start {
                         // Nothing is in the remote tier.
@@ -347,20 +350,20 @@ impl Fetcher {
                     }
                 }
                 // All is copied, or the leader does not know this timestamp.
-                (None, Wanted::PendingUpload(log_start)) => Ok(Some(Wanted::LocalStart(log_start))),
+                (None, OffsetSpec::PendingUpload(log_start)) => Ok(Some(OffsetSpec::LocalStart(log_start))),
                 (None, _) => Err(ReplicationFailure::Retry),
             };
             match next {
                 Ok(None) => {}
                 Ok(Some(wanted)) => _ = self.out_of_range.insert(key, (position, wanted)),
-                Err(_) => self.set_back(turn, key, ErrorCode::OffsetOutOfRange),
+                Err(_) => self.back_off(turn, key, ErrorCode::OffsetOutOfRange),
             }
         }
     }
 
-    fn ask_epochs(&mut self, turn: &mut Turn<'_>) {
-        let asked: Vec<_> = std::mem::take(&mut self.boundaries).into_iter().collect();
-        let topics = by_topic(&asked, |partition, (position, boundary)| OffsetForLeaderPartition {
+    fn send_offset_for_leader_epoch(&mut self, turn: &mut Turn<'_>) {
+        let sent: Vec<_> = std::mem::take(&mut self.boundaries).into_iter().collect();
+        let topics = by_topic(&sent, |partition, (position, boundary)| OffsetForLeaderPartition {
             partition,
             current_leader_epoch: position.leader_epoch.0,
             leader_epoch: boundary.previous_epoch.0 - 1,
@@ -370,29 +373,27 @@ impl Fetcher {
         });
         let request =
             OffsetForLeaderEpochRequest { replica_id: turn.node.identity.id.0, topics: topics.collect() };
-        self.send(turn, &request, Asked::Epochs(asked));
+        self.send(turn, &request, SentRequest::Epochs(sent));
     }
 
     fn on_epochs(
         &mut self,
         turn: &mut Turn<'_>,
-        asked: Vec<(PartitionKey, (Position, TierBoundary))>,
+        sent: Vec<(PartitionKey, (Position, TierBoundary))>,
         body: Option<&Bytes>,
     ) {
         let response = body.and_then(|body| peers::read::<OffsetForLeaderEpochRequest<'_>>(body).ok());
         let mut ends = Map::default();
         for topic in response.iter().flat_map(|response| &response.topics) {
             let Some(id) = turn.node.topic_named(&topic.topic).map(|topic| topic.id) else { continue };
-            let rows = topic.partitions.iter().filter(|row| row.error_code == 0);
-            ends.extend(
-                rows.map(|row| {
-                    ((id, row.partition), (LeaderEpoch(row.leader_epoch), Offset(row.end_offset)))
-                }),
-            );
+            let entries = topic.partitions.iter().filter(|entry| entry.error_code == 0);
+            ends.extend(entries.map(|entry| {
+                ((id, entry.partition), (LeaderEpoch(entry.leader_epoch), Offset(entry.end_offset)))
+            }));
         }
-        for (key, (position, mut boundary)) in asked {
+        for (key, (position, mut boundary)) in sent {
             let Some(&(earlier, end)) = ends.get(&(key.topic, key.partition.0)) else {
-                self.set_back(turn, key, ErrorCode::OffsetMovedToTieredStorage);
+                self.back_off(turn, key, ErrorCode::OffsetMovedToTieredStorage);
                 continue;
             };
             if end >= boundary.offset {
@@ -403,17 +404,17 @@ impl Fetcher {
     }
 
     /// Restarts a partition from the remote tier. It backs off in any case, since that may still fail; a new offset ends the backoff.
-    fn restore(&mut self, turn: &mut Turn<'_>, key: PartitionKey, asked: &Position, boundary: TierBoundary) {
-        let error = match turn.partitions.on_tier_boundary(turn.node, key, asked, boundary, turn.effects) {
+    fn restore(&mut self, turn: &mut Turn<'_>, key: PartitionKey, sent: &Position, boundary: TierBoundary) {
+        let error = match turn.partitions.on_tier_boundary(turn.node, key, sent, boundary, turn.effects) {
             Ok(()) => ErrorCode::None,
             Err(_) => ErrorCode::OffsetMovedToTieredStorage,
         };
-        self.set_back(turn, key, error);
+        self.back_off(turn, key, error);
     }
 
     /// A partition is left out for a while.
-    fn set_back(&mut self, turn: &mut Turn<'_>, key: PartitionKey, error: ErrorCode) {
-        let is_lasting = self.members.get_mut(&key).is_some_and(|member| member.backoff.fail(turn));
+    fn back_off(&mut self, turn: &mut Turn<'_>, key: PartitionKey, error: ErrorCode) {
+        let is_lasting = self.partitions.get_mut(&key).is_some_and(|state| state.backoff.fail(turn));
         if let Some(topic) = turn.node.topic(key.topic).filter(|_| is_lasting && error != ErrorCode::None) {
             let fields = vec![
                 ("partition", DirName::current(&topic.name, key.partition)),

@@ -21,7 +21,7 @@ use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::peer::PeerError;
 use crate::turn::Turn;
 
-use alter::Alterations;
+use alter::AlterPartitionSender;
 use fetcher::Fetcher;
 
 /// See the module's comment.
@@ -29,9 +29,9 @@ use fetcher::Fetcher;
 pub struct Replicas {
     fetchers: BTreeMap<BrokerId, Fetcher>,
     leaders: Map<PartitionKey, BrokerId>,
-    alterations: Alterations,
+    alterations: AlterPartitionSender,
     /// Something has happened since all were last looked at.
-    is_stirred: bool,
+    is_dirty: bool,
     deadline: Option<Mono>,
 }
 
@@ -47,7 +47,7 @@ impl Replicas {
         if turn.partitions.are_closing() {
             return;
         }
-        self.is_stirred = true;
+        self.is_dirty = true;
         match self.fetchers.values_mut().find(|fetcher| fetcher.awaits(token)) {
             Some(fetcher) => fetcher.on_response(turn, result.as_ref().ok()),
             None => self.alterations.on_response(turn, token, result.as_deref().ok()),
@@ -57,14 +57,14 @@ impl Replicas {
     /// Ends a pass: what can be asked is.
     #[inline]
     pub fn finish(&mut self, turn: &mut Turn<'_>) {
-        let has_news =
+        let has_changes =
             !turn.partitions.replication.dirty.is_empty() || !turn.partitions.replication.proposed.is_empty();
-        if has_news || self.is_stirred || self.deadline() <= turn.now.mono {
-            self.ask(turn);
+        if has_changes || self.is_dirty || self.deadline() <= turn.now.mono {
+            self.send_requests(turn);
         }
     }
 
-    fn ask(&mut self, turn: &mut Turn<'_>) {
+    fn send_requests(&mut self, turn: &mut Turn<'_>) {
         while let Some(key) = turn.partitions.replication.dirty.pop() {
             let leader = turn.partitions.leader_of(key);
             let before = match leader {
@@ -85,10 +85,10 @@ impl Replicas {
         self.deadline = None;
         let own = turn.node.image.brokers.get(&turn.node.identity.id);
         if own.is_none_or(|own| own.epoch != turn.node.broker_epoch) || turn.partitions.are_closing() {
-            self.is_stirred = !self.fetchers.is_empty() || !self.alterations.unsent.is_empty();
+            self.is_dirty = !self.fetchers.is_empty() || !self.alterations.unsent.is_empty();
             return;
         }
-        self.is_stirred = false;
+        self.is_dirty = false;
         let altering = self.alterations.maybe_send(turn);
         self.deadline =
             self.fetchers.values_mut().filter_map(|fetcher| fetcher.maybe_send(turn)).chain(altering).min();
@@ -119,11 +119,13 @@ impl Backoff {
 
 /// Rows of partitions as a request has them: neighbours of one topic together.
 fn by_topic<R, P>(
-    rows: &[(PartitionKey, R)],
-    row: impl Fn(i32, &R) -> P,
+    entries: &[(PartitionKey, R)],
+    entry: impl Fn(i32, &R) -> P,
 ) -> impl Iterator<Item = (protocol::Uuid, Vec<P>)> {
-    let topics = rows.chunk_by(|one, other| one.0.topic == other.0.topic);
-    topics.map(move |rows| (rows[0].0.topic, rows.iter().map(|(key, it)| row(key.partition.0, it)).collect()))
+    let topics = entries.chunk_by(|one, other| one.0.topic == other.0.topic);
+    topics.map(move |entries| {
+        (entries[0].0.topic, entries.iter().map(|(key, it)| entry(key.partition.0, it)).collect())
+    })
 }
 
 /// The error that a code on the wire stands for.

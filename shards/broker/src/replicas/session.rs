@@ -21,7 +21,7 @@ pub(super) struct Session {
     epoch: i32,
     positions: BTreeMap<PartitionKey, Position>,
     /// Changed or gone since the last request.
-    untold: BTreeSet<PartitionKey>,
+    unsent: BTreeSet<PartitionKey>,
     /// The last partition that got records. A full request begins behind it, so that none starves without a session.
     pub last_served: Option<PartitionKey>,
 }
@@ -34,7 +34,7 @@ impl Session {
             None => self.positions.remove(&key),
         };
         if before != position {
-            self.untold.insert(key);
+            self.unsent.insert(key);
         }
     }
 
@@ -45,7 +45,7 @@ impl Session {
 
     /// The next request, unless there is nothing to be fetched.
     pub fn request(&mut self, node: &Node, max_wait_ms: i32) -> Option<FetchRequest<'static>> {
-        let untold = std::mem::take(&mut self.untold);
+        let unsent = std::mem::take(&mut self.unsent);
         if self.positions.is_empty() {
             self.reset();
             return None;
@@ -56,7 +56,7 @@ impl Session {
             let served = wanted.partition_point(|(key, _)| Some(*key) <= self.last_served);
             wanted.rotate_left(served);
         } else {
-            for key in untold {
+            for key in unsent {
                 match self.position(key) {
                     Some(position) => wanted.push((key, position)),
                     None => forgotten.push((key, ())),

@@ -18,7 +18,7 @@ use storage::remote::records::METADATA_TOPIC;
 use super::cursor::{Activity, Cursor, Stage};
 use super::decode::decode;
 use super::send;
-use super::topic::{self, Led, check};
+use super::topic::{self, PartitionLeader, check};
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
@@ -120,7 +120,7 @@ impl Consumer {
         // A topic cannot shrink, so with fewer partitions than configured the setting is wrong.
         let count = turn.node.topic_named(METADATA_TOPIC)?.partitions;
         let can_load = count >= topic::partitions_count(turn.node);
-        let mut fetches: BTreeMap<BrokerId, (Vec<(Led, Offset)>, bool)> = BTreeMap::new();
+        let mut fetches: BTreeMap<BrokerId, (Vec<(PartitionLeader, Offset)>, bool)> = BTreeMap::new();
         for (partition, cursor) in &mut self.cursors {
             cursor.may_be_misplaced = count > topic::partitions_count(turn.node);
             let Some(led) = topic::leader_of(turn.node, *partition) else { continue };
@@ -153,17 +153,17 @@ impl Consumer {
                 _ => {}
             }
         }
-        for (leader, (mut rows, is_listing)) in fetches {
-            if rows.is_empty() || self.fetches.contains_key(&leader) {
+        for (leader, (mut entries, is_listing)) in fetches {
+            if entries.is_empty() || self.fetches.contains_key(&leader) {
                 continue;
             }
             // The first partitions may take all bytes of a response.
-            let first = turn.node.rng.below(rows.len() as u64) as usize;
-            rows.rotate_left(first);
+            let first = turn.node.rng.below(entries.len() as u64) as usize;
+            entries.rotate_left(first);
             let token =
-                fetch(turn, leader, &rows, if is_listing { SHORT_FETCH_WAIT_MS } else { FETCH_WAIT_MS });
+                fetch(turn, leader, &entries, if is_listing { SHORT_FETCH_WAIT_MS } else { FETCH_WAIT_MS });
             self.fetches.insert(leader, token);
-            for (led, _) in rows {
+            for (led, _) in entries {
                 self.cursors.entry(led.key.partition).or_default().activity = Activity::InFlight(token);
             }
         }
@@ -216,9 +216,9 @@ impl Consumer {
         let Some(partition) = self.awaiting(token).next() else { return };
         let offset = body.and_then(|body| {
             let response = peers::read::<ListOffsetsRequest<'_>>(&body).ok();
-            let row = response.as_ref().and_then(|it| it.topics.first()?.partitions.first());
-            let row = row.ok_or(ErrorCode::CorruptMessage)?;
-            check(row.error_code).map(|()| Offset(row.offset))
+            let entry = response.as_ref().and_then(|it| it.topics.first()?.partitions.first());
+            let entry = entry.ok_or(ErrorCode::CorruptMessage)?;
+            check(entry.error_code).map(|()| Offset(entry.offset))
         });
         self.on_offset(turn, partition, offset);
     }
@@ -266,11 +266,11 @@ impl Consumer {
         let response = peers::read::<FetchRequest<'_>>(body).map_err(|_| ErrorCode::CorruptMessage)?;
         check(response.error_code)?;
         let mut fetched = Vec::new();
-        for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
-            let partition = PartitionIndex(row.partition_index);
+        for entry in response.responses.iter().flat_map(|topic| &topic.partitions) {
+            let partition = PartitionIndex(entry.partition_index);
             let cursor = self.cursors.get(&partition).filter(|it| it.activity == Activity::InFlight(token));
             let Some(from) = cursor.map(Cursor::fetch_offset) else { continue };
-            match (check(row.error_code), row.records.as_deref()) {
+            match (check(entry.error_code), entry.records.as_deref()) {
                 (Err(error), _) => self.fail(turn, partition, error),
                 (Ok(()), Some(records)) if !records.is_empty() => {
                     fetched.push((partition, from, records.to_vec()))
@@ -329,18 +329,18 @@ fn cancel_watch(node: &mut Node, topic_id: Option<Uuid>, partition: PartitionInd
     }
 }
 
-fn list_offset(turn: &mut Turn<'_>, led: Led, stage: Stage) -> Token {
+fn list_offset(turn: &mut Turn<'_>, led: PartitionLeader, stage: Stage) -> Token {
     let timestamp = if stage == Stage::ListingStart { special::EARLIEST } else { special::LATEST };
     if led.leader == turn.node.identity.id {
         let query = OffsetQuery::of_consumer(Timestamp(timestamp), led.epoch);
         return topic::send_to_owner(turn.node, led.key, PartitionRequest::ListOffset(query));
     }
-    let row = ListOffsetsPartition {
+    let entry = ListOffsetsPartition {
         partition_index: led.key.partition.0,
         current_leader_epoch: led.epoch.0,
         timestamp,
     };
-    let topics = vec![ListOffsetsTopic { name: METADATA_TOPIC.into(), partitions: vec![row] }];
+    let topics = vec![ListOffsetsTopic { name: METADATA_TOPIC.into(), partitions: vec![entry] }];
     send(
         turn,
         Peer::RemoteLogMetadata(led.leader),
@@ -348,8 +348,13 @@ fn list_offset(turn: &mut Turn<'_>, led: Led, stage: Stage) -> Token {
     )
 }
 
-fn fetch(turn: &mut Turn<'_>, leader: BrokerId, rows: &[(Led, Offset)], max_wait_ms: i32) -> Token {
-    let partitions = rows.iter().map(|(led, offset)| FetchPartition {
+fn fetch(
+    turn: &mut Turn<'_>,
+    leader: BrokerId,
+    entries: &[(PartitionLeader, Offset)],
+    max_wait_ms: i32,
+) -> Token {
+    let partitions = entries.iter().map(|(led, offset)| FetchPartition {
         partition: led.key.partition.0,
         current_leader_epoch: led.epoch.0,
         fetch_offset: offset.0,
@@ -357,7 +362,7 @@ fn fetch(turn: &mut Turn<'_>, leader: BrokerId, rows: &[(Led, Offset)], max_wait
         ..Default::default()
     });
     let topics = vec![FetchTopic {
-        topic_id: rows[0].0.key.topic,
+        topic_id: entries[0].0.key.topic,
         partitions: partitions.collect(),
         ..Default::default()
     }];
@@ -366,7 +371,7 @@ fn fetch(turn: &mut Turn<'_>, leader: BrokerId, rows: &[(Led, Offset)], max_wait
     send(turn, Peer::RemoteLogMetadata(leader), &request)
 }
 
-fn fetch_here(node: &mut Node, led: Led, offset: Offset) -> Token {
+fn fetch_here(node: &mut Node, led: PartitionLeader, offset: Offset) -> Token {
     let params = FetchParams {
         offset,
         max_bytes: FETCH_BYTES_MAX,

@@ -22,23 +22,23 @@ pub fn plan_fetches(node: &Node, key: PartitionKey, offsets: &[Offset]) -> Optio
 }
 
 pub fn fetch_request(key: PartitionKey, offset: Offset) -> FetchRequest<'static> {
-    let row = FetchPartition {
+    let entry = FetchPartition {
         partition: key.partition.0,
         fetch_offset: offset.0,
         partition_max_bytes: 1,
         ..Default::default()
     };
-    let topics = vec![FetchTopic { topic_id: key.topic, partitions: vec![row], ..Default::default() }];
+    let topics = vec![FetchTopic { topic_id: key.topic, partitions: vec![entry], ..Default::default() }];
     FetchRequest { max_bytes: 1, topics, ..Default::default() }
 }
 
 /// Whether the response to [`fetch_request`] shows a hole, a corrupt batch or a gap at `offset`.
 pub fn lacks_batch(body: &[u8], offset: Offset) -> bool {
     let Ok(response) = peers::read::<FetchRequest<'_>>(body) else { return false };
-    let Some(row) = response.responses.first().and_then(|topic| topic.partitions.first()) else {
+    let Some(entry) = response.responses.first().and_then(|topic| topic.partitions.first()) else {
         return false;
     };
-    let first = Batches::new(row.records.as_deref().unwrap_or_default()).next().and_then(Result::ok);
-    [ErrorCode::KafkaStorageError, ErrorCode::CorruptMessage].map(ErrorCode::code).contains(&row.error_code)
+    let first = Batches::new(entry.records.as_deref().unwrap_or_default()).next().and_then(Result::ok);
+    [ErrorCode::KafkaStorageError, ErrorCode::CorruptMessage].map(ErrorCode::code).contains(&entry.error_code)
         || first.is_some_and(|batch| batch.check_crc().is_err() || batch.base_offset() > offset)
 }

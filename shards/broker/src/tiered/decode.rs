@@ -12,7 +12,7 @@ use storage::remote::records::SegmentRecord;
 
 use crate::messages::tiered::MetadataChunk;
 
-const UNPACKED_BYTES_MAX: u64 = 64 << 20;
+const DECOMPRESSED_BYTES_MAX: u64 = 64 << 20;
 /// One turn applies a chunk, and a compressed batch may have a million records. The next fetch returns the batch again.
 const RECORDS_COUNT_MAX: usize = 2048;
 
@@ -43,19 +43,19 @@ pub fn decode(partition: PartitionIndex, from: Offset, bytes: &[u8]) -> Metadata
 }
 
 fn read_batch(batch: &BatchView<'_>, chunk: &mut MetadataChunk) {
-    let mut unpacked = Vec::new();
+    let mut decompressed = Vec::new();
     if let (None, Ok(codec)) = (batch.records(), batch.codec()) {
         // The records before an error are still read, and the first missing one is counted.
         let _ = decompress(
             codec,
             batch.magic(),
             batch.payload(),
-            UNPACKED_BYTES_MAX,
+            DECOMPRESSED_BYTES_MAX,
             &mut Scratch::default(),
-            &mut unpacked,
+            &mut decompressed,
         );
     }
-    for record in batch.records().unwrap_or_else(|| Records::new(&unpacked, batch.record_count())) {
+    for record in batch.records().unwrap_or_else(|| Records::new(&decompressed, batch.record_count())) {
         let Ok(record) = record else {
             chunk.malformed_count += 1;
             return;

@@ -38,10 +38,10 @@ const QUERY_BACKOFF_MS_MIN: i64 = 500;
 const QUERY_BACKOFF_MS_MAX: i64 = 60_000;
 
 #[derive(Default)]
-pub(super) struct Member {
+pub(super) struct TieredPartition {
     /// Empty for a deleted topic until a record names it.
     pub topic: Arc<str>,
-    pub state: MemberState,
+    pub state: PartitionState,
     pub copier: Copier,
     pub expirer: Expirer,
     pub abandoned: Vec<StoredSegment>,
@@ -52,7 +52,7 @@ pub(super) struct Member {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
-pub(super) enum MemberState {
+pub(super) enum PartitionState {
     #[default]
     Replica,
     /// The replica has moved away, or the topic has nothing remote any more.
@@ -99,16 +99,16 @@ impl Tiered {
     pub(super) fn is_over(&mut self, turn: &Turn<'_>, key: PartitionKey) -> bool {
         let Some(member) = self.members.get_mut(&key) else { return true };
         let has_nothing = !turn.partitions.may_have_remote_segments(turn.node, key);
-        if member.state == MemberState::Replica && has_nothing && !is_tiered(turn.node, key) {
-            member.state = MemberState::Departed;
+        if member.state == PartitionState::Replica && has_nothing && !is_tiered(turn.node, key) {
+            member.state = PartitionState::Departed;
         }
         let is_quiet = member.copier.is_idle() && member.runs[Kind::Copy as usize].due.is_some();
         let has_failed = member.runs[Kind::Expiry as usize].failures_count > 0;
         match member.state {
-            MemberState::Replica => false,
+            PartitionState::Replica => false,
             // The leader deletes the abandoned copies that this broker cannot.
-            MemberState::Departed => is_quiet && (member.abandoned.is_empty() || has_failed),
-            MemberState::Restorable { query_from: from, .. } | MemberState::Deleted { from } => {
+            PartitionState::Departed => is_quiet && (member.abandoned.is_empty() || has_failed),
+            PartitionState::Restorable { query_from: from, .. } | PartitionState::Deleted { from } => {
                 is_quiet
                     && member.abandoned.is_empty()
                     && has_nothing
@@ -126,13 +126,13 @@ impl Tiered {
     ) {
         let (now, mut backoff_ms) = (turn.now.mono, 0);
         let member = self.members.get_mut(&key).expect("a member stays while its tasks run");
-        if let MemberState::Restorable { query_from, rank } = member.state
+        if let PartitionState::Restorable { query_from, rank } = member.state
             && query_from <= now
         {
             let response =
                 result.as_deref().ok().and_then(|it| peers::read::<CreateTopicsRequest<'_>>(it).ok());
             if response.as_ref().is_some_and(undelete::is_window_closed) {
-                member.state = MemberState::Deleted { from: now.after_ms(rank as i64 * TAKEOVER_MS) };
+                member.state = PartitionState::Deleted { from: now.after_ms(rank as i64 * TAKEOVER_MS) };
                 turn.partitions.restorable.remove(&key);
             } else {
                 let waited_ms = now.since(query_from).as_millis() as i64;
@@ -154,10 +154,10 @@ impl Tiered {
                 turn,
                 key,
                 &topic,
-                if is_replica { MemberState::Replica } else { MemberState::Departed },
+                if is_replica { PartitionState::Replica } else { PartitionState::Departed },
             );
         } else if is_replica && is_tiered(node, key) && node.identity.owner(key) == node.core {
-            self.enter(turn, key, &topic, MemberState::Replica);
+            self.enter(turn, key, &topic, PartitionState::Replica);
         }
     }
 
@@ -191,7 +191,7 @@ impl Tiered {
     }
 
     /// Adds the partition if it is new, and schedules its tasks now unless they are backing off.
-    fn enter(&mut self, turn: &mut Turn<'_>, key: PartitionKey, topic: &Arc<str>, state: MemberState) {
+    fn enter(&mut self, turn: &mut Turn<'_>, key: PartitionKey, topic: &Arc<str>, state: PartitionState) {
         let is_new = !self.members.contains_key(&key);
         if is_new {
             self.consumer.add(turn, key);
@@ -200,7 +200,7 @@ impl Tiered {
                 turn.partitions.remote_logs.entry(key).or_default().on_tiering_switched();
             }
         }
-        if let MemberState::Restorable { .. } = state {
+        if let PartitionState::Restorable { .. } = state {
             turn.partitions.restorable.insert(key);
         } else {
             turn.partitions.restorable.remove(&key);
@@ -222,8 +222,8 @@ fn is_tiered(node: &Node, key: PartitionKey) -> bool {
 }
 
 /// A controller with the same settings undeletes a topic until this margin before its directories are removed.
-fn deleted(node: &Node, now: Mono, rank: usize) -> MemberState {
+fn deleted(node: &Node, now: Mono, rank: usize) -> PartitionState {
     let delay_ms: i64 = node.layers.settings.read("log.segment.delete.delay.ms");
     let margin_ms = i64::from(node.identity.config.fixed.broker_session_timeout_ms).min(delay_ms / 2);
-    MemberState::Restorable { query_from: now.after_ms(delay_ms - margin_ms), rank }
+    PartitionState::Restorable { query_from: now.after_ms(delay_ms - margin_ms), rank }
 }

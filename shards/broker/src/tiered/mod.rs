@@ -45,7 +45,7 @@ use crate::peers;
 use crate::report::{PartitionReport, RemoteReport};
 use crate::turn::Turn;
 use consumer::Consumer;
-use members::{Member, MemberState};
+use members::{PartitionState, TieredPartition};
 use task::{Context, Outcome, Step};
 
 /// Tasks of each kind that one event starts. The others wait for the next millisecond.
@@ -62,7 +62,7 @@ const CHECK_BYTES_MAX: u32 = 32 << 20;
 #[derive(Default)]
 pub struct Tiered {
     consumer: Consumer,
-    members: Map<PartitionKey, Member>,
+    members: Map<PartitionKey, TieredPartition>,
     /// By `Kind`: the tasks that are not running, by when they are due.
     queues: [BTreeSet<(Mono, PartitionKey)>; 2],
     /// The requests and jobs of running tasks, each with its index in its step.
@@ -220,7 +220,7 @@ impl Tiered {
         assert_eq!(self.consumer.keys().count(), self.members.len(), "a member is not read exactly once");
         assert!(self.consumer.keys().chain(&partitions.restorable).all(|key| self.members.contains_key(key)));
         for (key, member) in &self.members {
-            let is_restorable = matches!(member.state, MemberState::Restorable { .. });
+            let is_restorable = matches!(member.state, PartitionState::Restorable { .. });
             assert_eq!(partitions.restorable.contains(key), is_restorable);
             assert!(member.abandoned.len() <= copy::ABANDONED_COUNT_MAX);
             for (kind, run) in Kind::ALL.into_iter().zip(&member.runs) {
@@ -298,7 +298,7 @@ impl Tiered {
             return self.consumer.remove(turn, key);
         }
         let (now, member) = (turn.now.mono, self.members.get_mut(&key).expect("its task was queued"));
-        if let (Kind::Expiry, MemberState::Restorable { query_from, .. }) = (kind, member.state) {
+        if let (Kind::Expiry, PartitionState::Restorable { query_from, .. }) = (kind, member.state) {
             if now < query_from {
                 return self.schedule(key, kind, query_from);
             }
@@ -343,7 +343,8 @@ impl Tiered {
     /// Starts a task, or gives it an outcome, and performs its next step.
     fn resume(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: Kind, outcome: Option<Outcome>) {
         let member = self.members.get_mut(&key).expect("a member stays while its tasks run");
-        let deleted_from = if let MemberState::Deleted { from } = member.state { Some(from) } else { None };
+        let deleted_from =
+            if let PartitionState::Deleted { from } = member.state { Some(from) } else { None };
         let cx = &mut Context { turn, key, topic: &member.topic, abandoned: &mut member.abandoned };
         let step = match (kind, outcome) {
             (Kind::Copy, None) => member.copier.start(cx),

@@ -24,7 +24,7 @@ const PRODUCE_TIMEOUT_MS: i32 = 10_000;
 
 /// A partition of the topic that has a leader.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Led {
+pub struct PartitionLeader {
     pub key: PartitionKey,
     pub leader: BrokerId,
     pub epoch: LeaderEpoch,
@@ -39,10 +39,14 @@ pub fn partition_of(node: &Node, key: PartitionKey) -> PartitionIndex {
     metadata_partition(key.topic, key.partition, partitions_count(node) as usize)
 }
 
-pub fn leader_of(node: &Node, partition: PartitionIndex) -> Option<Led> {
+pub fn leader_of(node: &Node, partition: PartitionIndex) -> Option<PartitionLeader> {
     let topic = node.topic_named(METADATA_TOPIC)?.id;
     let state = node.image.partition(topic, partition).filter(|state| state.has_leader())?;
-    Some(Led { key: PartitionKey { topic, partition }, leader: state.leader, epoch: state.leader_epoch })
+    Some(PartitionLeader {
+        key: PartitionKey { topic, partition },
+        leader: state.leader,
+        epoch: state.leader_epoch,
+    })
 }
 
 pub fn requester(node: &Node, token: Token) -> Requester {
@@ -94,9 +98,9 @@ pub fn produce(
 /// The base offset of a batch that was produced to another broker.
 pub fn produced(result: &Result<Bytes, PeerError>) -> Result<Offset, ErrorCode> {
     let response = result.as_deref().ok().and_then(|body| peers::read::<ProduceRequest<'_>>(body).ok());
-    let row = response.as_ref().and_then(|it| it.responses.first()?.partition_responses.first());
-    let row = row.ok_or(ErrorCode::NetworkException)?;
-    check(row.error_code).map(|()| Offset(row.base_offset))
+    let entry = response.as_ref().and_then(|it| it.responses.first()?.partition_responses.first());
+    let entry = entry.ok_or(ErrorCode::NetworkException)?;
+    check(entry.error_code).map(|()| Offset(entry.base_offset))
 }
 
 /// An error code of the wire as a result.

@@ -12,7 +12,7 @@ use crate::messages::job::{JobQueue, JobResult};
 /// Partitions in one bundle. What follows from it is done in one event, which must be short.
 const PARTITIONS_MAX: usize = 128;
 /// Bundles of one core that are under way: the second waits while the first is being done.
-const UNDER_WAY_MAX: usize = 2;
+const IN_FLIGHT_MAX: usize = 2;
 
 /// See the module's comment. Each partition comes with the token of its operation and what the job has to know.
 pub(super) struct Bundle<T>(Vec<(Token, T)>);
@@ -33,7 +33,7 @@ impl<T: Send + 'static> Bundle<T> {
     }
 
     /// Has a job do it, and leaves the bundle empty. The job says of each partition what came of it.
-    pub fn hand_over<R: 'static>(
+    pub fn submit<R: 'static>(
         &mut self,
         queue: &mut Queue,
         effects: &mut Effects,
@@ -52,7 +52,7 @@ impl<T: Send + 'static> Bundle<T> {
 
 impl Queue {
     /// Whether another bundle may be handed over.
-    pub fn has_room(&self) -> bool {
-        self.in_flight < UNDER_WAY_MAX
+    pub fn has_capacity(&self) -> bool {
+        self.in_flight < IN_FLIGHT_MAX
     }
 }

@@ -27,7 +27,7 @@ impl Partitions {
             return;
         }
         self.lifecycle.queue.stage = Stage::Closing;
-        self.refuse_all_early();
+        self.reject_all_early();
         self.forget_cleaning(node, None, effects);
         self.stop_moves(now, node, effects);
         // There may be room by now.
@@ -44,17 +44,17 @@ impl Partitions {
             logs.iter().map(|finish| io_result(perform::close(disk, finish))).collect()
         };
         let mut bundle = Bundle::default();
-        while self.lifecycle.queue.has_room()
+        while self.lifecycle.queue.has_capacity()
             && let Some(key) = self.lifecycle.queue.waiting.pop_front()
         {
             if let Some((token, finish)) = self.begin_to_close(node, key) {
                 bundle.push(token, finish);
             }
             if bundle.is_full() {
-                bundle.hand_over(&mut self.lifecycle.queue, effects, close, JobResult::LogsClosed);
+                bundle.submit(&mut self.lifecycle.queue, effects, close, JobResult::LogsClosed);
             }
         }
-        bundle.hand_over(&mut self.lifecycle.queue, effects, close, JobResult::LogsClosed);
+        bundle.submit(&mut self.lifecycle.queue, effects, close, JobResult::LogsClosed);
         self.maybe_closed(node);
     }
 
@@ -63,12 +63,12 @@ impl Partitions {
         match &entry.state {
             ReplicaState::Open(open) if entry.in_flight == 0 && !open.has_queued() => {}
             ReplicaState::Waiting | ReplicaState::Offline => {
-                self.give_up(node, key);
+                self.drop_unopened(node, key);
                 return None;
             }
             ReplicaState::Truncating(_) => {
                 // It may have found no room, and is tried once more.
-                self.replication.cuts.push(key);
+                self.replication.pending_truncations.push(key);
                 return None;
             }
             ReplicaState::Leaving(_) => {
@@ -85,15 +85,15 @@ impl Partitions {
         else {
             return None;
         };
-        let nobody = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
-        partition.become_role(nobody, &mut self.responses, &mut self.fired);
+        let no_leader = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
+        partition.become_role(no_leader, &mut self.responses, &mut self.fired);
         let finish = partition.log.close();
         entry.state = ReplicaState::Closing(partition);
         Some((self.begin(node, key, Operation::Close { is_whole }), finish))
     }
 
     /// The node stops, and a log was not opened. It is as the last run has left it: after a kill it has to be recovered still.
-    fn give_up(&mut self, node: &mut Node, key: PartitionKey) {
+    fn drop_unopened(&mut self, node: &mut Node, key: PartitionKey) {
         let found = self.entries.remove(&key).and_then(|entry| entry.found);
         if let Some(copy) = found.filter(|copy| !self.identity.dirs[usize::from(copy.dir)].clean) {
             let mut entries = CheckpointEntries::of(copy.dir);

@@ -17,7 +17,7 @@ use crate::partitions::{Operation, Partitions, log_config};
 
 /// Partitions to be made: a bundle for each log dir, which is synced once for all of them.
 #[derive(Default)]
-pub(super) struct New {
+pub(super) struct Creations {
     bundles: Vec<Bundle<(NewPartition, LogConfig)>>,
     /// Partitions in each log dir, counted when it is first asked.
     counts: Vec<usize>,
@@ -25,45 +25,45 @@ pub(super) struct New {
 
 impl Partitions {
     /// Has a partition made that is nowhere yet, together with others.
-    pub(super) fn make(
+    pub(super) fn create_log(
         &mut self,
         now: Now,
         node: &mut Node,
         key: PartitionKey,
         topic: &TopicEntry,
-        new: &mut New,
+        new: &mut Creations,
         effects: &mut Effects,
     ) {
         let wanted = self
             .moves
             .take_preferred(&topic.name, key)
-            .filter(|place| !node.dirs.is_failed(*place) && !node.is_cordoned(*place));
-        let place = wanted.unwrap_or_else(|| self.choose_dir(node, key, &mut new.counts));
+            .filter(|dir_index| !node.dirs.is_failed(*dir_index) && !node.is_cordoned(*dir_index));
+        let dir_index = wanted.unwrap_or_else(|| self.choose_dir(node, key, &mut new.counts));
         let leads = node.image.partition(key.topic, key.partition).filter(|it| it.leader == self.identity.id);
-        let log_dir = &self.identity.dirs[usize::from(place)].path;
+        let log_dir = &self.identity.dirs[usize::from(dir_index)].path;
         let partition = NewPartition {
             path: log_dir.join(DirName::current(&topic.name, key.partition)),
             topic_id: key.topic,
             epoch: leads.map(|partition| partition.leader_epoch),
         };
-        let token = self.begin(node, key, Operation::Open(place));
+        let token = self.begin(node, key, Operation::Open(dir_index));
         new.bundles.resize_with(self.identity.dirs.len(), Bundle::default);
-        let bundle = &mut new.bundles[usize::from(place)];
+        let bundle = &mut new.bundles[usize::from(dir_index)];
         bundle.push(token, (partition, log_config(topic, node)));
         if bundle.is_full() {
-            self.hand_over_new(now, place, new, effects);
+            self.submit_creations(now, dir_index, new, effects);
         }
     }
 
     /// Has the partitions made that are still to be.
-    pub(super) fn make_rest(&mut self, now: Now, mut new: New, effects: &mut Effects) {
-        for place in 0..new.bundles.len() as u16 {
-            self.hand_over_new(now, place, &mut new, effects);
+    pub(super) fn submit_remaining(&mut self, now: Now, mut new: Creations, effects: &mut Effects) {
+        for dir_index in 0..new.bundles.len() as u16 {
+            self.submit_creations(now, dir_index, &mut new, effects);
         }
     }
 
-    fn hand_over_new(&mut self, now: Now, place: u16, new: &mut New, effects: &mut Effects) {
-        let root = self.identity.dirs[usize::from(place)].path.clone();
+    fn submit_creations(&mut self, now: Now, dir_index: u16, new: &mut Creations, effects: &mut Effects) {
+        let root = self.identity.dirs[usize::from(dir_index)].path.clone();
         let make = move |disk: &dyn storage::Disk, new: Vec<(NewPartition, LogConfig)>| {
             let (partitions, configs): (Vec<NewPartition>, Vec<LogConfig>) = new.into_iter().unzip();
             let made = create_partitions(disk, &root, &partitions).into_iter();
@@ -76,7 +76,7 @@ impl Partitions {
             });
             opened.collect()
         };
-        new.bundles[usize::from(place)].hand_over(
+        new.bundles[usize::from(dir_index)].submit(
             &mut self.lifecycle.queue,
             effects,
             make,
@@ -89,9 +89,9 @@ impl Partitions {
     fn choose_dir(&self, node: &Node, key: PartitionKey, counts: &mut Vec<usize>) -> u16 {
         let dirs = &self.identity.dirs;
         let named = self.named_dir(node, key);
-        let named = (0..).zip(dirs).find(|(_, dir)| Some(dir.id) == named).map(|(place, _)| place);
-        if let Some(place) = named.filter(|place| !node.dirs.is_failed(*place)) {
-            return place;
+        let named = (0..).zip(dirs).find(|(_, dir)| Some(dir.id) == named).map(|(dir_index, _)| dir_index);
+        if let Some(dir_index) = named.filter(|dir_index| !node.dirs.is_failed(*dir_index)) {
+            return dir_index;
         }
         if dirs.len() == 1 {
             return 0;
@@ -103,19 +103,24 @@ impl Partitions {
                 _ => None,
             });
             let opening = self.operations.values().filter_map(|(_, operation)| match operation {
-                Operation::Open(place) => Some(*place),
+                Operation::Open(dir_index) => Some(*dir_index),
                 _ => None,
             });
-            open.chain(opening).for_each(|place| counts[usize::from(place)] += 1);
+            open.chain(opening).for_each(|dir_index| counts[usize::from(dir_index)] += 1);
         }
         // Cores begin at different dirs, so that the first partitions of all of them do not end in one.
         let first = usize::from(self.core.0) % dirs.len();
         let best = (0..dirs.len())
             .map(|at| (first + at) % dirs.len())
-            .min_by_key(|place| {
-                let place = *place as u16;
-                let is_full = node.dirs.condition(place) == Condition::Full;
-                (node.dirs.is_failed(place), node.is_cordoned(place), is_full, counts[usize::from(place)])
+            .min_by_key(|dir_index| {
+                let dir_index = *dir_index as u16;
+                let is_full = node.dirs.condition(dir_index) == Condition::Full;
+                (
+                    node.dirs.is_failed(dir_index),
+                    node.is_cordoned(dir_index),
+                    is_full,
+                    counts[usize::from(dir_index)],
+                )
             })
             .expect("a broker has a log dir");
         counts[best] += 1;

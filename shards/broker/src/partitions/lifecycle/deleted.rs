@@ -21,12 +21,12 @@ pub(super) struct Deleted {
     /// None until it has got its name.
     pub path: Option<PathBuf>,
     /// None where its log was not open in this run.
-    pub known: Option<Known>,
+    pub known: Option<CheckpointState>,
 }
 
 /// What the checkpoint files say of a log, and forget when it is deleted.
 #[derive(Clone, Copy)]
-pub(super) struct Known {
+pub(super) struct CheckpointState {
     pub log_start: Offset,
     pub recovery_point: Offset,
     pub has_gaps: bool,
@@ -37,7 +37,7 @@ impl Deleted {
     pub fn of(log: &Log) -> Self {
         let (log_start, recovery_point) = (log.log_start(), log.recovery_point());
         let (has_gaps, cleaned) = (log.config().has_gaps, log.cleaned());
-        Self { path: None, known: Some(Known { log_start, recovery_point, has_gaps, cleaned }) }
+        Self { path: None, known: Some(CheckpointState { log_start, recovery_point, has_gaps, cleaned }) }
     }
 }
 
@@ -82,7 +82,12 @@ impl Partitions {
     }
 
     /// The time of a directory is over. Answers whether it may go; if so, nobody takes it back any more.
-    pub(in crate::partitions) fn let_go(&mut self, node: &Node, key: PartitionKey, path: &PathBuf) -> bool {
+    pub(in crate::partitions) fn release_deleted(
+        &mut self,
+        node: &Node,
+        key: PartitionKey,
+        path: &PathBuf,
+    ) -> bool {
         if self.lifecycle.deleted.get(&key).is_none_or(|deleted| deleted.path.as_ref() != Some(path)) {
             return true;
         }

@@ -29,7 +29,7 @@ pub(super) struct Early {
 struct Waiting {
     until: Mono,
     requester: Requester,
-    ask: PartitionRequest,
+    request: PartitionRequest,
 }
 
 impl Partitions {
@@ -40,9 +40,9 @@ impl Partitions {
         node: &mut Node,
         requester: Requester,
         key: PartitionKey,
-        ask: PartitionRequest,
+        request: PartitionRequest,
     ) -> Option<PartitionRequest> {
-        let PartitionRequest::Produce { timeout_ms, info, .. } = &ask else { return Some(ask) };
+        let PartitionRequest::Produce { timeout_ms, info, .. } = &request else { return Some(request) };
         let (timeout_ms, producer) = (i64::from(*timeout_ms), info.producer_id);
         let is_first = info.base_sequence <= 0;
         // A log that lies on the disk may have to be recovered. That can take minutes, and what waits takes room from other requests.
@@ -55,33 +55,41 @@ impl Partitions {
             self.lifecycle.queue.stage < Stage::Closing && self.entries.get(&key).is_some_and(is_made);
         let image = node.image.partition(key.topic, key.partition);
         if !is_opening || image.is_none_or(|partition| partition.leader != self.identity.id) {
-            return Some(ask);
+            return Some(request);
         }
-        let is_of = |ask: &PartitionRequest| matches!(ask, PartitionRequest::Produce { info, .. } if info.producer_id == producer);
-        let follows = |waiting: &Vec<Waiting>| waiting.iter().any(|waiting| is_of(&waiting.ask));
+        let is_of = |request: &PartitionRequest| matches!(request, PartitionRequest::Produce { info, .. } if info.producer_id == producer);
+        let follows = |waiting: &Vec<Waiting>| waiting.iter().any(|waiting| is_of(&waiting.request));
         if !is_first && !self.lifecycle.early.produces.get(&key).is_some_and(follows) {
-            return Some(ask);
+            return Some(request);
         }
         let until = now.mono.after_ms((timeout_ms / 2).clamp(0, WAIT_MS_MAX));
-        self.lifecycle.early.produces.entry(key).or_default().push(Waiting { until, requester, ask });
+        self.lifecycle.early.produces.entry(key).or_default().push(Waiting { until, requester, request });
         node.timers.insert(until, Timer::EarlyProduceTimeout(key));
         None
     }
 
     /// The log is open: whoever has waited for that is asked for again.
-    pub(super) fn ask_early(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        for Waiting { requester, ask, .. } in self.lifecycle.early.produces.remove(&key).unwrap_or_default() {
-            let answer = self.handle_request(now, node, requester, key, ask, effects);
-            self.responses.extend(answer.map(|answer| (requester, answer)));
+    pub(super) fn replay_early(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        for Waiting { requester, request, .. } in
+            self.lifecycle.early.produces.remove(&key).unwrap_or_default()
+        {
+            let response = self.handle_request(now, node, requester, key, request, effects);
+            self.responses.extend(response.map(|response| (requester, response)));
         }
     }
 
     /// The log will not be open soon, or not here.
-    pub(super) fn refuse_early(&mut self, key: PartitionKey, code: ErrorCode) {
-        for Waiting { until, requester, ask } in
+    pub(super) fn reject_early(&mut self, key: PartitionKey, code: ErrorCode) {
+        for Waiting { until, requester, request } in
             self.lifecycle.early.produces.remove(&key).unwrap_or_default()
         {
-            if let PartitionRequest::Produce { info, .. } = &ask {
+            if let PartitionRequest::Produce { info, .. } = &request {
                 self.rejections.insert(until, key, info.into(), code);
             }
             self.responses.push((requester, error_response(code, None)));
@@ -89,9 +97,9 @@ impl Partitions {
     }
 
     /// The node stops.
-    pub(super) fn refuse_all_early(&mut self) {
+    pub(super) fn reject_all_early(&mut self) {
         for key in self.lifecycle.early.produces.keys().copied().collect::<Vec<_>>() {
-            self.refuse_early(key, ErrorCode::NotLeaderOrFollower);
+            self.reject_early(key, ErrorCode::NotLeaderOrFollower);
         }
     }
 
@@ -99,7 +107,7 @@ impl Partitions {
     pub(in crate::partitions) fn expire_early(&mut self, now: Now, key: PartitionKey) {
         let waiting = self.lifecycle.early.produces.get(&key);
         if waiting.is_some_and(|waiting| waiting.iter().any(|waiting| waiting.until <= now.mono)) {
-            self.refuse_early(key, ErrorCode::NotLeaderOrFollower);
+            self.reject_early(key, ErrorCode::NotLeaderOrFollower);
         }
     }
 }

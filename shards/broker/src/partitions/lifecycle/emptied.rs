@@ -129,12 +129,12 @@ impl Partitions {
         entry.state = ReplicaState::Waiting;
         if is_lost {
             self.settle(key);
-            self.tell_first(node);
+            self.maybe_report_opened(node);
         } else {
             report_lost(node, key);
         }
         let what = "the replica's log is gone; it stays offline until another replica leads, which may take an unclean election";
-        self.try_later(now, node, key, what, effects);
+        self.retry_with_backoff(now, node, key, what, effects);
         true
     }
 

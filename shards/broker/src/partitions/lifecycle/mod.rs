@@ -174,7 +174,7 @@ impl Partitions {
                         self.work(node, key, effects);
                     }
                 }
-                self.note_unsynced(key);
+                self.mark_unsynced(key);
             }
         }
         for topic in &published.delta.topics {
@@ -211,7 +211,7 @@ impl Partitions {
             }
         }
         if !published.delta.brokers.is_empty() {
-            self.check_lags_anew(now, node, effects);
+            self.restart_lag_checks(now, node, effects);
         }
         if self.lifecycle.queue.stage == Stage::Blank {
             self.lifecycle.queue.stage = Stage::Starting;
@@ -225,8 +225,8 @@ impl Partitions {
         }
         self.check_unreported(node);
         self.open_next(now, node, effects);
-        self.tell_first(node);
-        self.step_noted(now, node, effects);
+        self.maybe_report_opened(node);
+        self.on_metadata(now, node, effects);
     }
 
     pub(super) fn enter(&mut self, key: PartitionKey, topic: Arc<str>) {
@@ -262,7 +262,7 @@ impl Partitions {
     }
 
     /// Says once that everything the first metadata named is open.
-    pub(super) fn tell_first(&mut self, node: &mut Node) {
+    pub(super) fn maybe_report_opened(&mut self, node: &mut Node) {
         if self.lifecycle.queue.stage == Stage::Starting && self.lifecycle.queue.awaited == 0 {
             self.lifecycle.queue.stage = Stage::Running;
             node.send(CoreId(0), Mesh::LogsOpened(self.lifecycle.queue.first_count));
@@ -296,7 +296,7 @@ impl Partitions {
         };
         partition.is_throttled = is_throttled(throttled, key.partition.0, own.0);
         if partition.isr.pending().is_some_and(|pending| pending.partition_epoch < image.partition_epoch) {
-            partition.tell_altered(node, &image.isr, effects);
+            partition.log_isr_change(node, &image.isr, effects);
         }
         partition.isr.publish(
             now.mono,
@@ -331,7 +331,7 @@ impl Partitions {
         self.replication.dirty.push(key);
         self.settle(key);
         self.fail_unverified(key, ErrorCode::NotLeaderOrFollower);
-        self.refuse_early(key, ErrorCode::NotLeaderOrFollower);
+        self.reject_early(key, ErrorCode::NotLeaderOrFollower);
         self.forget_cleaning(node, Some(key), effects);
         self.forget_move(node, key, effects);
         self.replication.unwritable.forget(key);
@@ -350,7 +350,7 @@ impl Partitions {
             ReplicaState::Waiting | ReplicaState::Offline => {
                 // What an earlier run has left of it goes; this one has not begun it.
                 let own = entry.found.filter(|copy| copy.may_be_of(key.topic) && !copy.is_blank);
-                let Some(place) = own.map(|copy| copy.dir) else {
+                let Some(dir_index) = own.map(|copy| copy.dir) else {
                     // It was to give way when the log is opened, and would keep the name from the next topic.
                     if let Some(Entry { topic, found: Some(copy), state: ReplicaState::Waiting, .. }) =
                         self.entries.remove(&key)
@@ -359,7 +359,7 @@ impl Partitions {
                     }
                     return;
                 };
-                self.identity.dirs[usize::from(place)]
+                self.identity.dirs[usize::from(dir_index)]
                     .path
                     .join(DirName::current(&entry.topic, key.partition))
             }
@@ -370,7 +370,7 @@ impl Partitions {
             | ReplicaState::Leaving(_) => return,
         };
         entry.state = ReplicaState::Leaving(path);
-        self.forget_again(node, key);
+        self.cancel_retries(node, key);
         self.step(node, key, effects);
     }
 
@@ -388,7 +388,7 @@ impl Partitions {
             ReplicaState::Leaving(path) => {
                 let (path, topic) = (path.clone(), Arc::clone(&entry.topic));
                 match self.dir_of(&path) {
-                    Some(place) => self.forget(node, key, place, &topic),
+                    Some(dir_index) => self.forget(node, key, dir_index, &topic),
                     None => self.lifecycle.leaving.push(key),
                 }
             }
@@ -399,9 +399,9 @@ impl Partitions {
                 self.close_next(node, effects);
             }
             ReplicaState::Open(partition) | ReplicaState::Truncating(partition)
-                if partition.following.cut.is_some() =>
+                if partition.following.truncation.is_some() =>
             {
-                self.replication.cuts.push(key);
+                self.replication.pending_truncations.push(key);
             }
             _ => {}
         }
@@ -419,12 +419,12 @@ impl Partitions {
     }
 
     /// Somebody wants to hear what becomes of a partition.
-    pub(super) fn follow(
+    pub(super) fn subscribe(
         &mut self,
         requester: crate::messages::ids::Requester,
         key: PartitionKey,
     ) -> ShardResponse {
-        let subscribers = self.feeds.entry(key).or_default();
+        let subscribers = self.subscribers.entry(key).or_default();
         subscribers.push(requester);
         let subscribers = subscribers.clone();
         match self.get(key) {

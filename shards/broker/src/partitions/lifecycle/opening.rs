@@ -15,7 +15,7 @@ use storage::names::{DirKind, DirName};
 use storage::{Disk, Loaded, Log};
 
 use super::bundle::Bundle;
-use super::creation::New;
+use super::creation::Creations;
 use super::{ReplicaState, Stage, is_electable, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
@@ -28,7 +28,7 @@ use crate::messages::timer::Timer;
 use crate::node::found::FoundDir;
 use crate::node::{LogDir, Node};
 use crate::partitions::partition::Partition;
-use crate::partitions::{Operation, Partitions, damaged, log_config};
+use crate::partitions::{Operation, Partitions, hole_fields, log_config};
 
 /// How long to wait before a log that found its log dir full is opened again.
 const FULL_RETRY_MS: i64 = 1_000;
@@ -65,8 +65,8 @@ struct Unknown {
 impl Partitions {
     /// Opens logs that wait and makes those that are to begin, many at a time. One that may take long is opened by itself.
     pub(in crate::partitions) fn open_next(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        let (mut sound, mut new) = (Bundle::default(), New::default());
-        while self.lifecycle.queue.has_room() && self.lifecycle.queue.stage < Stage::Closing {
+        let (mut clean_logs, mut new) = (Bundle::default(), Creations::default());
+        while self.lifecycle.queue.has_capacity() && self.lifecycle.queue.stage < Stage::Closing {
             let Some(key) = self.lifecycle.queue.waiting.pop_front() else { break };
             let Some(entry) = self.entries.get_mut(&key) else { continue };
             if !matches!(entry.state, ReplicaState::Waiting) {
@@ -84,7 +84,7 @@ impl Partitions {
             if is_awaited && self.may_be_lost(node, key, own) {
                 self.entries.entry(key).and_modify(|entry| entry.state = ReplicaState::Offline);
                 self.settle(key);
-                self.refuse_early(key, ErrorCode::KafkaStorageError);
+                self.reject_early(key, ErrorCode::KafkaStorageError);
                 continue;
             }
             let future = self.abandoned_future(node, key, found);
@@ -104,7 +104,7 @@ impl Partitions {
             let stray = stray.filter(|_| is_electable(node, key) && !is_replaced);
             let aside = deleted.or_else(|| stray.filter(|_| known.is_none()).cloned());
             // What the checkpoints say under this name is not said of a directory that was set aside.
-            let is_told_of = future.is_some() || aside.is_none();
+            let has_checkpoints = future.is_some() || aside.is_none();
             let own_stray = future.or(aside);
             if own_stray.is_none() {
                 self.entries.entry(key).and_modify(|entry| entry.is_emptied |= was_emptied);
@@ -112,17 +112,17 @@ impl Partitions {
                     continue;
                 }
             }
-            let place = match (&own_stray, found) {
+            let dir_index = match (&own_stray, found) {
                 (Some((dir, _)), _) => *dir,
                 (None, Some(copy)) => copy.dir,
                 (None, None) if self.maybe_defer_creation(key) => continue,
                 (None, None) => {
-                    self.make(now, node, key, &topic, &mut new, effects);
+                    self.create_log(now, node, key, &topic, &mut new, effects);
                     continue;
                 }
             };
-            let log_dir = &self.identity.dirs[usize::from(place)];
-            let is_clean = log_dir.clean && is_told_of;
+            let log_dir = &self.identity.dirs[usize::from(dir_index)];
+            let is_clean = log_dir.clean && has_checkpoints;
             let mut config = log_config(&topic, node);
             config.has_gaps |= log_dir.was_compacted(&topic.name, key.partition);
             let recovery_point = log_dir.recovery_point(&topic.name, key.partition);
@@ -130,8 +130,8 @@ impl Partitions {
                 config,
                 now: now.wall,
                 clean: is_clean,
-                recovery_point: recovery_point.filter(|_| is_told_of).unwrap_or(Offset::ZERO),
-                log_start: log_dir.log_start(&topic.name, key.partition).filter(|_| is_told_of),
+                recovery_point: recovery_point.filter(|_| has_checkpoints).unwrap_or(Offset::ZERO),
+                log_start: log_dir.log_start(&topic.name, key.partition).filter(|_| has_checkpoints),
                 // Records are acknowledged before they are synced, and one write follows the other.
                 holes_above_recovery_point: true,
                 is_replicated: node
@@ -146,12 +146,12 @@ impl Partitions {
             }
             let path = log_dir.path.join(DirName::current(&topic.name, key.partition));
             let is_own = found.is_some_and(|copy| copy.topic == Some(key.topic));
-            let is_sound = is_clean && is_own && !is_suspect;
-            let may_be_torn = is_told_of && known.is_none() && self.may_be_torn(&rules);
+            let is_intact = is_clean && is_own && !is_suspect;
+            let may_be_torn = has_checkpoints && known.is_none() && self.may_be_torn(&rules);
             // Without a checkpoint nothing says how much was acknowledged.
             let hw = may_be_torn.then(|| log_dir.high_watermark(&topic.name, key.partition)).flatten();
             let torn_from = hw.map(|hw| hw.max(rules.recovery_point));
-            let directory = match is_sound {
+            let directory = match is_intact {
                 true => Directory::Own,
                 false => Directory::Unknown(Unknown {
                     topic_id: key.topic,
@@ -164,16 +164,16 @@ impl Partitions {
                     torn_from,
                 }),
             };
-            let token = self.begin(node, key, Operation::Open(place));
+            let token = self.begin(node, key, Operation::Open(dir_index));
             let mut alone = Bundle::default();
-            let bundle = if is_sound { &mut sound } else { &mut alone };
+            let bundle = if is_intact { &mut clean_logs } else { &mut alone };
             bundle.push(token, Opening { path, rules, directory });
-            if !is_sound || bundle.is_full() {
-                bundle.hand_over(&mut self.lifecycle.queue, effects, open_all, JobResult::LogsOpened);
+            if !is_intact || bundle.is_full() {
+                bundle.submit(&mut self.lifecycle.queue, effects, open_all, JobResult::LogsOpened);
             }
         }
-        sound.hand_over(&mut self.lifecycle.queue, effects, open_all, JobResult::LogsOpened);
-        self.make_rest(now, new, effects);
+        clean_logs.submit(&mut self.lifecycle.queue, effects, open_all, JobResult::LogsOpened);
+        self.submit_remaining(now, new, effects);
     }
 
     /// Whether damage among a log's last records is taken for a write that nobody was promised. With `flush.messages=1` a loss of
@@ -229,18 +229,18 @@ impl Partitions {
     }
 
     /// Has the controller told where a partition lies, if it has it elsewhere.
-    pub(in crate::partitions) fn tell_place(&mut self, node: &mut Node, key: PartitionKey, place: u16) {
+    pub(in crate::partitions) fn report_dir(&mut self, node: &mut Node, key: PartitionKey, dir_index: u16) {
         if self.must_stay_lost(node, key) {
             return;
         }
-        let id = self.identity.dirs[usize::from(place)].id;
+        let id = self.identity.dirs[usize::from(dir_index)].id;
         if node.image.metadata_version().has_directory_assignment() && self.named_dir(node, key) != Some(id) {
-            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(place), node.metadata_offset));
+            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(dir_index), node.metadata_offset));
         }
     }
 
     /// Says that a log began anew although the metadata has it in a log dir that this node does not have.
-    fn tell_of_absent_dir(
+    fn warn_of_absent_dir(
         &self,
         node: &Node,
         key: PartitionKey,
@@ -263,12 +263,12 @@ impl Partitions {
     ) {
         self.lifecycle.queue.in_flight -= 1;
         for (token, opened) in opened {
-            let Some((key, Operation::Open(place))) = self.end(token) else { continue };
-            self.take_in(now, node, key, place, opened, effects);
+            let Some((key, Operation::Open(dir_index))) = self.end(token) else { continue };
+            self.on_log_opened(now, node, key, dir_index, opened, effects);
             self.step(node, key, effects);
         }
         self.next_bundle(now, node, effects);
-        self.tell_first(node);
+        self.maybe_report_opened(node);
     }
 
     /// A bundle has come back, so there is room for the next one.
@@ -280,12 +280,12 @@ impl Partitions {
         }
     }
 
-    fn take_in(
+    fn on_log_opened(
         &mut self,
         now: Now,
         node: &mut Node,
         key: PartitionKey,
-        place: u16,
+        dir_index: u16,
         opened: IoResult<OpenedLog>,
         effects: &mut Effects,
     ) {
@@ -295,7 +295,7 @@ impl Partitions {
         if matches!(opened, Ok(OpenedLog::Busy)) {
             entry.state = ReplicaState::Waiting;
             let what = "partition directory still belongs to a deleted topic; retrying";
-            return self.try_later(now, node, key, what, effects);
+            return self.retry_with_backoff(now, node, key, what, effects);
         }
         let topic = node.topic(key.topic).filter(|_| is_wanted(node, key)).map(Arc::clone);
         if topic.is_some() && matches!(opened, Ok(OpenedLog::Suspect)) {
@@ -306,18 +306,18 @@ impl Partitions {
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let Some(topic) = topic else {
             // The topic was deleted while its log was being opened.
-            entry.state = ReplicaState::Leaving(self.identity.dirs[usize::from(place)].path.join(name));
+            entry.state = ReplicaState::Leaving(self.identity.dirs[usize::from(dir_index)].path.join(name));
             return;
         };
         match opened {
             Ok(OpenedLog::Log(loaded, report, resolved)) => {
                 let (is_new, is_resolved) = (report.is_none(), resolved.is_some());
-                let is_start_mended = report.as_ref().is_some_and(|report| report.ignored_start.is_some());
+                let is_start_repaired = report.as_ref().is_some_and(|report| report.ignored_start.is_some());
                 report.iter().for_each(|report| node.metrics.faults.opened(report));
                 let epoch =
                     node.image.partition(key.topic, key.partition).map_or(-1, |one| one.leader_epoch.0);
-                tell(&field, epoch, report, resolved, effects);
-                let log_dir = &self.identity.dirs[usize::from(place)];
+                log_recovery(&field, epoch, report, resolved, effects);
+                let log_dir = &self.identity.dirs[usize::from(dir_index)];
                 let mut config = log_config(&topic, node);
                 config.has_gaps |= !is_new && log_dir.was_compacted(&topic.name, key.partition);
                 let known = self.lifecycle.deleted.remove(&key).and_then(|deleted| deleted.known);
@@ -331,22 +331,22 @@ impl Partitions {
                 let hw = log_dir.high_watermark(&topic.name, key.partition).filter(|_| entry.found.is_some());
                 log.restore_high_watermark(hw.unwrap_or_default());
                 let (name, config) = (Arc::clone(&topic.name), Arc::clone(&topic.config));
-                let mut partition = Box::new(Partition::new(key, name, place, log, config));
-                partition.subscribers = self.feeds.get(&key).cloned().unwrap_or_default();
-                partition.doubt();
+                let mut partition = Box::new(Partition::new(key, name, dir_index, log, config));
+                partition.subscribers = self.subscribers.get(&key).cloned().unwrap_or_default();
+                partition.mark_in_doubt();
                 partition.place = topic.place;
-                if is_resolved || is_start_mended || (is_new && entry.found.is_some()) {
+                if is_resolved || is_start_repaired || (is_new && entry.found.is_some()) {
                     // The checkpoints still speak of the directory that bore the name before, or are damaged.
-                    let mut entries = CheckpointEntries::of(place);
+                    let mut entries = CheckpointEntries::of(dir_index);
                     entries.open(&partition);
-                    node.send(self.identity.dir_owner(place), Mesh::CheckpointRequest(Box::new(entries)));
+                    node.send(self.identity.dir_owner(dir_index), Mesh::CheckpointRequest(Box::new(entries)));
                 }
                 if is_new {
                     partition.log_created(now.mono, node, effects);
                 }
                 entry.state = ReplicaState::Open(partition);
                 (entry.found, entry.tries_count) = (None, 0);
-                self.note_changed(key);
+                self.mark_changed(key);
                 self.apply_role(now, node, key, effects);
                 // Only with its role does it know its epoch.
                 if let Some(ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) =
@@ -354,13 +354,13 @@ impl Partitions {
                 {
                     for hole in partition.log.holes() {
                         let what = "found corrupt batches; fetches of these offsets fail";
-                        effects.log(Level::Error, what, damaged(partition, hole));
+                        effects.log(Level::Error, what, hole_fields(partition, hole));
                     }
                 }
-                self.ask_early(now, node, key, effects);
-                self.tell_place(node, key, place);
+                self.replay_early(now, node, key, effects);
+                self.report_dir(node, key, dir_index);
                 if is_new {
-                    self.tell_of_absent_dir(node, key, field, effects);
+                    self.warn_of_absent_dir(node, key, field, effects);
                 }
                 self.work(node, key, effects);
                 self.resume_move(node, key, effects);
@@ -368,32 +368,32 @@ impl Partitions {
             Err(IoFailure::Full(lack)) => {
                 node.metrics.faults.without_room += 1;
                 // Said of the first one: on a full disk there may be thousands.
-                if node.dirs.record_space(place, false) {
+                if node.dirs.record_space(dir_index, false) {
                     effects.log(
                         Level::Warn,
                         "failed to open log for lack of a resource; retrying",
                         vec![
                             field,
                             lack.field(),
-                            ("dir", self.identity.dirs[usize::from(place)].path.display().to_string()),
+                            ("dir", self.identity.dirs[usize::from(dir_index)].path.display().to_string()),
                             IoFailure::Full(lack).field(),
                         ],
                     );
                 }
                 entry.state = ReplicaState::Waiting;
                 entry.tries_count = entry.tries_count.max(1);
-                self.refuse_early(key, ErrorCode::KafkaStorageError);
+                self.reject_early(key, ErrorCode::KafkaStorageError);
                 node.timers.insert(now.mono.after_ms(FULL_RETRY_MS), Timer::RetryOpen(key));
                 self.on_unwritable(now, node, key, 0, IoFailure::Full(lack), effects);
             }
             Err(failure) => {
                 entry.state = ReplicaState::Offline;
                 let message = "failed to open log; its log dir is offline until restart";
-                effects.log(Level::Error, message, vec![field, self.dir_field(place), failure.field()]);
-                self.refuse_early(key, ErrorCode::KafkaStorageError);
-                self.fail_dir(node, place);
+                effects.log(Level::Error, message, vec![field, self.dir_field(dir_index), failure.field()]);
+                self.reject_early(key, ErrorCode::KafkaStorageError);
+                self.fail_dir(node, dir_index);
                 // The controller takes only those replicas out of service that it knows to lie there.
-                self.tell_place(node, key, place);
+                self.report_dir(node, key, dir_index);
             }
             Ok(OpenedLog::Busy | OpenedLog::Suspect) => {}
         }
@@ -436,11 +436,13 @@ impl Unknown {
 
     fn open(self, disk: &dyn Disk, path: PathBuf, rules: &OpenRules) -> io::Result<OpenedLog> {
         let is_there = exists(disk, &path)?;
-        let says = if is_there { dir::topic_of(disk, &path)? } else { None };
-        let says = says.filter(|id| !is_damaged(*id, self.topic_id));
-        if is_there && (says == Some(self.topic_id) || (says.is_none() && self.was_found && self.may_adopt)) {
+        let stored_id = if is_there { dir::topic_of(disk, &path)? } else { None };
+        let stored_id = stored_id.filter(|id| !is_corrupted(*id, self.topic_id));
+        if is_there
+            && (stored_id == Some(self.topic_id) || (stored_id.is_none() && self.was_found && self.may_adopt))
+        {
             let (loaded, report) = self.recover(disk, &path, rules)?;
-            let adopted = says.is_none().then_some(DirResolution::Adopted);
+            let adopted = stored_id.is_none().then_some(DirResolution::Adopted);
             if adopted.is_some()
                 && let Err(error) = dir::write_partition_metadata(disk, &path, self.topic_id)
                 && !matches!(io_failure(&error), IoFailure::Full(_))
@@ -492,13 +494,13 @@ fn exists(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
 }
 
 /// Whether an id is another one of which some letters are damaged: otherwise about half of all bits differ.
-fn is_damaged(id: Uuid, of: Uuid) -> bool {
+fn is_corrupted(id: Uuid, of: Uuid) -> bool {
     let bits: u32 = id.0.iter().zip(of.0).map(|(one, other)| (one ^ other).count_ones()).sum();
     (1..=12).contains(&bits)
 }
 
 /// Says what was done to a log that was there before, and to its directory.
-fn tell(
+fn log_recovery(
     field: &(&'static str, String),
     epoch: i32,
     mut report: Option<OpenReport>,

@@ -36,16 +36,16 @@ struct Leaving {
 impl Partitions {
     /// Has the checkpoint files say nothing more of a partition. They know it by its name: whoever bears that next must not be
     /// met by what they said of this one, so the name is free only behind that. A node that stops writes them at its end.
-    pub(super) fn forget(&mut self, node: &mut Node, key: PartitionKey, place: u16, topic: &Arc<str>) {
-        let mut entries = CheckpointEntries::of(place);
+    pub(super) fn forget(&mut self, node: &mut Node, key: PartitionKey, dir_index: u16, topic: &Arc<str>) {
+        let mut entries = CheckpointEntries::of(dir_index);
         entries.remove(topic, key.partition);
         if self.lifecycle.queue.stage < Stage::Closing {
-            let token = self.begin(node, key, Operation::Forget);
+            let token = self.begin(node, key, Operation::RemoveCheckpoint);
             entries.notify_partition_when_durable(self.core, token);
         } else {
             self.lifecycle.leaving.push(key);
         }
-        node.send(self.identity.dir_owner(place), Mesh::CheckpointRequest(Box::new(entries)));
+        node.send(self.identity.dir_owner(dir_index), Mesh::CheckpointRequest(Box::new(entries)));
     }
 
     /// The checkpoint files say what they were to say of a partition, or cannot be written.
@@ -58,8 +58,8 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         match self.end(token) {
-            Some((key, Operation::Note)) => {
-                self.noted(now, node, key, effects);
+            Some((key, Operation::CheckpointMove)) => {
+                self.on_move_checkpointed(now, node, key, effects);
                 self.step(node, key, effects);
             }
             Some((key, Operation::CheckpointStart(start))) => {
@@ -68,7 +68,7 @@ impl Partitions {
             }
             Some((key, Operation::Truncate)) if !is_durable && self.may_truncate_again(node, key) => {
                 self.on_unwritable(now, node, key, 0, IoFailure::Full(Shortage::Space), effects);
-                self.try_later(
+                self.retry_with_backoff(
                     now,
                     node,
                     key,
@@ -90,21 +90,21 @@ impl Partitions {
             let ReplicaState::Leaving(path) = &entry.state else { continue };
             let (path, topic) = (path.clone(), entry.topic.clone());
             let to = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
-            let place = usize::from(self.dir_of(&path).unwrap_or_default());
+            let dir_index = usize::from(self.dir_of(&path).unwrap_or_default());
             let token = self.begin(node, key, Operation::Rename(path.with_file_name(&to)));
             bundles.resize_with(self.identity.dirs.len(), Bundle::default);
-            bundles[place].push(token, Leaving { path, to, topic: key.topic });
-            if bundles[place].is_full() {
-                self.rename(place, &mut bundles[place], effects);
+            bundles[dir_index].push(token, Leaving { path, to, topic: key.topic });
+            if bundles[dir_index].is_full() {
+                self.rename(dir_index, &mut bundles[dir_index], effects);
             }
         }
-        for (place, bundle) in bundles.iter_mut().enumerate() {
-            self.rename(place, bundle, effects);
+        for (dir_index, bundle) in bundles.iter_mut().enumerate() {
+            self.rename(dir_index, bundle, effects);
         }
     }
 
-    fn rename(&mut self, place: usize, bundle: &mut Bundle<Leaving>, effects: &mut Effects) {
-        let root = self.identity.dirs[place].path.clone();
+    fn rename(&mut self, dir_index: usize, bundle: &mut Bundle<Leaving>, effects: &mut Effects) {
+        let root = self.identity.dirs[dir_index].path.clone();
         let rename = move |disk: &dyn storage::Disk, leaving: Vec<Leaving>| {
             let rename = |Leaving { path, to, topic }: Leaving| {
                 // Whatever else bears the name is not this partition's.
@@ -123,7 +123,7 @@ impl Partitions {
             };
             renamed.into_iter().map(|renamed| renamed.and(synced)).collect()
         };
-        bundle.hand_over(&mut self.lifecycle.queue, effects, rename, JobResult::DirsRenamed);
+        bundle.submit(&mut self.lifecycle.queue, effects, rename, JobResult::DirsRenamed);
     }
 
     /// Directories have their other names, so that their own are free again, or could not get them.
@@ -140,13 +140,13 @@ impl Partitions {
             match result {
                 Err(IoFailure::Full(_)) if self.lifecycle.queue.stage < Stage::Closing => {
                     let what = "failed to rename the directory of a deleted partition; retrying";
-                    self.try_later(now, node, key, what, effects);
+                    self.retry_with_backoff(now, node, key, what, effects);
                     continue;
                 }
                 Err(failure) => {
-                    let place = self.dir_of(&to).unwrap_or_default();
+                    let dir_index = self.dir_of(&to).unwrap_or_default();
                     self.lifecycle.deleted.remove(&key);
-                    self.failed(node, place, failure, effects);
+                    self.on_io_failure(node, dir_index, failure, effects);
                 }
                 Ok(()) => self.keep_deleted(now, node, key, to),
             }
@@ -159,7 +159,7 @@ impl Partitions {
     }
 
     /// Something is in the way of a partition's directory.
-    pub(in crate::partitions) fn try_later(
+    pub(in crate::partitions) fn retry_with_backoff(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -181,6 +181,10 @@ impl Partitions {
 
     /// The log dir in which a partition's directory lies.
     pub(in crate::partitions) fn dir_of(&self, path: &std::path::Path) -> Option<u16> {
-        self.identity.dirs.iter().position(|dir| path.parent() == Some(&dir.path)).map(|place| place as u16)
+        self.identity
+            .dirs
+            .iter()
+            .position(|dir| path.parent() == Some(&dir.path))
+            .map(|dir_index| dir_index as u16)
     }
 }

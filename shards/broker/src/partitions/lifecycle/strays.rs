@@ -37,13 +37,13 @@ impl Partitions {
             }
             self.clear_stray(node, topic, index, copy, effects);
         }
-        for (topic, index, (place, name)) in identity.found.futures() {
+        for (topic, index, (dir_index, name)) in identity.found.futures() {
             let is_placed = node.image.partition(topic, index);
             if is_placed.is_some_and(|partition| partition.replicas.contains(&identity.id)) {
                 continue;
             }
             if let Some(kept) = DirName::parse(name) {
-                let path = identity.dirs[usize::from(*place)].path.join(name);
+                let path = identity.dirs[usize::from(*dir_index)].path.join(name);
                 let stray = DirName::marked(&kept.topic, index, self.random(), DirKind::Stray);
                 self.lifecycle.strays_in_flight += 1;
                 let set_aside = move |disk: &dyn Disk| dir::rename_partition(disk, &path, &stray).map(drop);
@@ -69,7 +69,7 @@ impl Partitions {
         self.lifecycle.strays_in_flight += 1;
         let set_aside = move |disk: &dyn Disk| match dir::topic_of(disk, &path) {
             // It has given way already, and a newer topic has the name.
-            Ok(says) if copy.topic.is_some() && says != copy.topic => Ok(()),
+            Ok(stored_id) if copy.topic.is_some() && stored_id != copy.topic => Ok(()),
             _ => dir::rename_partition(disk, &path, &stray).map(drop),
         };
         effects.job(JobQueue::File, move |disk| JobResult::SetAside(io_result(set_aside(disk))));

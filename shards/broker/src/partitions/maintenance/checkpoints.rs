@@ -62,8 +62,8 @@ impl CheckpointEntries {
     }
 
     /// Somebody is answered once these entries are durable.
-    pub fn respond_when_durable(&mut self, requester: Requester, answer: ShardResponse) {
-        self.waiters.push(CheckpointWaiter::Requester(requester, answer));
+    pub fn respond_when_durable(&mut self, requester: Requester, response: ShardResponse) {
+        self.waiters.push(CheckpointWaiter::Requester(requester, response));
     }
 
     /// A partition of `core` hears of it once these entries are durable.
@@ -150,7 +150,7 @@ struct Files {
     failed: bool,
     /// Answers that leave with the next write, and with the one under way.
     waiters: Vec<CheckpointWaiter>,
-    leaving: Vec<CheckpointWaiter>,
+    waiters_in_flight: Vec<CheckpointWaiter>,
 }
 
 impl Files {
@@ -178,10 +178,10 @@ pub struct Dirs {
     /// Cores whose partitions are closed: nothing more comes from them.
     closed_cores: u16,
     /// The broker epoch to mark the dirs with, once every core has closed.
-    asked: Option<BrokerEpoch>,
+    requested_epoch: Option<BrokerEpoch>,
     /// The clean marker is owed: the broker epoch.
     closing: Option<BrokerEpoch>,
-    told: bool,
+    has_reported_closed: bool,
 }
 
 impl Dirs {
@@ -196,9 +196,9 @@ impl Dirs {
             identity: Arc::clone(identity),
             files,
             closed_cores: 0,
-            asked: None,
+            requested_epoch: None,
             closing: None,
-            told: false,
+            has_reported_closed: false,
         }
     }
 
@@ -211,7 +211,7 @@ impl Dirs {
         files.dirty |= !entries.waiters.is_empty();
         files.waiters.extend(entries.waiters);
         if files.failed || files.closed {
-            answer(node, std::mem::take(&mut files.waiters), false);
+            notify_waiters(node, std::mem::take(&mut files.waiters), false);
         }
         if files.writing {
             files.waiting.extend(entries.rows);
@@ -227,20 +227,20 @@ impl Dirs {
         let is_early = files.unsynced && self.closing.is_none();
         if is_early {
             // Some who wait are waited for by the stop, and it is only at its end that the files are written.
-            answer(node, std::mem::take(&mut files.waiters), false);
+            notify_waiters(node, std::mem::take(&mut files.waiters), false);
         }
         if files.failed || files.writing || files.closed || is_early || (!files.dirty && marker.is_none()) {
             return;
         }
         if marker.is_some() && files.unclean {
             files.closed = true;
-            self.tell(node);
+            self.maybe_report_closed(node);
             return;
         }
         files.writing = true;
         files.dirty = false;
-        files.leaving = std::mem::take(&mut files.waiters);
-        let is_awaited = !files.leaving.is_empty();
+        files.waiters_in_flight = std::mem::take(&mut files.waiters);
+        let is_awaited = !files.waiters_in_flight.is_empty();
         let table = std::mem::take(&mut files.table);
         let path = self.identity.dirs[usize::from(dir)].path.clone();
         let unsynced = std::mem::take(&mut files.unsynced);
@@ -273,7 +273,7 @@ impl Dirs {
     ) {
         let Some(files) = self.files.get_mut(&dir) else { return };
         files.writing = false;
-        answer(node, std::mem::take(&mut files.leaving), result.is_ok());
+        notify_waiters(node, std::mem::take(&mut files.waiters_in_flight), result.is_ok());
         files.table = table;
         files.dirty |= files.table.merge(std::mem::take(&mut files.waiting));
         match result {
@@ -284,7 +284,7 @@ impl Dirs {
             Err(failure) => {
                 // After a shortage, later waiters get an attempt of their own, which may use the reserve.
                 if !matches!(failure, IoFailure::Full(_)) || self.closing.is_some() {
-                    answer(node, std::mem::take(&mut files.waiters), false);
+                    notify_waiters(node, std::mem::take(&mut files.waiters), false);
                 }
                 let is_new = !std::mem::replace(&mut files.failing, true);
                 let path = ("dir", self.identity.dirs[usize::from(dir)].path.display().to_string());
@@ -315,7 +315,7 @@ impl Dirs {
             }
         }
         if files.closed {
-            self.tell(node);
+            self.maybe_report_closed(node);
         } else if !files.failing || !files.waiters.is_empty() {
             self.write(node, dir, effects);
         }
@@ -323,7 +323,7 @@ impl Dirs {
 
     /// All partitions of the node are closed: the last checkpoints, then the clean marker.
     pub fn close(&mut self, node: &mut Node, epoch: BrokerEpoch, effects: &mut Effects) {
-        self.asked = Some(epoch);
+        self.requested_epoch = Some(epoch);
         self.maybe_mark(node, effects);
     }
 
@@ -335,42 +335,45 @@ impl Dirs {
     }
 
     fn maybe_mark(&mut self, node: &mut Node, effects: &mut Effects) {
-        if self.closing.is_some() || self.asked.is_none() || self.closed_cores < self.identity.shards {
+        if self.closing.is_some()
+            || self.requested_epoch.is_none()
+            || self.closed_cores < self.identity.shards
+        {
             return;
         }
-        self.closing = self.asked;
+        self.closing = self.requested_epoch;
         for dir in self.files.keys().copied().collect::<Vec<_>>() {
             self.write(node, dir, effects);
         }
-        self.tell(node);
+        self.maybe_report_closed(node);
     }
 
     /// A log dir is out of service.
     pub fn failed(&mut self, node: &mut Node, dir: u16) {
         if let Some(files) = self.files.get_mut(&dir) {
             files.failed = true;
-            answer(node, std::mem::take(&mut files.waiters), false);
-            self.tell(node);
+            notify_waiters(node, std::mem::take(&mut files.waiters), false);
+            self.maybe_report_closed(node);
         }
     }
 
     /// Says once that all dirs are done with.
-    fn tell(&mut self, node: &mut Node) {
+    fn maybe_report_closed(&mut self, node: &mut Node) {
         let is_done = self.closing.is_some() && self.files.values().all(|files| files.failed || files.closed);
-        if is_done && !std::mem::replace(&mut self.told, true) {
+        if is_done && !std::mem::replace(&mut self.has_reported_closed, true) {
             node.send(CoreId(0), Mesh::DirsClosed);
         }
     }
 }
 
 /// Answers whoever waits for entries, which are durable or cannot be.
-fn answer(node: &mut Node, waiters: Vec<CheckpointWaiter>, is_durable: bool) {
+fn notify_waiters(node: &mut Node, waiters: Vec<CheckpointWaiter>, is_durable: bool) {
     for waiters in waiters {
         match waiters {
-            CheckpointWaiter::Requester(requester, answer) => {
-                let answer =
-                    if is_durable { answer } else { delete_records_error(ErrorCode::KafkaStorageError) };
-                node.send(requester.core, Mesh::Response { requester, response: answer });
+            CheckpointWaiter::Requester(requester, response) => {
+                let response =
+                    if is_durable { response } else { delete_records_error(ErrorCode::KafkaStorageError) };
+                node.send(requester.core, Mesh::Response { requester, response });
             }
             CheckpointWaiter::Partition(core, token) => {
                 node.send(core, Mesh::CheckpointResponse { token, is_durable })

@@ -88,7 +88,7 @@ impl Cleaner {
     }
 
     /// The round has come to a partition. Returns whether its active segment was rolled for `max.compaction.lag.ms`.
-    pub(super) fn weigh(&mut self, now: Now, node: &Node, partition: &mut Partition) -> bool {
+    pub(super) fn evaluate(&mut self, now: Now, node: &Node, partition: &mut Partition) -> bool {
         let serves = matches!(partition.role, Role::Leader(_)) || partition.followed().is_some();
         if !serves || !is_cleanable(partition) {
             return false;
@@ -105,8 +105,8 @@ impl Cleaner {
         let held = node.identity.retention_hold.apply(now).wall;
         if let Some(dirtiness) = partition.log.dirtiness(held, &rules).filter(|_| !self.is_cleaning(key)) {
             let urgency = (Reverse(partition.clean_failures), dirtiness);
-            let place = self.candidates.partition_point(|(other, _)| *other >= urgency);
-            self.candidates.insert(place, (urgency, key));
+            let index = self.candidates.partition_point(|(other, _)| *other >= urgency);
+            self.candidates.insert(index, (urgency, key));
             self.candidates.truncate(threads_count(node));
         }
         has_rolled
@@ -337,7 +337,7 @@ fn threads_count(node: &Node) -> usize {
 }
 
 fn is_cleanable(partition: &Partition) -> bool {
-    partition.config.is_compacted() && partition.following.cut.is_none()
+    partition.config.is_compacted() && partition.following.truncation.is_none()
 }
 
 fn rules(config: &TopicConfig) -> CleanRules {

@@ -18,12 +18,12 @@ use crate::partitions::{Operation, Partitions, Retry};
 
 impl Partitions {
     /// The cleaner's round has come to a partition.
-    pub(super) fn weigh(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+    pub(super) fn evaluate(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         if !self.moves.is_moving(key)
             && let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
-            && self.cleaner.weigh(now, node, partition)
+            && self.cleaner.evaluate(now, node, partition)
         {
-            self.note_changed(key);
+            self.mark_changed(key);
             self.work(node, key, effects);
         }
     }
@@ -63,12 +63,12 @@ impl Partitions {
             Next::Replace(replacing) => self.replace(node, key, replacing, effects),
             Next::Discard(cleaning, failure) => {
                 if let Some((dir, failure)) = dir.zip(failure) {
-                    self.failed(node, dir, failure, effects);
+                    self.on_io_failure(node, dir, failure, effects);
                 }
                 self.discard_cleaning(node, key, cleaning, effects);
             }
             Next::Done => {
-                self.note_changed(key);
+                self.mark_changed(key);
                 self.retain(now, node, key, effects);
                 self.begin_round(now, node, MaintenanceTask::Clean, effects);
             }
@@ -137,7 +137,7 @@ impl Partitions {
                 let Replacing { cleaning, copy, work } = *replacing;
                 partition.log.replaced(copy.segment, &copy.old, now.wall);
                 self.retention.remove_later(now, node, work.delay_ms, Removal::Segments(work.leftovers()));
-                self.note_changed(key);
+                self.mark_changed(key);
                 if self.are_closing() {
                     self.discard_cleaning(node, key, cleaning, effects);
                 } else {
@@ -145,12 +145,12 @@ impl Partitions {
                 }
             }
             Err(failure) => {
-                self.failed(node, dir, failure, effects);
+                self.on_io_failure(node, dir, failure, effects);
                 if let IoFailure::Broken(_) = failure {
                     self.discard_cleaning(node, key, replacing.cleaning, effects);
                 } else {
                     // No segment of the log may be deleted until the copy has its place.
-                    self.later(now, node, key, Retry::Replace(replacing));
+                    self.retry_later(now, node, key, Retry::Replace(replacing));
                 }
             }
         }
@@ -162,7 +162,7 @@ impl Partitions {
             matches!(operation, Operation::Clean | Operation::Replace(_)).then_some(*key)
         });
         let of_retries =
-            self.again.iter().filter_map(|(key, what)| matches!(what, Retry::Replace(_)).then_some(*key));
+            self.retries.iter().filter_map(|(key, what)| matches!(what, Retry::Replace(_)).then_some(*key));
         let mut in_flight: Vec<PartitionKey> = of_operations.chain(of_retries).collect();
         in_flight.sort_unstable();
         let expected = self.cleaner.running().filter(|(_, is_throttled)| !is_throttled).map(|(key, _)| key);

@@ -42,7 +42,7 @@ impl Idle {
 
 impl Partitions {
     /// The checkpoints have come to a partition. Whether the next ones are to come to it again.
-    pub(super) fn weigh_idleness(&mut self, now: Now, key: PartitionKey) -> bool {
+    pub(super) fn check_idle(&mut self, now: Now, key: PartitionKey) -> bool {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return false };
         let end = partition.log.planned_end();
         if std::mem::replace(&mut partition.checkpointed_end, end) != end {
@@ -81,7 +81,7 @@ impl Partitions {
     }
 
     /// A sync of a partition has ended.
-    pub(in crate::partitions) fn idle_synced(
+    pub(in crate::partitions) fn on_synced_idle(
         &mut self,
         now: Now,
         node: &mut Node,

@@ -32,7 +32,7 @@ use crate::partitions::partition::Role;
 /// How often it is looked whether a log has to be synced for its age, at least.
 const SYNC_CHECK_MS: i64 = 5_000;
 /// Of what is free where a log dir lies, this part may be kept ahead of the tails of all its logs.
-const ROOM_PART: u64 = 100;
+const PREALLOCATION_DIVISOR: u64 = 100;
 /// How often it is looked for something to be compacted at most.
 const CLEAN_CHECK_MS_MIN: i64 = 100;
 /// Partitions that are gone over at once, and how long the next ones wait.
@@ -105,7 +105,7 @@ impl Schedule {
 impl Partitions {
     /// The first metadata is in: the clock begins to ask.
     pub(super) fn begin_maintenance(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        self.measure_room(node, effects);
+        self.measure_free_space(node, effects);
         for round in [
             MaintenanceTask::Checkpoint,
             MaintenanceTask::Sync,
@@ -133,7 +133,7 @@ impl Partitions {
     }
 
     /// Brokers have come or gone: nothing is to wait for one that is fenced.
-    pub(super) fn check_lags_anew(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+    pub(super) fn restart_lag_checks(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if self.schedule.has_followers && !self.are_closing() {
             self.schedule.rounds.retain(|(round, _)| *round != MaintenanceTask::IsrExpiration);
             self.begin_round(now, node, MaintenanceTask::IsrExpiration, effects);
@@ -161,7 +161,7 @@ impl Partitions {
             Timer::ProduceTimeout(key) => self.expire_produces(now, node, key),
             Timer::DeleteRecordsTimeout(key) => self.settle_leader(now, node, key),
             Timer::EarlyProduceTimeout(key) => self.expire_early(now, key),
-            Timer::RetryVerification => self.retry_partition(now, node),
+            Timer::RetryVerification => self.retry_verifications(now, node),
             Timer::RetryOpen(key) => {
                 self.lifecycle.queue.waiting.push_back(key);
                 self.open_next(now, node, effects);
@@ -192,7 +192,7 @@ impl Partitions {
         }
         let mut keys = match round {
             MaintenanceTask::Checkpoint => {
-                self.measure_room(node, effects);
+                self.measure_free_space(node, effects);
                 self.touch_checkpoints(node);
                 self.rejections.expire(now.mono);
                 self.settle_idle(now, node, effects);
@@ -232,7 +232,7 @@ impl Partitions {
                 MaintenanceTask::Retention => {
                     part.iter().for_each(|key| self.retain(now, node, *key, effects))
                 }
-                MaintenanceTask::Clean => part.iter().for_each(|key| self.weigh(now, node, *key, effects)),
+                MaintenanceTask::Clean => part.iter().for_each(|key| self.evaluate(now, node, *key, effects)),
                 MaintenanceTask::IsrExpiration => part.iter().for_each(|key| self.check_lag(now, node, *key)),
                 MaintenanceTask::ProducerExpiration => part.iter().for_each(|key| {
                     if let Some(partition) = self.get(*key) {
@@ -241,7 +241,7 @@ impl Partitions {
                 }),
             }
         }
-        let all_weighed =
+        let all_evaluated =
             rounds.iter().any(|(round, keys)| *round == MaintenanceTask::Clean && keys.is_empty());
         rounds.retain(|(_, keys)| !keys.is_empty());
         if !rounds.is_empty() {
@@ -249,7 +249,7 @@ impl Partitions {
         }
         self.schedule.rounds = rounds;
         self.settle_idle(now, node, effects);
-        if all_weighed {
+        if all_evaluated {
             self.cleaner.end_round(node);
         }
     }
@@ -264,7 +264,7 @@ impl Partitions {
     }
 
     /// The next checkpoints are to look at a partition.
-    pub(super) fn note_changed(&mut self, key: PartitionKey) {
+    pub(super) fn mark_changed(&mut self, key: PartitionKey) {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
             && !std::mem::replace(&mut partition.is_changed, true)
         {
@@ -277,7 +277,7 @@ impl Partitions {
         let mut by_dir: Vec<Option<CheckpointEntries>> =
             (0..self.identity.dirs.len()).map(|_| None).collect();
         for key in part {
-            let is_awake = self.weigh_idleness(now, *key);
+            let is_awake = self.check_idle(now, *key);
             let Some(partition) = self.entries.get_mut(key).and_then(Entry::open) else { continue };
             partition.is_changed = is_awake;
             if is_awake {
@@ -305,20 +305,20 @@ impl Partitions {
         if let Some(plan) = partition.sync_due(now) {
             self.sync(node, key, plan, effects);
         }
-        self.note_unsynced(key);
+        self.mark_unsynced(key);
     }
 
     /// Looks at a partition again with the next syncs for age, if it has reason to.
-    pub(super) fn note_unsynced(&mut self, key: PartitionKey) {
+    pub(super) fn mark_unsynced(&mut self, key: PartitionKey) {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
-            && partition.ages()
+            && partition.needs_sync_check()
             && !std::mem::replace(&mut partition.is_unsynced, true)
         {
             self.schedule.unsynced.push(key);
         }
     }
 
-    fn measure_room(&self, node: &mut Node, effects: &mut Effects) {
+    fn measure_free_space(&self, node: &mut Node, effects: &mut Effects) {
         for dir in 0..self.identity.dirs.len() as u16 {
             // The question may hang there.
             if node.dirs.is_failed(dir) {
@@ -334,12 +334,12 @@ impl Partitions {
     }
 
     /// It is known how much is free where a log dir lies. What this core's logs keep ahead of their tails already counts.
-    pub fn on_free_space(&mut self, node: &mut Node, dir: u16, room: IoResult<DiskSpace>) {
+    pub fn on_free_space(&mut self, node: &mut Node, dir: u16, space: IoResult<DiskSpace>) {
         // Nobody has to keep room free in a log dir that is out of service.
-        let Some(room) = room.ok().filter(|_| !node.dirs.is_failed(dir)) else {
+        let Some(space) = space.ok().filter(|_| !node.dirs.is_failed(dir)) else {
             return node.quotas.on_free_space(dir, None);
         };
-        node.quotas.on_free_space(dir, Some(room));
+        node.quotas.on_free_space(dir, Some(space));
         let mut kept = 0;
         // One that went and came again may be there twice.
         self.schedule.preallocating.sort_unstable();
@@ -348,10 +348,10 @@ impl Partitions {
             let Some(partition) = self.entries.get_mut(key).and_then(Entry::open) else { return false };
             let bytes = partition.log.preallocated_bytes();
             kept += if partition.dir == dir { bytes } else { 0 };
-            partition.is_ahead = bytes > 0;
-            partition.is_ahead
+            partition.is_preallocating = bytes > 0;
+            partition.is_preallocating
         });
-        let share = room.free_bytes / ROOM_PART / u64::from(self.identity.shards.max(1));
+        let share = space.free_bytes / PREALLOCATION_DIVISOR / u64::from(self.identity.shards.max(1));
         *node.dirs.spare_bytes(dir) = share.saturating_sub(kept);
     }
 }

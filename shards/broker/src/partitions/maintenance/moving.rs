@@ -83,9 +83,9 @@ impl Partitions {
         if is_named {
             // Kafka would take it for the log, as the metadata does, and it is not whole.
             effects.job(JobQueue::File, move |disk| {
-                let came_to = dir::rename_partition(disk, &path, &removed).map(MoveProgress::Abandoned);
-                let came_to = came_to.map_err(CopyError::from);
-                JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result: came_to }))
+                let result = dir::rename_partition(disk, &path, &removed).map(MoveProgress::Abandoned);
+                let result = result.map_err(CopyError::from);
+                JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result }))
             });
             return;
         }
@@ -116,7 +116,7 @@ impl Partitions {
             assigned,
             is_offline: partition.role == Role::Offline,
             is_stopping,
-            is_truncation_pending: partition.following.cut.is_some(),
+            is_truncation_pending: partition.following.truncation.is_some(),
         };
         match self.moves.next_step(now.mono, node, key, &situation, &mut self.responses) {
             Step::Wait => {}
@@ -126,9 +126,9 @@ impl Partitions {
                     let what = "AssignReplicasToDirs timed out; restarting the replica move with backoff";
                     effects.log(Level::Warn, what, self.move_fields(key, dir));
                 }
-                self.take_back_note(node, key);
+                self.withdraw_assignment(node, key);
                 // First: a log that nothing works on is closed when the node stops.
-                self.give_up_copy(node, key, dir, replica, effects);
+                self.delete_future_replica(node, key, dir, replica, effects);
                 self.release(now, node, key, effects);
             }
             Step::ReportSource => {
@@ -152,7 +152,7 @@ impl Partitions {
     }
 
     /// Newer metadata is in: it may say what a move waits for.
-    pub(in crate::partitions) fn step_noted(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+    pub(in crate::partitions) fn on_metadata(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if let Some(key) = self.moves.current() {
             self.step_move(now, node, key, effects);
         }
@@ -210,7 +210,7 @@ impl Partitions {
         let is_at_work = self.operations.values().any(|(other, operation)| {
             *other == key && !matches!(operation, Operation::Search(..) | Operation::CorruptionScan(..))
         });
-        if is_at_work || self.has_trouble(key) {
+        if is_at_work || self.has_pending_retry(key) {
             return;
         }
         let Some(partition) = self.get(key) else { return };
@@ -221,23 +221,23 @@ impl Partitions {
     }
 
     /// Whether a retry that touches the log's files is pending.
-    fn has_trouble(&self, key: PartitionKey) -> bool {
-        self.again.iter().any(|(other, what)| *other == key && !matches!(what, Retry::Work(_)))
+    fn has_pending_retry(&self, key: PartitionKey) -> bool {
+        self.retries.iter().any(|(other, what)| *other == key && !matches!(what, Retry::Work(_)))
     }
 
     fn work_on_copy(
         &mut self,
         node: &mut Node,
         key: PartitionKey,
-        lane: JobQueue,
+        queue: JobQueue,
         effects: &mut Effects,
         work: impl FnOnce(&dyn Disk, &mut FutureReplica) -> Result<MoveProgress, CopyError> + Send + 'static,
     ) {
         let Some((to, mut replica)) = self.moves.start_job(key) else { return };
         let token = self.begin(node, key, Operation::Move);
-        effects.job(lane, move |disk| {
-            let came_to = work(disk, &mut replica);
-            JobResult::Moved(token, Box::new(MoveStep { to, replica: Some(replica), result: came_to }))
+        effects.job(queue, move |disk| {
+            let result = work(disk, &mut replica);
+            JobResult::Moved(token, Box::new(MoveStep { to, replica: Some(replica), result }))
         });
     }
 
@@ -256,7 +256,7 @@ impl Partitions {
     }
 
     /// The copy is not wanted: it is removed as a deleted partition is.
-    fn give_up_copy(
+    fn delete_future_replica(
         &mut self,
         node: &mut Node,
         key: PartitionKey,
@@ -268,9 +268,9 @@ impl Partitions {
         let name = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
         let token = self.begin(node, key, Operation::Move);
         effects.job(JobQueue::File, move |disk| {
-            let came_to = dir::rename_partition(disk, replica.dir(), &name).map(MoveProgress::Abandoned);
-            let came_to = came_to.map_err(CopyError::from);
-            JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result: came_to }))
+            let result = dir::rename_partition(disk, replica.dir(), &name).map(MoveProgress::Abandoned);
+            let result = result.map_err(CopyError::from);
+            JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result }))
         });
     }
 
@@ -283,7 +283,7 @@ impl Partitions {
         code: ErrorCode,
         effects: &mut Effects,
     ) {
-        self.take_back_note(node, key);
+        self.withdraw_assignment(node, key);
         if self.moves.is_moving(key) {
             self.moves.remove(key, code, &mut self.responses);
             self.release(now, node, key, effects);
@@ -292,13 +292,13 @@ impl Partitions {
     }
 
     /// The partition stays where it is, whatever the other log dir's checkpoints and the controller were told.
-    fn take_back_note(&mut self, node: &mut Node, key: PartitionKey) {
-        let told = self.moves.take_reported(key);
-        let place = self.get(key).map(|partition| partition.dir);
-        if let (Some(told), Some(place)) = (told, place) {
-            self.forget_rows(node, key, told);
+    fn withdraw_assignment(&mut self, node: &mut Node, key: PartitionKey) {
+        let reported = self.moves.take_reported(key);
+        let dir_index = self.get(key).map(|partition| partition.dir);
+        if let (Some(reported), Some(dir_index)) = (reported, dir_index) {
+            self.remove_checkpoint_entries(node, key, reported);
             if node.image.metadata_version().has_directory_assignment() {
-                node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(place), node.metadata_offset));
+                node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(dir_index), node.metadata_offset));
             }
         }
     }
@@ -310,12 +310,12 @@ impl Partitions {
         if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
             self.dirty.push(key);
         }
-        if self.again.iter().any(|(other, what)| *other == key && matches!(what, Retry::Work(_))) {
+        if self.retries.iter().any(|(other, what)| *other == key && matches!(what, Retry::Work(_))) {
             self.retry_all(node, effects);
         }
-        for (requester, ask) in self.moves.take_deletes(key) {
-            let answer = self.handle_request(now, node, requester, key, ask, effects);
-            self.responses.extend(answer.map(|answer| (requester, answer)));
+        for (requester, request) in self.moves.take_deletes(key) {
+            let response = self.handle_request(now, node, requester, key, request, effects);
+            self.responses.extend(response.map(|response| (requester, response)));
         }
         self.after_write(now, node, key, effects);
     }
@@ -331,8 +331,8 @@ impl Partitions {
             return;
         }
         self.moves.yield_turn(Mono(0), node, key);
-        if let Some(told) = self.moves.take_reported(key) {
-            self.forget_rows(node, key, told);
+        if let Some(reported) = self.moves.take_reported(key) {
+            self.remove_checkpoint_entries(node, key, reported);
         }
         for (requester, _) in self.moves.take_deletes(key) {
             self.responses.push((requester, delete_records_error(ErrorCode::UnknownTopicOrPartition)));
@@ -340,12 +340,12 @@ impl Partitions {
         if let Some((to, replica)) =
             self.moves.remove(key, ErrorCode::ReplicaNotAvailable, &mut self.responses)
         {
-            self.give_up_copy(node, key, to, replica, effects);
+            self.delete_future_replica(node, key, to, replica, effects);
         }
     }
 
     /// A log dir's checkpoints say nothing of a partition that does not lie there after all.
-    fn forget_rows(&mut self, node: &mut Node, key: PartitionKey, dir: u16) {
+    fn remove_checkpoint_entries(&mut self, node: &mut Node, key: PartitionKey, dir: u16) {
         let Some(topic) = self.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
         let mut entries = CheckpointEntries::of(dir);
         entries.remove(&topic, key.partition);
@@ -373,28 +373,28 @@ impl Partitions {
         moved: MoveStep,
         effects: &mut Effects,
     ) {
-        self.moves.creations.ended(token, effects);
-        self.retention.removals.ended(token, effects);
+        self.moves.creations.on_completed(token, effects);
+        self.retention.removals.on_completed(token, effects);
         let Some((key, _)) = self.end(token) else { return };
-        let MoveStep { to, replica, result: came_to } = moved;
+        let MoveStep { to, replica, result } = moved;
         let delay_ms = node.layers.settings.read::<i64>("log.segment.delete.delay.ms");
-        if let Ok(MoveProgress::Abandoned(path) | MoveProgress::Promoted(_, path)) = &came_to {
+        if let Ok(MoveProgress::Abandoned(path) | MoveProgress::Promoted(_, path)) = &result {
             self.retention.remove_later(now, node, delay_ms, Removal::Dir(path.clone()));
         }
         if !self.moves.is_moving(key) {
-            self.moved_too_late(node, key, to, replica, came_to, effects);
+            self.on_moved_after_removal(node, key, to, replica, result, effects);
             return self.step(node, key, effects);
         }
         self.moves.end_job(key, replica.map(|replica| (to, replica)));
-        match came_to {
+        match result {
             Ok(MoveProgress::Started) => self.moves.on_created(now.mono, node, key),
             Ok(MoveProgress::Copied) => self.pace_copy(now, node, key),
-            Ok(MoveProgress::Settled) => self.note_move(now, node, key, to),
+            Ok(MoveProgress::Settled) => self.report_move(now, node, key, to),
             Ok(MoveProgress::Promoted(dir, _)) => return self.take_over(now, node, key, to, dir, effects),
             Ok(MoveProgress::Abandoned(_)) => self.moves.on_abandoned(key),
             Err(CopyError { error, is_of_source }) => {
                 let at = self.get(key).filter(|_| is_of_source).map_or(to, |partition| partition.dir);
-                self.move_failed(now, node, key, at, io_failure(&error), effects);
+                self.on_move_failed(now, node, key, at, io_failure(&error), effects);
             }
         }
         self.step_move(now, node, key, effects);
@@ -402,19 +402,19 @@ impl Partitions {
     }
 
     /// The partition is leaving by now.
-    fn moved_too_late(
+    fn on_moved_after_removal(
         &mut self,
         node: &mut Node,
         key: PartitionKey,
         to: u16,
         replica: Option<Box<FutureReplica>>,
-        came_to: Result<MoveProgress, CopyError>,
+        result: Result<MoveProgress, CopyError>,
         effects: &mut Effects,
     ) {
-        match (came_to, replica) {
+        match (result, replica) {
             (Ok(MoveProgress::Promoted(dir, removed)), _) => {
                 if let Some(from) = self.dir_of(&removed) {
-                    self.forget_rows(node, key, from);
+                    self.remove_checkpoint_entries(node, key, from);
                 }
                 // Its directory is another one than the one that was to go.
                 if let Some(entry) = self.entries.get_mut(&key)
@@ -423,7 +423,7 @@ impl Partitions {
                     *path = dir;
                 }
             }
-            (_, Some(replica)) => self.give_up_copy(node, key, to, replica, effects),
+            (_, Some(replica)) => self.delete_future_replica(node, key, to, replica, effects),
             _ => {}
         }
     }
@@ -432,7 +432,7 @@ impl Partitions {
     fn pace_copy(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         // More may have been written during the step than it has copied.
         let Some(parts) = self.get(key).map(|partition| partition.log.parts()) else { return };
-        let is_busy = self.cleaner.is_cleaning(key) || self.has_trouble(key);
+        let is_busy = self.cleaner.is_cleaning(key) || self.has_pending_retry(key);
         let (copied, must_hold) = self.moves.on_copied(now.mono, node, key, &parts, is_busy);
         self.page_cache.pass(2 * copied);
         self.replication.throttles.record(now.mono, Side::Move, copied);
@@ -442,9 +442,9 @@ impl Partitions {
     }
 
     /// All is copied: the new log dir's checkpoints are written, and the controller hears where the replica lies from now on.
-    fn note_move(&mut self, now: Now, node: &mut Node, key: PartitionKey, to: u16) {
+    fn report_move(&mut self, now: Now, node: &mut Node, key: PartitionKey, to: u16) {
         self.moves.on_settled(now.mono, node, key, to);
-        let token = self.begin(node, key, Operation::Note);
+        let token = self.begin(node, key, Operation::CheckpointMove);
         let mut entries = CheckpointEntries::of(to);
         if let Some(partition) = self.get(key) {
             entries.open(partition);
@@ -457,7 +457,7 @@ impl Partitions {
     }
 
     /// The new log dir's checkpoints speak of a partition that is about to lie there.
-    pub(in crate::partitions) fn noted(
+    pub(in crate::partitions) fn on_move_checkpointed(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -486,7 +486,7 @@ impl Partitions {
         if is_back {
             partition.role = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
         }
-        for (_, what) in self.again.iter_mut().filter(|(other, _)| *other == key) {
+        for (_, what) in self.retries.iter_mut().filter(|(other, _)| *other == key) {
             if let Retry::Work(work) = what {
                 partition.log.redirect(work);
             }
@@ -510,13 +510,13 @@ impl Partitions {
             self.on_dir_failed(to);
         }
         self.release(now, node, key, effects);
-        self.tell_place(node, key, to);
+        self.report_dir(node, key, to);
         self.check_writable(now, node, key, effects);
         // A newer request may have named another log dir.
         self.step_move(now, node, key, effects);
     }
 
-    fn move_failed(
+    fn on_move_failed(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -525,10 +525,10 @@ impl Partitions {
         failure: IoFailure,
         effects: &mut Effects,
     ) {
-        self.take_back_note(node, key);
+        self.withdraw_assignment(node, key);
         self.release(now, node, key, effects);
         if let IoFailure::Broken(_) = failure {
-            return self.failed(node, at, failure, effects);
+            return self.on_io_failure(node, at, failure, effects);
         }
         match self.moves.on_failed(now.mono, node, key) {
             None => self.end_move(now, node, key, ErrorCode::KafkaStorageError, effects),
@@ -546,14 +546,14 @@ fn done(
     token: Token,
     to: u16,
     replica: io::Result<FutureReplica>,
-    came_to: impl FnOnce(&FutureReplica) -> MoveProgress,
+    result: impl FnOnce(&FutureReplica) -> MoveProgress,
 ) -> JobResult {
-    let (replica, came_to) = match replica {
+    let (replica, result) = match replica {
         Ok(replica) => {
-            let came_to = came_to(&replica);
-            (Some(Box::new(replica)), Ok(came_to))
+            let result = result(&replica);
+            (Some(Box::new(replica)), Ok(result))
         }
         Err(error) => (None, Err(error.into())),
     };
-    JobResult::Moved(token, Box::new(MoveStep { to, replica, result: came_to }))
+    JobResult::Moved(token, Box::new(MoveStep { to, replica, result }))
 }

@@ -135,7 +135,7 @@ impl Partitions {
         self.idle.closed.extend(partition.log.close_files(false));
         warn_of_future_timestamp(now, partition, effects);
         if partition.log.has_pending_work() {
-            self.note_changed(key);
+            self.mark_changed(key);
             self.work(node, key, effects);
         }
     }
@@ -149,7 +149,7 @@ impl Partitions {
         result: IoResult<()>,
         effects: &mut Effects,
     ) {
-        self.retention.removals.ended(token, effects);
+        self.retention.removals.on_completed(token, effects);
         let (Some((removal, is_retry)), Err(failure)) = (self.retention.in_flight.remove(&token), result)
         else {
             return;
@@ -179,7 +179,7 @@ impl Partitions {
         }
         for removal in self.retention.take_due(now.mono) {
             match removal {
-                Removal::Deleted(key, ref path) if !self.let_go(node, key, path) => {
+                Removal::Deleted(key, ref path) if !self.release_deleted(node, key, path) => {
                     self.retention.remove_later(now, node, REMOVAL_RETRY_MS, removal);
                 }
                 Removal::Deleted(key, path) if self.awaits_remote_deletion(node, key) => {

@@ -47,7 +47,7 @@ fn produce(partition: &mut Partition, row: u32, acks: Acks) {
 }
 
 #[test]
-fn a_produce_for_one_ack_does_not_wait_behind_one_for_all() {
+fn produce_with_acks_1_does_not_wait_for_an_earlier_acks_all() {
     let (mut partition, mut responses) = (leader(), Vec::new());
     produce(&mut partition, 0, Acks::All { timeout_ms: 10 });
     produce(&mut partition, 1, Acks::Leader);
@@ -72,7 +72,7 @@ fn a_produce_for_one_ack_does_not_wait_behind_one_for_all() {
 }
 
 #[test]
-fn each_produce_waits_for_replicas_as_long_as_it_says() {
+fn produce_with_acks_all_expires_at_its_own_timeout() {
     let (mut partition, mut responses) = (leader(), Vec::new());
     let mut write = |partition: &mut Partition, row, timeout_ms| {
         produce(partition, row, Acks::All { timeout_ms });

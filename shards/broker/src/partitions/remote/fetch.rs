@@ -47,12 +47,12 @@ pub(super) struct RemoteFetch {
 impl Partition {
     /// The result of a fetch for records that the local log of a tiered partition cannot serve.
     #[cold]
-    pub(in crate::partitions) fn remote_row(&self, params: &FetchParams) -> FetchResult {
-        let row = FetchResult { readiness: Readiness::Urgent, ..self.row(params.committed) };
+    pub(in crate::partitions) fn remote_result(&self, params: &FetchParams) -> FetchResult {
+        let result = FetchResult { readiness: Readiness::Urgent, ..self.empty_result(params.committed) };
         match params.by {
             // Kafka's followers take the log start offset from this response.
-            FetchedBy::Follower(_) => FetchResult { error: ErrorCode::OffsetMovedToTieredStorage, ..row },
-            _ => FetchResult { alternative: Some(Box::new(Alternative::Remote)), ..row },
+            FetchedBy::Follower(_) => FetchResult { error: ErrorCode::OffsetMovedToTieredStorage, ..result },
+            _ => FetchResult { alternative: Some(Box::new(Alternative::Remote)), ..result },
         }
     }
 }
@@ -92,8 +92,8 @@ impl RemoteFetch {
         remote: &RemoteLog,
         response: Option<StoreResponse>,
     ) -> Step {
-        if let Some(row) = partition.objection(&self.params) {
-            return Step::Respond(ShardResponse::Fetch(row));
+        if let Some(result) = partition.validate_fetch(&self.params) {
+            return Step::Respond(ShardResponse::Fetch(result));
         }
         let counts = node.metrics.topics.of(partition.place);
         let end = self.records.as_ref().map_or(self.cursor, |(_, end)| *end);
@@ -133,13 +133,14 @@ impl RemoteFetch {
 
     /// The fetch goes on waiting for its other partitions.
     pub fn no_records(&self, partition: &Partition) -> ShardResponse {
-        ShardResponse::Fetch(partition.row(self.params.committed))
+        ShardResponse::Fetch(partition.empty_result(self.params.committed))
     }
 
     /// The read has outlasted `remote.fetch.max.wait.ms`. The client's next fetch finds it in the store's cache.
     pub fn retry_now(&self, partition: &Partition) -> ShardResponse {
-        let empty = || FetchResult { readiness: Readiness::Urgent, ..partition.row(self.params.committed) };
-        ShardResponse::Fetch(partition.objection(&self.params).unwrap_or_else(empty))
+        let empty =
+            || FetchResult { readiness: Readiness::Urgent, ..partition.empty_result(self.params.committed) };
+        ShardResponse::Fetch(partition.validate_fetch(&self.params).unwrap_or_else(empty))
     }
 
     /// The remote batch at the cursor is corrupt, and its end is unknown.
@@ -158,7 +159,7 @@ impl RemoteFetch {
     fn read(&mut self, partition: &Partition, remote: &RemoteLog) -> Step {
         let (log, offset) = (&partition.log, self.cursor);
         let local_start = log.local_start();
-        if offset > self.params.offset && offset >= local_start && partition.behind_holes(offset) == offset {
+        if offset > self.params.offset && offset >= local_start && partition.skip_holes(offset) == offset {
             return Step::ContinueLocally;
         }
         let mut spans = log.remote_spans(remote, offset);
@@ -166,7 +167,7 @@ impl RemoteFetch {
             // At or above the local start the fetch has come here from a hole.
             if offset >= local_start {
                 return Step::Respond(ShardResponse::Fetch(FetchResult::corrupt(
-                    partition.behind_holes(offset),
+                    partition.skip_holes(offset),
                 )));
             }
             return Step::Unlisted(offset);
@@ -227,7 +228,7 @@ impl RemoteFetch {
                 .take()
                 .map(|(batches, _)| Box::new(Alternative::RemoteRecords(batches))),
             aborted: self.params.committed.then(|| std::mem::take(&mut self.aborted).into()),
-            ..partition.row(false)
+            ..partition.empty_result(false)
         }))
     }
 }

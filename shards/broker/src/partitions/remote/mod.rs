@@ -93,7 +93,7 @@ impl Partition {
         let log = &self.log;
         log.config().tiering.is_some()
             && offset >= log.log_start()
-            && (offset < log.local_start() || offset < self.behind_holes(offset))
+            && (offset < log.local_start() || offset < self.skip_holes(offset))
     }
 
     pub(super) fn stored(&self, segment: &RemoteSegment) -> StoredSegment {
@@ -133,7 +133,7 @@ impl Partitions {
             is_repaired = true;
         }
         if is_repaired {
-            self.note_changed(key);
+            self.mark_changed(key);
             self.work(node, key, effects);
         }
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
@@ -184,7 +184,7 @@ impl Partitions {
         }
         let response = match (self.get(pending.key), &pending.goal) {
             (Some(partition), Goal::Fetch(fetch)) => fetch.retry_now(partition),
-            (_, Goal::Fetch(_)) => pending.goal.fail(self.missing(node, pending.key)),
+            (_, Goal::Fetch(_)) => pending.goal.fail(self.missing_error(node, pending.key)),
             (_, Goal::Search(_)) => pending.goal.fail(ErrorCode::RequestTimedOut),
         };
         self.responses.push((pending.requester, response));
@@ -231,7 +231,7 @@ impl Partitions {
         let step = match self.tiered(node, key, effects).ok().filter(|_| is_running) {
             Some((partition, remote)) => pending.next_step(node, partition, remote, result),
             None if is_open => Step::Respond(pending.goal.fail(NOT_LOADED)),
-            None => Step::Respond(pending.goal.fail(self.missing(node, key))),
+            None => Step::Respond(pending.goal.fail(self.missing_error(node, key))),
         };
         let (requester, deadline) = (pending.requester, pending.deadline);
         let response = match step {

@@ -42,7 +42,7 @@ impl Partitions {
         let copied = tiered.and_then(|(partition, remote)| remote.highest_copied(partition.log.epochs()));
         let deleted = self.remote_logs.get(&key).and_then(RemoteLog::highest_deleted);
         let partition = self.get(key)?;
-        if let Err(error) = partition.check_lister(&query) {
+        if let Err(error) = partition.validate_list_offsets(&query) {
             return Some(list_offsets_error(error));
         }
         let (log, is_tiered) = (&partition.log, partition.log.config().tiering.is_some());
@@ -83,7 +83,7 @@ impl Partitions {
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
         let step = Search::offset(self.get(key)?, query);
-        self.go_on(node, key, requester, step, effects)
+        self.continue_search(node, key, requester, step, effects)
     }
 }
 
@@ -95,7 +95,7 @@ impl RemoteSearch {
         remote: &RemoteLog,
         response: Option<StoreResponse>,
     ) -> Step {
-        if let Err(error) = partition.check_lister(&self.query) {
+        if let Err(error) = partition.validate_list_offsets(&self.query) {
             return Step::Respond(list_offsets_error(error));
         }
         let (log, timestamp) = (&partition.log, self.query.timestamp);

@@ -62,7 +62,7 @@ impl Partitions {
     ) {
         if !self.are_closing()
             && let Some(partition) =
-                self.get(key).filter(|it| it.role != Role::Offline && it.following.cut.is_none())
+                self.get(key).filter(|it| it.role != Role::Offline && it.following.truncation.is_none())
         {
             partition.checkpointed_start = start;
             self.retain(now, node, key, effects);

@@ -21,7 +21,7 @@ use storage::batch::{Broken, Header};
 use storage::names::DirName;
 
 use super::throttle::Side;
-use super::truncation::Cut;
+use super::truncation::Truncation;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::log::Level;
@@ -44,7 +44,7 @@ pub(in crate::partitions) struct Following {
     pub leader_hw: Offset,
     leader_start: Offset,
     /// The log is to be cut as soon as nothing works on it.
-    pub cut: Option<Box<Cut>>,
+    pub truncation: Option<Box<Truncation>>,
     /// The store request for which a restart from the remote tier waits.
     pub restore: Option<Token>,
     /// Holes before this offset stay: the leader lacks those records too, or later ones that are here.
@@ -55,7 +55,7 @@ pub(in crate::partitions) struct Following {
     pub spare_from: Option<Offset>,
     /// From that hole up to here the leader has shown its records. Below its high watermark or its epoch's start, so that a fetch from
     /// here joins no ISR.
-    pub shown_end: Option<Offset>,
+    pub verified_end: Option<Offset>,
     /// Where the leader's epoch begins; asked only for a hole. All before may be committed, though a new leader does not know yet.
     pub epoch_start: Option<Offset>,
 }
@@ -124,7 +124,7 @@ impl Partitions {
         if partition.is_throttled
             && !is_in_sync
             && (partition.log.end() < partition.following.leader_hw
-                || partition.following.shown_end.is_some())
+                || partition.following.verified_end.is_some())
             && let wait_ms @ 1.. = self.replication.throttles.wait_ms(now.mono, Side::Follower)
         {
             return Readiness::Throttled(wait_ms);
@@ -138,7 +138,7 @@ impl Partitions {
             Readiness::Ready(_) if !is_in_sync && !partition.is_unwritable => {
                 let from = partition.hole_to_fill(node).map(|hole| hole.from);
                 if std::mem::replace(&mut partition.following.spare_from, from) != from {
-                    partition.following.shown_end = None;
+                    partition.following.verified_end = None;
                 }
             }
             _ => {}
@@ -152,61 +152,62 @@ impl Partitions {
         now: Now,
         node: &mut Node,
         key: PartitionKey,
-        asked: &Position,
-        row: &PartitionData<'_>,
+        requested: &Position,
+        entry: &PartitionData<'_>,
         body: &Bytes,
         effects: &mut Effects,
     ) -> Result<(), ReplicationFailure> {
-        let partition = self.still_at(node, key, asked)?;
+        let partition = self.still_at(node, key, requested)?;
         if partition.is_unwritable {
-            self.follow_log_start(node, key, Offset(row.log_start_offset), effects);
+            self.follow_log_start(node, key, Offset(entry.log_start_offset), effects);
             return Err(ReplicationFailure::Retry);
         }
-        if asked.offset == BEYOND {
-            partition.following.epoch_start = Some(Offset(row.diverging_epoch.end_offset));
+        if requested.offset == BEYOND {
+            partition.following.epoch_start = Some(Offset(entry.diverging_epoch.end_offset));
             self.replication.dirty.push(key);
             return Ok(());
         }
-        if row.diverging_epoch.epoch >= 0 {
-            let theirs = Offset(row.diverging_epoch.end_offset);
-            let own = partition.log.end_offset_for_epoch(LeaderEpoch(row.diverging_epoch.epoch));
+        if entry.diverging_epoch.epoch >= 0 {
+            let theirs = Offset(entry.diverging_epoch.end_offset);
+            let own = partition.log.end_offset_for_epoch(LeaderEpoch(entry.diverging_epoch.epoch));
             let to = own.map_or(theirs, |(_, own)| own.min(theirs));
-            if !(Offset::ZERO..asked.offset).contains(&to) {
+            if !(Offset::ZERO..requested.offset).contains(&to) {
                 return Err(ReplicationFailure::Corrupt);
             }
             let to = if bugs::is_back("KIP-101") { to.min(partition.hw()) } else { to };
             if bugs::is_back("KAFKA-14704") {
-                partition.following.leader_hw = Offset(row.high_watermark);
+                partition.following.leader_hw = Offset(entry.high_watermark);
                 partition.follow_leader();
             }
-            self.cut(node, key, Cut::back_to(to), effects);
+            self.truncate(node, key, Truncation::back_to(to), effects);
             return Ok(());
         }
-        let records = row.records.as_deref().unwrap_or_default();
+        let records = entry.records.as_deref().unwrap_or_default();
         let first = Header::parse(records).ok();
         if let Some(hole) = partition.hole_to_fill(node) {
-            return self.on_refetched(now, node, key, hole, row, effects);
+            return self.on_refetched(now, node, key, hole, entry, effects);
         }
-        partition.following.leader_hw = Offset(row.high_watermark);
-        partition.following.leader_start = Offset(row.log_start_offset);
-        if let Some(first) = first.filter(|first| first.base < asked.offset && asked.offset <= first.last)
-            && partition.log.log_start() == asked.offset
+        partition.following.leader_hw = Offset(entry.high_watermark);
+        partition.following.leader_start = Offset(entry.log_start_offset);
+        if let Some(first) =
+            first.filter(|first| first.base < requested.offset && requested.offset <= first.last)
+            && partition.log.log_start() == requested.offset
         {
             // The leader's log starts within a batch, which cannot be asked for by its first offset.
-            self.cut(node, key, Cut::restart_at(first.base, records.to_vec()), effects);
+            self.truncate(node, key, Truncation::restart_at(first.base, records.to_vec()), effects);
             return Ok(());
         }
         if let Some(first) =
-            first.filter(|it| it.magic == 2 && it.base > asked.offset && !partition.log.config().has_gaps)
+            first.filter(|it| it.magic == 2 && it.base > requested.offset && !partition.log.config().has_gaps)
         {
             let fields = vec![
                 ("partition", DirName::current(&partition.topic, key.partition)),
-                ("from", asked.offset.0.to_string()),
+                ("from", requested.offset.0.to_string()),
                 ("end", first.base.0.to_string()),
             ];
             effects.log(Level::Warn, "leader has an offset gap in a topic that is not compacted", fields);
         }
-        let records = match &row.records {
+        let records = match &entry.records {
             Some(Cow::Borrowed(records)) if records.len() >= body.len() / SHARED_PART_MIN => {
                 body.slice_ref(records)
             }
@@ -219,14 +220,14 @@ impl Partitions {
     fn follow_log_start(&mut self, node: &mut Node, key: PartitionKey, start: Offset, effects: &mut Effects) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         if start > partition.log.planned_end() {
-            self.cut(node, key, Cut::restart_at(start, Vec::new()), effects);
+            self.truncate(node, key, Truncation::restart_at(start, Vec::new()), effects);
         } else if start > partition.log.log_start() {
             partition.following.leader_start = start;
             partition.following.leader_hw = partition.following.leader_hw.max(start);
             partition.follow_leader();
             partition.fire(&mut self.fired);
             self.work(node, key, effects);
-            self.note_changed(key);
+            self.mark_changed(key);
         }
     }
 
@@ -235,17 +236,17 @@ impl Partitions {
         &mut self,
         node: &mut Node,
         key: PartitionKey,
-        asked: &Position,
+        requested: &Position,
         start: Offset,
         effects: &mut Effects,
     ) -> Result<bool, ReplicationFailure> {
-        let partition = self.still_at(node, key, asked)?;
+        let partition = self.still_at(node, key, requested)?;
         if start > partition.log.end() {
-            self.cut(node, key, Cut::restart_at(start, Vec::new()), effects);
+            self.truncate(node, key, Truncation::restart_at(start, Vec::new()), effects);
         } else {
             partition.following.holes_from = start.max(partition.following.holes_from);
         }
-        Ok(start > asked.offset)
+        Ok(start > requested.offset)
     }
 
     /// The same where its log ends at `end`, as after an unclean election.
@@ -253,22 +254,22 @@ impl Partitions {
         &mut self,
         node: &mut Node,
         key: PartitionKey,
-        asked: &Position,
+        requested: &Position,
         end: Offset,
         effects: &mut Effects,
     ) -> Result<(), ReplicationFailure> {
-        let partition = self.still_at(node, key, asked)?;
-        if asked.offset == BEYOND {
+        let partition = self.still_at(node, key, requested)?;
+        if requested.offset == BEYOND {
             if !partition.is_unwritable {
                 // The leader knows no epochs.
                 partition.following.epoch_start = Some(Offset::NONE);
             }
             return Err(ReplicationFailure::Retry);
         }
-        if end >= asked.offset {
+        if end >= requested.offset {
             return Err(ReplicationFailure::Retry);
         }
-        self.cut(node, key, Cut::back_to(end), effects);
+        self.truncate(node, key, Truncation::back_to(end), effects);
         Ok(())
     }
 
@@ -276,12 +277,12 @@ impl Partitions {
         &mut self,
         node: &Node,
         key: PartitionKey,
-        asked: &Position,
+        requested: &Position,
     ) -> Result<&mut Partition, ReplicationFailure> {
-        let place = |at: &Position| {
+        let identity_of = |at: &Position| {
             (at.leader_epoch, at.offset, at.offset == BEYOND && at.last_epoch == at.leader_epoch)
         };
-        let is_there = |it: &&mut Partition| matches!(it.readiness(node), Readiness::Ready(at) if place(&at) == place(asked));
+        let is_there = |it: &&mut Partition| matches!(it.readiness(node), Readiness::Ready(at) if identity_of(&at) == identity_of(requested));
         self.get(key).filter(is_there).ok_or(ReplicationFailure::Retry)
     }
 
@@ -317,7 +318,7 @@ impl Partitions {
         if partition.log.has_pending_work() {
             self.work(node, key, effects);
         }
-        self.note_changed(key);
+        self.mark_changed(key);
         planned
     }
 }
@@ -345,7 +346,7 @@ impl Partition {
 
     fn readiness(&self, node: &Node) -> Readiness {
         let Some((_, leader_epoch)) = self.followed() else { return Readiness::Paused };
-        if self.following.cut.is_some() || self.following.restore.is_some() || self.log.is_held() {
+        if self.following.truncation.is_some() || self.following.restore.is_some() || self.log.is_held() {
             return Readiness::Paused;
         }
         let log_start = self.log.log_start();
@@ -353,7 +354,7 @@ impl Partition {
             let (offset, last_epoch, hw) = (BEYOND, leader_epoch, Offset::NONE);
             return Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw });
         }
-        if self.mending {
+        if self.is_rolling_back {
             return Readiness::Paused;
         }
         if self.safe_end() < self.log.planned_end() {
@@ -372,7 +373,7 @@ impl Partition {
         }
         // Who knows no high watermark is not parked.
         let (offset, hw) =
-            hole.map_or((self.log.end(), self.hw()), |hole| (self.shown_end(hole), Offset::NONE));
+            hole.map_or((self.log.end(), self.hw()), |hole| (self.verified_end(hole), Offset::NONE));
         let last_epoch = match self.epoch_of(Offset(offset.0 - 1)) {
             // Behind a hole the epochs are compared here: a cut that the leader asks for would leave the hole.
             _ if hole.is_some_and(|hole| hole.from < offset) => LeaderEpoch::NONE,

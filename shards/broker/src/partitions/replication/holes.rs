@@ -20,17 +20,17 @@ use storage::producers::Origin;
 
 use super::following::ReplicationFailure;
 use super::throttle::Side;
-use super::truncation::Cut;
+use super::truncation::Truncation;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::log::Level;
 use crate::node::Node;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::{Partition, Role};
-use crate::partitions::{Partitions, damaged};
+use crate::partitions::{Partitions, hole_fields};
 
 /// What batches of the leader show to a follower with a hole.
-enum Shown {
+enum Comparison {
     /// The leader has everything before this offset.
     Upto(Offset),
     /// It has everything up to where the logs diverge.
@@ -47,21 +47,22 @@ impl Partitions {
         node: &mut Node,
         key: PartitionKey,
         hole: Hole,
-        row: &PartitionData<'_>,
+        entry: &PartitionData<'_>,
         effects: &mut Effects,
     ) -> Result<(), ReplicationFailure> {
         let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(ReplicationFailure::Retry)?;
-        let records = row.records.as_deref().unwrap_or_default();
+        let records = entry.records.as_deref().unwrap_or_default();
         if partition.is_throttled {
             self.replication.throttles.record(now.mono, Side::Follower, records.len() as u64);
         }
-        let leaders_end = Offset(row.high_watermark).max(partition.following.epoch_start.unwrap_or_default());
-        let (from, committed_end) = (partition.shown_end(hole), partition.log.end().min(leaders_end));
+        let leaders_end =
+            Offset(entry.high_watermark).max(partition.following.epoch_start.unwrap_or_default());
+        let (from, committed_end) = (partition.verified_end(hole), partition.log.end().min(leaders_end));
         match partition.compare(hole, records) {
-            Shown::Lacks(offset) => {
-                (partition.following.holes_from, partition.following.shown_end) =
+            Comparison::Lacks(offset) => {
+                (partition.following.holes_from, partition.following.verified_end) =
                     (hole.end.max(offset), None);
-                let mut fields = damaged(partition, &hole);
+                let mut fields = hole_fields(partition, &hole);
                 fields.push(("leader_lacks", offset.0.to_string()));
                 effects.log(
                     Level::Error,
@@ -71,13 +72,15 @@ impl Partitions {
             }
             _ if partition.following.spare_from != Some(hole.from) => {}
             // The leader is throttled.
-            Shown::Upto(end) if end == from && end < committed_end => {}
-            Shown::Upto(end) if end < committed_end => {
-                partition.following.shown_end = Some(end);
+            Comparison::Upto(end) if end == from && end < committed_end => {}
+            Comparison::Upto(end) if end < committed_end => {
+                partition.following.verified_end = Some(end);
                 self.replication.dirty.push(key);
                 return Ok(());
             }
-            Shown::Upto(_) | Shown::All => self.cut(node, key, Cut::back_to(hole.from), effects),
+            Comparison::Upto(_) | Comparison::All => {
+                self.truncate(node, key, Truncation::back_to(hole.from), effects)
+            }
         }
         Err(ReplicationFailure::Retry)
     }
@@ -87,7 +90,10 @@ impl Partitions {
     pub(super) fn maybe_append_behind_hole(&mut self, now: Now, key: PartitionKey, offset: Offset) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let (Role::Leader(epoch), end) = (partition.role, partition.log.planned_end()) else { return };
-        if partition.behind_holes(offset) < end || partition.mending || !partition.isr.maybe_give_up(end) {
+        if partition.skip_holes(offset) < end
+            || partition.is_rolling_back
+            || !partition.isr.maybe_skip_hole(end)
+        {
             return;
         }
         let mut batch = BytesMut::from(&BatchBuilder::new(Offset::ZERO).last_offset_delta(0).finish()[..]);
@@ -116,35 +122,38 @@ impl Partition {
     }
 
     /// How far the leader has shown its records from a hole on.
-    pub(super) fn shown_end(&self, hole: Hole) -> Offset {
-        self.following.shown_end.filter(|_| self.following.spare_from == Some(hole.from)).unwrap_or(hole.from)
+    pub(super) fn verified_end(&self, hole: Hole) -> Offset {
+        self.following
+            .verified_end
+            .filter(|_| self.following.spare_from == Some(hole.from))
+            .unwrap_or(hole.from)
     }
 
     /// Holds the leader's next batches against this log.
-    fn compare(&self, hole: Hole, mut records: &[u8]) -> Shown {
-        let mut next = self.shown_end(hole);
+    fn compare(&self, hole: Hole, mut records: &[u8]) -> Comparison {
+        let mut next = self.verified_end(hole);
         while next < self.log.end() {
             let header = match Header::parse(records) {
                 Ok(header) => header,
                 Err(Broken::Short(_)) => break,
-                Err(Broken::Invalid) => return Shown::Lacks(next),
+                Err(Broken::Invalid) => return Comparison::Lacks(next),
             };
             let Some((batch, rest)) = records.split_at_checked(header.size as usize) else { break };
             // Older formats name neither their first offset nor an epoch.
-            let is_told = header.magic == 2;
+            let is_v2 = header.magic == 2;
             let fills_nothing = next == hole.from && header.base >= hole.end;
-            let has_gap = fills_nothing || header.base > self.behind_holes(next);
-            if !header.crc_matches(batch) || (is_told && has_gap && !self.log.config().has_gaps) {
-                return Shown::Lacks(next);
+            let has_gap = fills_nothing || header.base > self.skip_holes(next);
+            if !header.crc_matches(batch) || (is_v2 && has_gap && !self.log.config().has_gaps) {
+                return Comparison::Lacks(next);
             }
-            if is_told
-                && self.behind_holes(header.last) == header.last
+            if is_v2
+                && self.skip_holes(header.last) == header.last
                 && header.epoch != self.epoch_of(header.last)
             {
-                return Shown::All;
+                return Comparison::All;
             }
             (next, records) = (next.max(Offset(header.last.0.saturating_add(1))), rest);
         }
-        Shown::Upto(next)
+        Comparison::Upto(next)
     }
 }

@@ -14,7 +14,7 @@ use raft::bugs;
 use crate::messages::partition::FetchingReplica;
 
 /// How long nothing is proposed after a refusal: the metadata that explains it is on its way.
-const REFUSED_MS: i64 = 100;
+const REJECTION_BACKOFF_MS: i64 = 100;
 /// How long `acks=1` is rejected at most while followers fetch the last records before a hand-over, and how long the next try waits.
 const DRAIN_MS_MAX: i64 = 2_000;
 
@@ -34,7 +34,7 @@ pub struct Isr {
     /// Eligible leader replicas.
     elr: Vec<BrokerId>,
     /// Followers are led past the holes before this offset.
-    given_up: Offset,
+    skip_holes_before: Offset,
     /// The replicas that a reassignment adds.
     adding: Vec<BrokerId>,
     /// The replicas that it removes.
@@ -121,7 +121,7 @@ impl Isr {
     ) {
         if image.leader != own || begins_at.is_some() {
             self.followers.clear();
-            self.given_up = Offset::ZERO;
+            self.skip_holes_before = Offset::ZERO;
             self.epoch_start = begins_at.unwrap_or(Offset::NONE);
             self.commit(&image.isr, image.partition_epoch);
         } else if image.partition_epoch > self.partition_epoch {
@@ -160,7 +160,7 @@ impl Isr {
 
     /// The controller has refused what was proposed, and has changed nothing.
     pub fn roll_back(&mut self, now: Mono) {
-        (self.pending, self.quiet_until) = (None, now.after_ms(REFUSED_MS));
+        (self.pending, self.quiet_until) = (None, now.after_ms(REJECTION_BACKOFF_MS));
         self.set_drain(None);
     }
 
@@ -205,23 +205,23 @@ impl Isr {
 
     /// Whether followers are led past a hole of the leader's log that ends at `end`, without which none would be in sync again. Not while
     /// a replica that can be elected may have the records.
-    pub fn maybe_give_up(&mut self, end: Offset) -> bool {
+    pub fn maybe_skip_hole(&mut self, end: Offset) -> bool {
         let mut electable = self.members.iter().chain(&self.elr).filter_map(|id| self.follower(*id));
         if electable.all(|follower| (Offset::ZERO..end).contains(&follower.end)) {
-            self.given_up = self.given_up.max(end);
+            self.skip_holes_before = self.skip_holes_before.max(end);
         }
-        end <= self.given_up
+        end <= self.skip_holes_before
     }
 
     /// Whether a broker may fetch as a follower. One that names a leader epoch may know of an assignment that has not come here yet.
     pub fn admits(
         &self,
         replica: &FetchingReplica,
-        believed: LeaderEpoch,
+        fetch_epoch: LeaderEpoch,
         image: &Image,
     ) -> Result<(), ErrorCode> {
         let Some(follower) = self.follower(replica.id) else {
-            let has_epoch = believed != LeaderEpoch::NONE;
+            let has_epoch = fetch_epoch != LeaderEpoch::NONE;
             return Err(if has_epoch {
                 ErrorCode::UnknownLeaderEpoch
             } else {
@@ -239,55 +239,55 @@ impl Isr {
     }
 
     /// A follower whose log agrees with the leader's has everything before `offset`. Whether a change is proposed for that.
-    pub fn on_fetch(&mut self, replica: &FetchingReplica, offset: Offset, measure: &IsrContext<'_>) -> bool {
+    pub fn on_fetch(&mut self, replica: &FetchingReplica, offset: Offset, context: &IsrContext<'_>) -> bool {
         let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) else { return false };
-        let fetch = (measure.now, measure.end);
+        let fetch = (context.now, context.end);
         let reached =
             [Some(fetch), follower.last_fetch].into_iter().flatten().find(|(_, end)| offset >= *end);
         follower.caught_up_at = follower.caught_up_at.max(reached.map(|(at, _)| at));
         follower.is_near_end = reached.is_some();
         if offset < follower.end {
-            follower.caught_up_at = follower.caught_up_at.filter(|_| offset >= measure.hw);
+            follower.caught_up_at = follower.caught_up_at.filter(|_| offset >= context.hw);
         }
         follower.last_fetch = Some(fetch);
         (follower.end, follower.log_start) = (offset, replica.log_start);
         follower.broker_epoch = replica.broker_epoch;
         if self.members.contains(&replica.id) {
-            if offset >= measure.hw {
-                return self.drain.is_some() && self.maybe_end_drain(measure);
+            if offset >= context.hw {
+                return self.drain.is_some() && self.maybe_end_drain(context);
             }
             // It lacks what is committed, and must not be elected.
             follower.caught_up_at = None;
-            return self.maybe_shrink(measure);
+            return self.maybe_shrink(context);
         }
-        let is_eligible = follower.is_eligible(measure.image);
-        follower.is_joining = is_eligible && follower.keeps_up(measure);
+        let is_eligible = follower.is_eligible(context.image);
+        follower.is_joining = is_eligible && follower.keeps_up(context);
         // A new leader's high watermark may lie below what was committed before it (KAFKA-7128).
-        if !is_eligible || offset < measure.hw || (offset < self.epoch_start && !bugs::is_back("KAFKA-7128"))
+        if !is_eligible || offset < context.hw || (offset < self.epoch_start && !bugs::is_back("KAFKA-7128"))
         {
             return false;
         }
         // It could be elected in a moment.
-        if self.is_resigning && offset < measure.planned_end {
+        if self.is_resigning && offset < context.planned_end {
             return false;
         }
         // Below `min.insync.replicas` the high watermark stands still, and a new replica may reach it far from the log end.
-        if self.adding.contains(&replica.id) && !follower.is_near_end && measure.is_under_min_isr {
+        if self.adding.contains(&replica.id) && !follower.is_near_end && context.is_under_min_isr {
             return false;
         }
-        follower.caught_up_at = follower.caught_up_at.or(Some(measure.now));
+        follower.caught_up_at = follower.caught_up_at.or(Some(context.now));
         let members = [&self.members[..], &[replica.id]].concat();
         if !self.removes_leader(&members) {
-            return self.maybe_propose(members, measure);
+            return self.maybe_propose(members, context);
         }
         let may_begin = self.pending.is_none()
-            && self.drain.is_none_or(|drain| drain.until.after_ms(DRAIN_MS_MAX) <= measure.now)
+            && self.drain.is_none_or(|drain| drain.until.after_ms(DRAIN_MS_MAX) <= context.now)
             && self.staying(&members).all(|follower| follower.is_near_end);
         if may_begin {
-            let until = measure.now.after_ms(DRAIN_MS_MAX);
-            self.set_drain(Some(Drain { joiner: replica.id, end: measure.planned_end, until }));
+            let until = context.now.after_ms(DRAIN_MS_MAX);
+            self.set_drain(Some(Drain { joiner: replica.id, end: context.planned_end, until }));
         }
-        self.maybe_end_drain(measure)
+        self.maybe_end_drain(context)
     }
 
     /// Whether a follower's last records are awaited for a hand-over, and must not be throttled.
@@ -309,16 +309,16 @@ impl Isr {
     }
 
     /// Proposes the ISR that a drain has waited for, once any of its followers could lead without a loss.
-    fn maybe_end_drain(&mut self, measure: &IsrContext<'_>) -> bool {
-        let Some(drain) = self.drain.filter(|drain| measure.now < drain.until) else { return false };
+    fn maybe_end_drain(&mut self, context: &IsrContext<'_>) -> bool {
+        let Some(drain) = self.drain.filter(|drain| context.now < drain.until) else { return false };
         let members = [&self.members[..], &[drain.joiner]].concat();
         // A write that failed has lowered the planned end.
-        let end = drain.end.min(measure.planned_end);
+        let end = drain.end.min(context.planned_end);
         let is_drained = self.staying(&members).all(|follower| follower.end >= end)
             && self
                 .follower(drain.joiner)
-                .is_some_and(|it| it.end >= measure.hw && it.is_eligible(measure.image));
-        let is_proposed = is_drained && self.maybe_propose(members, measure);
+                .is_some_and(|it| it.end >= context.hw && it.is_eligible(context.image));
+        let is_proposed = is_drained && self.maybe_propose(members, context);
         if is_proposed {
             self.set_drain(Some(Drain { until: Mono::NEVER, ..drain }));
         }
@@ -345,32 +345,32 @@ impl Isr {
     }
 
     /// Proposes an ISR without the followers that lack records before `end`. Returns whether it did.
-    pub fn maybe_shrink_to(&mut self, end: Offset, measure: &IsrContext<'_>) -> bool {
+    pub fn maybe_shrink_to(&mut self, end: Offset, context: &IsrContext<'_>) -> bool {
         let members =
-            Vec::from_iter(self.members.iter().copied().filter(|id| self.has_reached(*id, end, measure.hw)));
-        members.len() < self.members.len() && self.maybe_propose(members, measure)
+            Vec::from_iter(self.members.iter().copied().filter(|id| self.has_reached(*id, end, context.hw)));
+        members.len() < self.members.len() && self.maybe_propose(members, context)
     }
 
     /// Stops waiting for followers that do not keep up. Whether a change is proposed for that.
-    pub fn maybe_shrink(&mut self, measure: &IsrContext<'_>) -> bool {
+    pub fn maybe_shrink(&mut self, context: &IsrContext<'_>) -> bool {
         for follower in self.followers.iter_mut().filter(|follower| follower.is_joining) {
-            follower.is_joining = follower.is_eligible(measure.image) && follower.keeps_up(measure);
+            follower.is_joining = follower.is_eligible(context.image) && follower.keeps_up(context);
         }
-        let stays = |id: &BrokerId| self.follower(*id).is_none_or(|follower| follower.keeps_up(measure));
+        let stays = |id: &BrokerId| self.follower(*id).is_none_or(|follower| follower.keeps_up(context));
         if self.members.iter().all(stays) {
             return false;
         }
         let members = self.members.iter().copied().filter(stays).collect();
-        self.maybe_propose(members, measure)
+        self.maybe_propose(members, context)
     }
 
-    fn maybe_propose(&mut self, members: Vec<BrokerId>, measure: &IsrContext<'_>) -> bool {
-        if self.pending.is_some() || measure.now < self.quiet_until {
+    fn maybe_propose(&mut self, members: Vec<BrokerId>, context: &IsrContext<'_>) -> bool {
+        if self.pending.is_some() || context.now < self.quiet_until {
             return false;
         }
-        let with_epoch = |id| (id, self.follower(id).map_or(measure.broker_epoch, |it| it.broker_epoch));
+        let with_epoch = |id| (id, self.follower(id).map_or(context.broker_epoch, |it| it.broker_epoch));
         self.pending = Some(Box::new(Proposal {
-            leader_epoch: measure.leader_epoch,
+            leader_epoch: context.leader_epoch,
             partition_epoch: self.partition_epoch,
             members: members.into_iter().map(with_epoch).collect(),
         }));
@@ -384,9 +384,9 @@ impl Isr {
 }
 
 impl Follower {
-    fn keeps_up(&self, measure: &IsrContext<'_>) -> bool {
-        self.end == measure.end
-            || self.caught_up_at.is_some_and(|at| measure.now <= at.after_ms(measure.lag_ms_max))
+    fn keeps_up(&self, context: &IsrContext<'_>) -> bool {
+        self.end == context.end
+            || self.caught_up_at.is_some_and(|at| context.now <= at.after_ms(context.lag_ms_max))
     }
 
     /// Neither fenced nor shutting down (KIP-841), and the run that is registered (KIP-903).

@@ -33,7 +33,7 @@ pub(in crate::partitions) struct Deletion {
 
 impl Partition {
     /// `None` where it does not lead.
-    pub(super) fn measure<'a>(&self, now: Now, node: &'a Node) -> Option<IsrContext<'a>> {
+    pub(super) fn isr_context<'a>(&self, now: Now, node: &'a Node) -> Option<IsrContext<'a>> {
         let Role::Leader(leader_epoch) = self.role else { return None };
         Some(IsrContext {
             now: now.mono,
@@ -49,7 +49,7 @@ impl Partition {
     }
 
     /// The follower in sync that a consumer in the rack of `neighbour` is to read from, unless the leader is there itself (KIP-392).
-    pub(in crate::partitions) fn closest(
+    pub(in crate::partitions) fn preferred_read_replica(
         &self,
         node: &Node,
         neighbour: BrokerId,
@@ -98,43 +98,44 @@ impl Partitions {
         now: Now,
         node: &mut Node,
         key: PartitionKey,
-        ask: &FetchParams,
+        params: &FetchParams,
         replica: &FetchingReplica,
     ) -> Option<FetchResult> {
         let partition = self.entries.get_mut(&key).and_then(Entry::open)?;
-        let leads = partition.check_leader(ask.leader_epoch);
-        if let Err(code) = leads.and_then(|_| partition.isr.admits(replica, ask.leader_epoch, &node.image)) {
+        let leads = partition.check_leader(params.leader_epoch);
+        if let Err(code) = leads.and_then(|_| partition.isr.admits(replica, params.leader_epoch, &node.image))
+        {
             return Some(FetchResult::error(code));
         }
-        if let Some(row) = partition.objection(ask) {
-            if replica.is_fresh && ask.offset == BEYOND && leads == Ok(ask.last_fetched_epoch) {
+        if let Some(result) = partition.validate_fetch(params) {
+            if replica.is_fresh && params.offset == BEYOND && leads == Ok(params.last_fetched_epoch) {
                 partition.isr.on_unwritable(replica);
                 self.check_lag(now, node, key);
             }
-            return Some(row);
+            return Some(result);
         }
         let hw = partition.hw();
-        if replica.is_fresh && ask.offset <= partition.log.end() {
-            let measure = partition.measure(now, node)?;
-            if partition.isr.on_fetch(replica, ask.offset, &measure) {
+        if replica.is_fresh && params.offset <= partition.log.end() {
+            let context = partition.isr_context(now, node)?;
+            if partition.isr.on_fetch(replica, params.offset, &context) {
                 self.replication.proposed.push(key);
             }
             partition.advance(&mut self.responses);
         }
         let is_withheld = partition.is_throttled
-            && ask.offset < partition.log.end()
+            && params.offset < partition.log.end()
             && !partition.isr.members.contains(&replica.id)
             && !partition.isr.is_draining(replica.id, now.mono)
             && self.replication.throttles.wait_ms(now.mono, Side::Leader) > 0;
-        let row = is_withheld.then(|| partition.row(false));
-        let is_in_hole = ask.offset < partition.behind_holes(ask.offset);
+        let result = is_withheld.then(|| partition.empty_result(false));
+        let is_in_hole = params.offset < partition.skip_holes(params.offset);
         if partition.hw() != hw || !partition.deletions.is_empty() {
             self.settle_leader(now, node, key);
         }
         if is_in_hole {
-            self.maybe_append_behind_hole(now, key, ask.offset);
+            self.maybe_append_behind_hole(now, key, params.offset);
         }
-        row
+        result
     }
 
     /// The watch of a follower's fetch becomes its session's. Each follower has one such, so sessions that are gone leave no more behind.
@@ -156,8 +157,8 @@ impl Partitions {
     /// Looks whether the followers of a partition keep up.
     pub(in crate::partitions) fn check_lag(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        let Some(measure) = partition.measure(now, node) else { return };
-        if partition.isr.maybe_shrink(&measure) {
+        let Some(context) = partition.isr_context(now, node) else { return };
+        if partition.isr.maybe_shrink(&context) {
             self.replication.proposed.push(key);
         }
         if partition.hw() < partition.log.end() || !partition.deletions.is_empty() {
@@ -192,7 +193,7 @@ impl Partitions {
         let Some(partition) = self.get(key) else { return false };
         match result {
             Ok((members, epoch)) if epoch >= proposal.partition_epoch => {
-                partition.tell_altered(node, &members, effects);
+                partition.log_isr_change(node, &members, effects);
                 partition.isr.commit(&members, epoch);
                 if bugs::is_back("KAFKA-13091") {
                     return false;
@@ -261,13 +262,13 @@ impl Partitions {
                 node.send(self.identity.dir_owner(partition.dir), Mesh::CheckpointRequest(Box::new(entries)));
             }
         }
-        self.note_changed(key);
+        self.mark_changed(key);
     }
 }
 
 impl Partition {
     /// Counts and logs an ISR that is about to be taken in, if it is the one that was proposed.
-    pub(in crate::partitions) fn tell_altered(
+    pub(in crate::partitions) fn log_isr_change(
         &self,
         node: &mut Node,
         members: &[BrokerId],

@@ -26,7 +26,7 @@ pub struct Replication {
     pub proposed: Vec<PartitionKey>,
     pub throttles: throttle::Throttles,
     /// Partitions whose truncation may begin at the end of the pass.
-    pub(super) cuts: Vec<PartitionKey>,
+    pub(super) pending_truncations: Vec<PartitionKey>,
     /// The jobs that truncate logs by reading their files.
     truncations: SerialJobs,
     restores: Map<Token, restore::Restore>,
@@ -39,7 +39,7 @@ impl Replication {
             dirty: Vec::new(),
             proposed: Vec::new(),
             throttles: throttle::Throttles::new(Arc::clone(identity)),
-            cuts: Vec::new(),
+            pending_truncations: Vec::new(),
             truncations: SerialJobs::of(JobQueue::Failover),
             restores: Map::default(),
             unwritable: unwritable::Unwritable::default(),

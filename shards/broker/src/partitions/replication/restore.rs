@@ -11,7 +11,7 @@ use storage::snapshot;
 use storage::store::{IndexKind, StoreRequest, StoreResponse, StoreResult, StoredSegment};
 
 use super::following::{Position, ReplicationFailure};
-use super::truncation::Cut;
+use super::truncation::Truncation;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
@@ -52,11 +52,11 @@ impl Partitions {
         &mut self,
         node: &mut Node,
         key: PartitionKey,
-        asked: &Position,
+        requested: &Position,
         boundary: TierBoundary,
         effects: &mut Effects,
     ) -> Result<(), ReplicationFailure> {
-        let partition = self.still_at(node, key, asked)?;
+        let partition = self.still_at(node, key, requested)?;
         if boundary.offset <= partition.log.end() {
             // The fetch was for a hole, which local retention will delete.
             partition.following.holes_from = boundary.offset.max(partition.following.holes_from);
@@ -116,7 +116,7 @@ impl Partitions {
         partition.following.restore = None;
         self.replication.dirty.push(key);
         match outcome {
-            Ok(start) => self.cut(node, key, Cut::after_remote(last.plus(1), start), effects),
+            Ok(start) => self.truncate(node, key, Truncation::after_remote(last.plus(1), start), effects),
             Err(error) => {
                 node.metrics.topics.of(partition.place).failed_remote_rebuilds += 1;
                 let what = "failed to read the indexes of a remote segment for a follower; retrying";

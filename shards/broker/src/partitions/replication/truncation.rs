@@ -34,53 +34,66 @@ use crate::partitions::lifecycle::{Entry, ReplicaState, is_wanted};
 use crate::partitions::{Operation, Partitions, Retry, log_config};
 
 /// What is to become of a log.
-pub(in crate::partitions) struct Cut {
+pub(in crate::partitions) struct Truncation {
     /// Where it ends afterwards, at most.
     to: Offset,
     /// Where nothing of it is kept: the batches that it begins with.
-    anew: Option<Vec<u8>>,
+    restart_with: Option<Vec<u8>>,
     /// Where the records before `to` are in remote storage: the state at their end.
     remote: Option<RemoteStart>,
 }
 
-impl Cut {
+impl Truncation {
     pub fn back_to(to: Offset) -> Self {
-        Self { to, anew: None, remote: None }
+        Self { to, restart_with: None, remote: None }
     }
 
     pub fn restart_at(to: Offset, records: Vec<u8>) -> Self {
-        Self { to, anew: Some(records), remote: None }
+        Self { to, restart_with: Some(records), remote: None }
     }
 
     pub fn after_remote(to: Offset, start: RemoteStart) -> Self {
-        Self { to, anew: Some(Vec::new()), remote: Some(start) }
+        Self { to, restart_with: Some(Vec::new()), remote: Some(start) }
     }
 }
 
 impl Partitions {
     /// Has a follower's log cut.
-    pub(super) fn cut(&mut self, node: &mut Node, key: PartitionKey, cut: Cut, effects: &mut Effects) {
+    pub(super) fn truncate(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        truncation: Truncation,
+        effects: &mut Effects,
+    ) {
         let Some(partition) = self.get(key) else { return };
-        let (level, what) = match cut.anew {
-            Some(_) if cut.remote.is_some() => {
+        let (level, what) = match truncation.restart_with {
+            Some(_) if truncation.remote.is_some() => {
                 (Level::Info, "truncated log fully; restarting after a remote segment")
             }
             Some(_) => (Level::Info, "truncated log fully; restarting at the leader's log start offset"),
-            None if partition.log.holes().iter().any(|hole| (hole.from..hole.end).contains(&cut.to)) => {
+            None if partition
+                .log
+                .holes()
+                .iter()
+                .any(|hole| (hole.from..hole.end).contains(&truncation.to)) =>
+            {
                 (Level::Warn, "truncating log at a corrupt batch; fetching it again from the leader")
             }
-            None if cut.to < partition.hw() => (Level::Warn, "truncating log below its high watermark"),
+            None if truncation.to < partition.hw() => {
+                (Level::Warn, "truncating log below its high watermark")
+            }
             None => (Level::Info, "truncating log to where it diverges from the leader"),
         };
         let fields = vec![
             ("partition", DirName::current(&partition.topic, key.partition)),
-            ("to", cut.to.0.to_string()),
+            ("to", truncation.to.0.to_string()),
             ("hw", partition.hw().0.to_string()),
             ("end", partition.log.end().0.to_string()),
             partition.epoch_field(),
         ];
         effects.log(level, what, fields);
-        partition.following.cut = Some(Box::new(cut));
+        partition.following.truncation = Some(Box::new(truncation));
         self.forget_cleaning(node, Some(key), effects);
         self.work(node, key, effects);
         self.step(node, key, effects);
@@ -88,33 +101,35 @@ impl Partitions {
 
     /// Begins the cuts of logs on which no operation is in flight.
     pub fn begin_truncations(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        while let Some(key) = self.replication.cuts.pop() {
+        while let Some(key) = self.replication.pending_truncations.pop() {
             let open = self.entries.get_mut(&key).and_then(Entry::open);
             // An unwritable follower fetches without waiting for its writes. The end of the last one leads here again.
             if open.as_ref().is_some_and(|partition| partition.has_queued()) {
                 continue;
             }
             // On a full disk, work on files that are about to be removed would block what frees the space.
-            let is_emptied =
-                open.is_some_and(|it| it.following.cut.as_ref().is_some_and(|cut| cut.anew.is_some()));
+            let is_emptied = open.is_some_and(|it| {
+                it.following.truncation.as_ref().is_some_and(|truncation| truncation.restart_with.is_some())
+            });
             let blocks = |what: &Retry| {
                 !is_emptied || !matches!(what, Retry::Work(work) if !matches!(**work, Work::Delete(_)))
             };
             let is_busy = self.cleaner.is_cleaning(key)
-                || self.again.iter().any(|(other, what)| *other == key && blocks(what));
+                || self.retries.iter().any(|(other, what)| *other == key && blocks(what));
             let Some(entry) = self.entries.get_mut(&key).filter(|it| it.in_flight == 0 && !is_busy) else {
                 continue;
             };
             if let Some(partition) = entry.open()
-                && let Some(Cut { to, anew: None, .. }) = partition.following.cut.as_deref()
+                && let Some(Truncation { to, restart_with: None, .. }) =
+                    partition.following.truncation.as_deref()
                 && let Some(back) = partition.log.maybe_rewind(*to, now)
             {
                 partition.following = Following::default();
                 partition.fire_all(&mut self.fired);
-                partition.mending = true;
+                partition.is_rolling_back = true;
                 // Produces wait for it, so it stands behind the syncs of other logs only if it is one itself.
-                let lane = if back.must_sync { JobQueue::File } else { JobQueue::Compute };
-                self.roll_back(node, key, Box::new(back), lane, effects);
+                let queue = if back.must_sync { JobQueue::File } else { JobQueue::Compute };
+                self.roll_back(node, key, Box::new(back), queue, effects);
                 self.after_write(now, node, key, effects);
                 continue;
             }
@@ -123,10 +138,15 @@ impl Partitions {
                 continue;
             };
             let log = &partition.log;
-            let Some(cut) = partition.following.cut.as_ref().filter(|_| !log.is_held()) else { continue };
-            let (to, is_anew, dir) =
-                (cut.to, cut.anew.is_some() || cut.to < log.log_start(), log.dir().to_owned());
-            let remote = cut.remote.clone();
+            let Some(truncation) = partition.following.truncation.as_ref().filter(|_| !log.is_held()) else {
+                continue;
+            };
+            let (to, is_restart, dir) = (
+                truncation.to,
+                truncation.restart_with.is_some() || truncation.to < log.log_start(),
+                log.dir().to_owned(),
+            );
+            let remote = truncation.remote.clone();
             let rules = OpenRules {
                 config: log.config().clone(),
                 now: now.wall,
@@ -137,17 +157,17 @@ impl Partitions {
                 is_replicated: true,
             };
             log.give_up();
-            self.again.retain(|(other, _)| *other != key);
+            self.retries.retain(|(other, _)| *other != key);
             partition.fire_all(&mut self.fired);
             entry.state = match std::mem::replace(&mut entry.state, ReplicaState::Offline) {
                 ReplicaState::Open(partition) => ReplicaState::Truncating(partition),
-                again => again,
+                other => other,
             };
             let token = self.begin(node, key, Operation::Truncate);
             let job = move |disk: &dyn Disk| {
                 let opened = match &remote {
                     Some(start) => restart_tiered_log(disk, &dir, to, start, &rules),
-                    None if is_anew => restart_log(disk, &dir, to, &rules),
+                    None if is_restart => restart_log(disk, &dir, to, &rules),
                     None => truncate_log(disk, &dir, to, &rules),
                 };
                 JobResult::Truncated(token, io_result(opened).map(|(loaded, _)| Box::new(loaded)))
@@ -159,7 +179,7 @@ impl Partitions {
     /// Whether [`Self::begin_truncations`] has something to look at.
     #[must_use]
     pub fn has_truncations(&self) -> bool {
-        !self.replication.cuts.is_empty()
+        !self.replication.pending_truncations.is_empty()
     }
 
     /// The files of a log are cut, or cannot be.
@@ -171,7 +191,7 @@ impl Partitions {
         result: IoResult<Box<Loaded>>,
         effects: &mut Effects,
     ) {
-        self.replication.truncations.ended(token, effects);
+        self.replication.truncations.on_completed(token, effects);
         let Some((key, _)) = self.end(token) else { return };
         let is_closing = self.are_closing();
         let Some(entry) = self.entries.get_mut(&key) else { return };
@@ -188,7 +208,7 @@ impl Partitions {
             }
             Err(failure @ IoFailure::Full(_)) if !is_closing => {
                 self.on_unwritable(now, node, key, 0, failure, effects);
-                return self.try_later(
+                return self.retry_with_backoff(
                     now,
                     node,
                     key,
@@ -238,7 +258,12 @@ impl Partitions {
             unreachable!("a partition stays as it is while it is truncated");
         };
         entry.tries_count = 0;
-        let records = partition.following.cut.take().and_then(|cut| cut.anew).unwrap_or_default();
+        let records = partition
+            .following
+            .truncation
+            .take()
+            .and_then(|truncation| truncation.restart_with)
+            .unwrap_or_default();
         if records.is_empty() {
             partition.following = Following::default();
         }
@@ -246,8 +271,8 @@ impl Partitions {
             partition.config = Arc::clone(&topic.config);
             partition.log.set_config(log_config(topic, node));
         }
-        partition.subscribers = self.feeds.get(&key).cloned().unwrap_or_default();
-        (partition.is_changed, partition.is_unsynced, partition.is_ahead) = (false, false, false);
+        partition.subscribers = self.subscribers.get(&key).cloned().unwrap_or_default();
+        (partition.is_changed, partition.is_unsynced, partition.is_preallocating) = (false, false, false);
         partition.log.roll(now);
         let role = partition.role;
         entry.state = ReplicaState::Open(partition);

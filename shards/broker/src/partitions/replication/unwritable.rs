@@ -176,7 +176,7 @@ impl Partitions {
             && let Some(dir) = self.get(key).map(|partition| partition.dir)
             && !self.moves.is_reported(key)
         {
-            self.tell_place(node, key, dir);
+            self.report_dir(node, key, dir);
         }
         let Some(replica) = self.replication.unwritable.replicas.get(&key) else { return };
         let (state, dir) = (replica.state, replica.dir);
@@ -242,8 +242,9 @@ impl Partitions {
             let image = node.image.partition(key.topic, key.partition);
             if now.mono >= since.after_ms(timeout_ms) && image.is_some_and(|it| it.leader == self.identity.id)
             {
-                let why = "a leader cannot write its log, and cannot resign below metadata.version 3.7-IV2";
-                effects.push(Effect::Fatal(why.into()));
+                let details =
+                    "a leader cannot write its log, and cannot resign below metadata.version 3.7-IV2";
+                effects.push(Effect::Fatal(details.into()));
             }
             return State::Draining { end, since };
         }
@@ -266,23 +267,23 @@ impl Partitions {
     /// Returns whether the leadership can move without losing a record before `end`, and works towards that.
     fn drain(&mut self, now: Now, node: &Node, key: PartitionKey, end: Offset, since: Mono) -> bool {
         let Some(leader) = self.entries.get_mut(&key).and_then(Entry::open) else { return true };
-        let (Some(measure), Some(image)) =
-            (leader.measure(now, node), node.image.partition(key.topic, key.partition))
+        let (Some(context), Some(image)) =
+            (leader.isr_context(now, node), node.image.partition(key.topic, key.partition))
         else {
             return true;
         };
         // A later write that failed has lowered the planned end.
-        let (isr, end) = (&mut leader.isr, end.min(measure.planned_end));
-        if isr.have_all_reached(end, measure.hw) {
+        let (isr, end) = (&mut leader.isr, end.min(context.planned_end));
+        if isr.have_all_reached(end, context.hw) {
             return true;
         }
         if now.mono < since.after_ms(DRAIN_MS_MAX) {
             return false;
         }
         let can_lead = |id: &BrokerId| {
-            *id != node.identity.id && isr.has_reached(*id, end, measure.hw) && is_online(node, image, *id)
+            *id != node.identity.id && isr.has_reached(*id, end, context.hw) && is_online(node, image, *id)
         };
-        if isr.members.iter().any(can_lead) && isr.maybe_shrink_to(end, &measure) {
+        if isr.members.iter().any(can_lead) && isr.maybe_shrink_to(end, &context) {
             self.replication.proposed.push(key);
         }
         // Without descriptors the leader accepts no connection, so followers that have none cannot catch up.
@@ -334,7 +335,7 @@ impl Partitions {
         match result {
             Ok(()) => self.record_space(node, dir, effects),
             Err(IoFailure::Full(_)) => return,
-            Err(failure) => return self.failed(node, dir, failure, effects),
+            Err(failure) => return self.on_io_failure(node, dir, failure, effects),
         }
         // A resignation gets time to take effect: the failure may be this partition's alone.
         let is_over = |replica: &Replica| {
