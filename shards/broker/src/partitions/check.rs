@@ -6,6 +6,7 @@ use super::Partitions;
 use super::lifecycle::ReplicaState;
 use super::partition::Partition;
 use crate::messages::ids::{PartitionKey, Requester};
+use crate::partitions::maintenance::cleaner::Cleaner;
 
 impl Partitions {
     /// Panics at the first thing that does not hold.
@@ -23,7 +24,7 @@ impl Partitions {
         for (key, entry) in &self.entries {
             assert_eq!(entry.in_flight, in_flight.get(key).copied().unwrap_or(0), "operations on {key:?}");
         }
-        self.check_cleaning();
+        Cleaner::check_cleaning(self);
         self.open().for_each(Partition::check);
         self.verifier.check();
     }

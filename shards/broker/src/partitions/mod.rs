@@ -44,6 +44,7 @@ use storage::work::{SyncPlan, Work};
 use storage::{Disk, LogConfig, Rollback, SegmentId};
 
 use crate::node::{Identity, Node, TopicEntry};
+use crate::partitions::remote::RemoteReads;
 use crate::txn_verification::{TxnVerifier, VerificationTimeout};
 
 use crate::messages::effect::{Effect, Effects};
@@ -329,10 +330,10 @@ impl Partitions {
                 self.continue_search(node, key, requester, step, effects)
             }
             PartitionRequest::FetchRemote(params) => {
-                self.fetch_remote(now, node, requester, key, params, effects)
+                RemoteReads::fetch_remote(self, now, node, requester, key, params, effects)
             }
             PartitionRequest::ListOffset(query) => {
-                self.list_offset(now, node, requester, key, query, effects)
+                RemoteReads::list_offset(self, now, node, requester, key, query, effects)
             }
             PartitionRequest::DeleteRecords { .. } if partition.log.is_held() => {
                 self.moves.delete_later(key, requester, request);
@@ -343,7 +344,9 @@ impl Partitions {
                 self.work(node, key, effects);
                 response
             }
-            PartitionRequest::AlterLogDir { to } => self.move_log(now, node, requester, key, to, effects),
+            PartitionRequest::AlterLogDir { to } => {
+                Moves::move_log(self, now, node, requester, key, to, effects)
+            }
             PartitionRequest::OffsetForLeaderEpoch { current, epoch } => {
                 Some(partition.epoch_end(current, epoch))
             }
@@ -549,14 +552,14 @@ impl Partitions {
         result: IoResult<()>,
         effects: &mut Effects,
     ) {
-        self.on_removed(now, node, token, result, effects);
+        Retention::on_removed(self, now, node, token, result, effects);
         let Some((key, operation)) = self.end(token) else { return };
         match operation {
             Operation::Sync(plan) => self.complete_sync(now, node, key, plan, result, effects),
             Operation::Rollback(back) => self.on_rollback_completed(now, node, key, back, result, effects),
             Operation::Work(work) => self.on_work(now, node, key, *work, result, effects),
             Operation::Replace(replacing) => {
-                self.on_replaced(now, node, key, replacing, result, effects);
+                Cleaner::on_replaced(self, now, node, key, replacing, result, effects);
             }
             Operation::Clean => self.cleaner.end(node, key),
             Operation::Close { .. }
@@ -630,11 +633,7 @@ impl Partitions {
             if partition.may_write() {
                 let token = node.token(Issuer::Partition);
                 partition.write(token, node.dirs.spare_bytes(partition.dir), effects);
-                if partition.log.preallocated_bytes() > 0
-                    && !std::mem::replace(&mut partition.is_preallocating, true)
-                {
-                    self.schedule.preallocating.push(key);
-                }
+                self.schedule.track_preallocation(partition);
                 entry.in_flight += 1;
                 self.operations.insert(token, (key, Operation::Append));
             }

@@ -31,7 +31,12 @@ use crate::messages::io::IoResult;
 use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, ShardResponse};
 use crate::metrics::TopicSlot;
 
+use super::maintenance::ScheduleState;
+use super::maintenance::cleaner::CleanerState;
+use super::maintenance::idle::IdleState;
+use super::maintenance::retention::RetentionState;
 use super::reads::Watch;
+use super::remote::retention::TieredRetentionState;
 use super::replication::following::Following;
 use super::replication::isr::Isr;
 use super::replication::leading::Deletion;
@@ -116,31 +121,18 @@ pub struct Partition {
     pub(super) deletions: Vec<Deletion>,
     /// How many replicas there are to be.
     pub replica_count: i32,
-    /// The segment with records of the future that was last told of.
-    pub dated_ahead: Option<(Offset, Timestamp)>,
-    /// In a tiered log, the segments below this offset may be deleted without another checkpoint.
-    pub checkpointed_start: Offset,
-    /// The cleaner has met records that it cannot read, and leaves the log alone until the next start: so many bytes were for it when they
-    /// were last counted.
-    pub uncleanable_bytes: Option<u64>,
+    pub(super) retention: RetentionState,
+    pub(super) tiered_retention: TieredRetentionState,
+    pub(super) cleaner: CleanerState,
     /// How many producers it had forgotten, for want of room, when that was last told.
     pub producers_dropped: u64,
     /// Transactions that were open when the log was opened, by their producers, each with its first offset. Until a coordinator has said what is to
     /// become of them, their producers write nothing here.
     pub in_doubt: Map<ProducerId, Offset>,
-    /// How often cleaning it has come to nothing since it last did not: such logs go last.
-    pub clean_failures: u32,
     /// Whether it is in the list of partitions with something to write at the end of the pass.
     pub dirty: bool,
-    /// Whether it is in the list of partitions that are other than their checkpoints say.
-    pub is_changed: bool,
-    /// Where its log ended when its checkpoints were last written, and since when: files that nobody writes to any more are closed.
-    pub checkpointed_end: Offset,
-    pub idle_since: Mono,
-    /// Whether it is in the list of partitions that may have to be synced for the age of their records.
-    pub is_unsynced: bool,
-    /// Whether it is in the list of partitions that keep room ahead of their logs' tails.
-    pub is_preallocating: bool,
+    pub(super) schedule: ScheduleState,
+    pub(super) idle: IdleState,
     /// When it is looked whether produces have waited for replicas long enough; `NEVER` where no timer runs.
     expiry_timer_at: Mono,
     /// Who hears of everything that becomes of it.
@@ -165,7 +157,7 @@ impl Partition {
     /// A partition whose log is open.
     #[must_use]
     pub fn new(key: PartitionKey, topic: Arc<str>, dir: u16, log: Log, config: Arc<TopicConfig>) -> Self {
-        let checkpointed_end = log.end();
+        let idle = IdleState::new(log.end());
         Self {
             key,
             topic,
@@ -182,18 +174,14 @@ impl Partition {
             following: Following::default(),
             deletions: Vec::new(),
             replica_count: 1,
-            dated_ahead: None,
-            checkpointed_start: Offset::ZERO,
-            uncleanable_bytes: None,
+            retention: RetentionState::default(),
+            tiered_retention: TieredRetentionState::default(),
+            cleaner: CleanerState::default(),
             producers_dropped: 0,
             in_doubt: Map::default(),
-            clean_failures: 0,
             dirty: false,
-            is_changed: false,
-            checkpointed_end,
-            idle_since: Mono(0),
-            is_unsynced: false,
-            is_preallocating: false,
+            schedule: ScheduleState::default(),
+            idle,
             expiry_timer_at: Mono::NEVER,
             subscribers: Vec::new(),
             queued: VecDeque::new(),

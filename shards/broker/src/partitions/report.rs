@@ -72,7 +72,7 @@ fn of(partition: &Partition) -> PartitionReport {
         producers: log.producers().count() as u64,
         producers_dropped: log.producers().dropped_count(),
         holes: log.holes().len() as u64,
-        uncleanable_bytes: partition.uncleanable_bytes,
+        uncleanable_bytes: partition.cleaner.uncleanable_bytes(),
         remote: None,
     }
 }

@@ -20,6 +20,9 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::partitions::maintenance::Schedule;
+use crate::partitions::maintenance::cleaner::Cleaner;
+use crate::partitions::maintenance::idle::Idle;
 
 /// Spare lists of write buffers that are kept.
 const SPARE_MAX: usize = 256;
@@ -83,7 +86,7 @@ impl Partitions {
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        self.mark_changed(key);
+        Schedule::mark_changed(self, key);
         self.watch_produces(node, key);
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
             let dropped = partition.log.producers().dropped_count();
@@ -97,7 +100,7 @@ impl Partitions {
             if let Some(plan) = partition.sync_due(now) {
                 self.sync(node, key, plan, effects);
             }
-            self.mark_unsynced(key);
+            Schedule::mark_unsynced(self, key);
             self.work(node, key, effects);
         }
         self.step(node, key, effects);
@@ -173,7 +176,7 @@ impl Partitions {
                 self.on_io_failure(node, dir, failure, effects);
             }
         }
-        self.on_synced_idle(now, node, key, effects);
+        Idle::on_synced(self, now, node, key, effects);
         self.after_write(now, node, key, effects);
     }
 
@@ -222,7 +225,7 @@ impl Partitions {
             _ => {}
         }
         // The recovery point may have moved.
-        self.mark_changed(key);
+        Schedule::mark_changed(self, key);
         if let Err(failure) = result {
             self.on_io_failure(node, dir, failure, effects);
             if blocks_truncation {
@@ -306,7 +309,7 @@ impl Partitions {
                 }
                 Retry::Replace(replacing) => {
                     if self.get(key).is_some() {
-                        self.replace(node, key, replacing, effects);
+                        Cleaner::replace(self, node, key, replacing, effects);
                     } else {
                         self.cleaner.end(node, key);
                     }

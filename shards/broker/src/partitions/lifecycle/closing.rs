@@ -17,6 +17,8 @@ use crate::messages::job::JobResult;
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::node::Node;
+use crate::partitions::maintenance::cleaner::Cleaner;
+use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::partition::Role;
 use crate::partitions::{Operation, Partitions};
 
@@ -28,8 +30,8 @@ impl Partitions {
         }
         self.lifecycle.queue.stage = Stage::Closing;
         self.reject_all_early();
-        self.forget_cleaning(node, None, effects);
-        self.stop_moves(now, node, effects);
+        Cleaner::forget_cleaning(self, node, None, effects);
+        Moves::stop_moves(self, now, node, effects);
         // There may be room by now.
         self.retry_all(node, effects);
         let mut keys: Vec<PartitionKey> = self.entries.keys().copied().collect();

@@ -13,7 +13,7 @@ use super::{ReplicaState, is_electable, is_wanted};
 use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 use crate::partitions::Partitions;
-use crate::partitions::maintenance::retention::Removal;
+use crate::partitions::maintenance::retention::{Removal, Retention};
 
 /// What is left of a partition.
 #[derive(Default)]
@@ -92,7 +92,7 @@ impl Partitions {
             return true;
         }
         // An undelete would bring back remote segments without the log that they belong to.
-        if self.restorable.contains(&key) && self.awaits_remote_deletion(node, key) {
+        if self.restorable.contains(&key) && Retention::awaits_remote_deletion(self, node, key) {
             return false;
         }
         let is_opening =

@@ -40,6 +40,9 @@ use crate::messages::partition::{PartitionChange, ShardResponse};
 use crate::node::Node;
 use crate::node::found::FoundDir;
 use crate::partitions::Partitions;
+use crate::partitions::maintenance::Schedule;
+use crate::partitions::maintenance::cleaner::Cleaner;
+use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::partition::{Partition, Role};
 use crate::partitions::replication::unwritable::is_online;
 use deleted::Deleted;
@@ -174,7 +177,7 @@ impl Partitions {
                         self.work(node, key, effects);
                     }
                 }
-                self.mark_unsynced(key);
+                Schedule::mark_unsynced(self, key);
             }
         }
         for topic in &published.delta.topics {
@@ -211,7 +214,7 @@ impl Partitions {
             }
         }
         if !published.delta.brokers.is_empty() {
-            self.restart_lag_checks(now, node, effects);
+            Schedule::restart_lag_checks(self, now, node, effects);
         }
         if self.lifecycle.queue.stage == Stage::Blank {
             self.lifecycle.queue.stage = Stage::Starting;
@@ -221,12 +224,12 @@ impl Partitions {
             }
             self.find_deleted(now, node);
             self.find_unreported(node);
-            self.begin_maintenance(now, node, effects);
+            Schedule::begin_maintenance(self, now, node, effects);
         }
         self.check_unreported(node);
         self.open_next(now, node, effects);
         self.maybe_report_opened(node);
-        self.on_metadata(now, node, effects);
+        Moves::on_metadata(self, now, node, effects);
     }
 
     pub(super) fn enter(&mut self, key: PartitionKey, topic: Arc<str>) {
@@ -316,7 +319,7 @@ impl Partitions {
             self.replication.dirty.push(key);
         }
         if !partition.isr.followers.is_empty() {
-            self.begin_lag_checks(now, node);
+            Schedule::begin_lag_checks(self, now, node);
         }
         // The replica that was waited for may be in sync no more.
         self.settle_leader(now, node, key);
@@ -332,8 +335,8 @@ impl Partitions {
         self.settle(key);
         self.fail_unverified(key, ErrorCode::NotLeaderOrFollower);
         self.reject_early(key, ErrorCode::NotLeaderOrFollower);
-        self.forget_cleaning(node, Some(key), effects);
-        self.forget_move(node, key, effects);
+        Cleaner::forget_cleaning(self, node, Some(key), effects);
+        Moves::forget_move(self, node, key, effects);
         self.replication.unwritable.forget(key);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let path = match &mut entry.state {
@@ -376,7 +379,7 @@ impl Partitions {
 
     /// An operation has ended, or what is wanted has changed: whatever can be done now is begun.
     pub(super) fn step(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        self.settle_held(node, key, effects);
+        Moves::settle_held(self, node, key, effects);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         if entry.open().is_some_and(|partition| partition.followed().is_some()) {
             self.replication.dirty.push(key);

@@ -27,6 +27,8 @@ use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::found::FoundDir;
 use crate::node::{LogDir, Node};
+use crate::partitions::maintenance::Schedule;
+use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::partition::Partition;
 use crate::partitions::{Operation, Partitions, hole_fields, log_config};
 
@@ -346,7 +348,7 @@ impl Partitions {
                 }
                 entry.state = ReplicaState::Open(partition);
                 (entry.found, entry.tries_count) = (None, 0);
-                self.mark_changed(key);
+                Schedule::mark_changed(self, key);
                 self.apply_role(now, node, key, effects);
                 // Only with its role does it know its epoch.
                 if let Some(ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) =
@@ -363,7 +365,7 @@ impl Partitions {
                     self.warn_of_absent_dir(node, key, field, effects);
                 }
                 self.work(node, key, effects);
-                self.resume_move(node, key, effects);
+                Moves::resume_move(self, node, key, effects);
             }
             Err(IoFailure::Full(lack)) => {
                 node.metrics.faults.without_room += 1;

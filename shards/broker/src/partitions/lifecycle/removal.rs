@@ -19,6 +19,8 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::partitions::maintenance::moves::Moves;
+use crate::partitions::maintenance::retention::Retention;
 use crate::partitions::{Operation, Partitions};
 
 /// How long to wait before something that is in a directory's way is looked at again: longer each time, up to a second.
@@ -59,11 +61,11 @@ impl Partitions {
     ) {
         match self.end(token) {
             Some((key, Operation::CheckpointMove)) => {
-                self.on_move_checkpointed(now, node, key, effects);
+                Moves::on_move_checkpointed(self, now, node, key, effects);
                 self.step(node, key, effects);
             }
             Some((key, Operation::CheckpointStart(start))) => {
-                self.on_start_checkpointed(now, node, key, start, effects);
+                Retention::on_start_checkpointed(self, now, node, key, start, effects);
                 self.step(node, key, effects);
             }
             Some((key, Operation::Truncate)) if !is_durable && self.may_truncate_again(node, key) => {

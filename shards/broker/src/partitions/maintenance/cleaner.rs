@@ -77,6 +77,22 @@ pub(super) enum Next {
     Done,
 }
 
+/// The log cleaner's state for one partition.
+#[derive(Default)]
+pub(in crate::partitions) struct CleanerState {
+    /// The cleaner has met records that it cannot read, and leaves the log alone until the next start: so many bytes were for it when they
+    /// were last counted.
+    uncleanable_bytes: Option<u64>,
+    /// How often cleaning it has come to nothing since it last did not: such logs go last.
+    clean_failures: u32,
+}
+
+impl CleanerState {
+    pub fn uncleanable_bytes(&self) -> Option<u64> {
+        self.uncleanable_bytes
+    }
+}
+
 impl Cleaner {
     pub fn is_cleaning(&self, key: PartitionKey) -> bool {
         self.running.contains_key(&key)
@@ -95,7 +111,7 @@ impl Cleaner {
         }
         let (key, rules) = (partition.key, rules(&partition.config));
         let (dirty_bytes, Dirtiness { ratio, .. }) = partition.log.dirt(now.wall, &rules);
-        if let Some(bytes) = &mut partition.uncleanable_bytes {
+        if let Some(bytes) = &mut partition.cleaner.uncleanable_bytes {
             *bytes = dirty_bytes;
             return false;
         }
@@ -104,7 +120,7 @@ impl Cleaner {
         self.candidates.retain(|(_, other)| *other != key);
         let held = node.identity.retention_hold.apply(now).wall;
         if let Some(dirtiness) = partition.log.dirtiness(held, &rules).filter(|_| !self.is_cleaning(key)) {
-            let urgency = (Reverse(partition.clean_failures), dirtiness);
+            let urgency = (Reverse(partition.cleaner.clean_failures), dirtiness);
             let index = self.candidates.partition_point(|(other, _)| *other >= urgency);
             self.candidates.insert(index, (urgency, key));
             self.candidates.truncate(threads_count(node));
@@ -191,7 +207,7 @@ impl Cleaner {
                 Replaceable::Yes(work) => Next::Replace(Box::new(Replacing { cleaning, copy, work })),
                 Replaceable::Gone => Next::Continue(cleaning),
                 Replaceable::Changed => {
-                    partition.clean_failures += 1;
+                    partition.cleaner.clean_failures += 1;
                     Next::Discard(cleaning, None)
                 }
             },
@@ -207,7 +223,7 @@ impl Cleaner {
                     on_shortage(partition, vec![failure.field()], effects);
                     return Next::Discard(cleaning, None);
                 }
-                partition.clean_failures += 1;
+                partition.cleaner.clean_failures += 1;
                 Next::Discard(cleaning, Some(failure))
             }
             Err(CleanError::NoSpace { needed_bytes, free_bytes }) => {
@@ -222,7 +238,7 @@ impl Cleaner {
             Err(CleanError::Unreadable(file, position)) => {
                 // Retention may have deleted the segment meanwhile.
                 if partition.log.has_file(file) {
-                    partition.uncleanable_bytes =
+                    partition.cleaner.uncleanable_bytes =
                         Some(partition.log.dirt(now.wall, &rules(&partition.config)).0);
                     let fields = vec![
                         ("partition", DirName::current(&partition.topic, partition.key.partition)),
@@ -292,7 +308,7 @@ impl Cleaner {
         effects: &mut Effects,
     ) {
         partition.log.set_cleaned(end);
-        partition.clean_failures = 0;
+        partition.cleaner.clean_failures = 0;
         let (totals, running) = (cleaning.totals(), &self.running[&partition.key]);
         (self.report.last_before, self.report.last_after) = (totals.before, totals.after);
         self.report.last_key_percent = 100 * totals.key_bytes / running.key_bytes_max.max(1);
@@ -317,8 +333,8 @@ impl Cleaner {
 
 /// The warning is repeated at doubling intervals.
 fn on_shortage(partition: &mut Partition, details: Vec<(&'static str, String)>, effects: &mut Effects) {
-    partition.clean_failures += 1;
-    if partition.clean_failures.is_power_of_two() {
+    partition.cleaner.clean_failures += 1;
+    if partition.cleaner.clean_failures.is_power_of_two() {
         let fields = [vec![partition.name_field(), partition.epoch_field()], details].concat();
         effects.log(
             Level::Warn,

@@ -4,8 +4,8 @@ use protocol::{Now, Rng};
 use storage::jobs::clean::Cleaning;
 use storage::jobs::replace;
 
-use super::cleaner::{Next, Replacing};
-use super::retention::Removal;
+use super::cleaner::{Cleaner, Next, Replacing};
+use super::retention::{Removal, Retention};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey, Token};
 use crate::messages::io::{IoFailure, IoResult, io_result};
@@ -14,20 +14,179 @@ use crate::messages::mesh::CleanerPermit;
 use crate::messages::timer::MaintenanceTask;
 use crate::node::Node;
 use crate::partitions::lifecycle::Entry;
+use crate::partitions::maintenance::Schedule;
 use crate::partitions::{Operation, Partitions, Retry};
 
-impl Partitions {
+impl Cleaner {
     /// The cleaner's round has come to a partition.
-    pub(super) fn evaluate(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        if !self.moves.is_moving(key)
-            && let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
-            && self.cleaner.evaluate(now, node, partition)
+    pub(super) fn visit(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        if !partitions.moves.is_moving(key)
+            && let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open)
+            && partitions.cleaner.evaluate(now, node, partition)
         {
-            self.mark_changed(key);
-            self.work(node, key, effects);
+            Schedule::mark_changed(partitions, key);
+            partitions.work(node, key, effects);
         }
     }
 
+    /// A compaction has waited for the rate limit.
+    pub(super) fn wake_cleaning(
+        partitions: &mut Partitions,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        let Some(cleaning) = partitions.cleaner.take_throttled(key) else { return };
+        if partitions.get(key).is_some() {
+            Self::run_cleaning(partitions, node, key, cleaning, effects);
+        } else {
+            partitions.cleaner.end(node, key);
+        }
+    }
+
+    /// The node stops, or one partition leaves: throttled compactions do not continue.
+    pub(in crate::partitions) fn forget_cleaning(
+        partitions: &mut Partitions,
+        node: &mut Node,
+        only: Option<PartitionKey>,
+        effects: &mut Effects,
+    ) {
+        let keys = partitions.cleaner.running().map(|(key, _)| key);
+        for key in keys.filter(|key| only.is_none_or(|only| only == *key)).collect::<Vec<_>>() {
+            if let Some(cleaning) = partitions.cleaner.take_throttled(key) {
+                Self::discard_cleaning(partitions, node, key, cleaning, effects);
+            }
+        }
+    }
+
+    /// Renames the files of a compacted copy, in order with rolls and deletions.
+    pub(in crate::partitions) fn replace(
+        partitions: &mut Partitions,
+        node: &mut Node,
+        key: PartitionKey,
+        replacing: Box<Replacing>,
+        effects: &mut Effects,
+    ) {
+        let work = replacing.work.clone();
+        let token = partitions.begin(node, key, Operation::Replace(replacing));
+        effects.job(JobQueue::File, move |disk| {
+            JobResult::FileWork(token, io_result(replace::replace(disk, &work)))
+        });
+    }
+
+    /// A copy has taken the place of some segments, or cannot.
+    pub(in crate::partitions) fn on_replaced(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        mut replacing: Box<Replacing>,
+        result: IoResult<()>,
+        effects: &mut Effects,
+    ) {
+        // Once renaming has begun, the next start completes it if this run does not.
+        replacing.cleaning.claim();
+        let Some(partition) = partitions.get(key) else {
+            return Self::discard_cleaning(partitions, node, key, replacing.cleaning, effects);
+        };
+        let dir = partition.dir;
+        match result {
+            Ok(()) => {
+                let Replacing { cleaning, copy, work } = *replacing;
+                partition.log.replaced(copy.segment, &copy.old, now.wall);
+                partitions.retention.remove_later(
+                    now,
+                    node,
+                    work.delay_ms,
+                    Removal::Segments(work.leftovers()),
+                );
+                Schedule::mark_changed(partitions, key);
+                if partitions.are_closing() {
+                    Self::discard_cleaning(partitions, node, key, cleaning, effects);
+                } else {
+                    Self::continue_cleaning(partitions, now, node, key, cleaning, effects);
+                }
+            }
+            Err(failure) => {
+                partitions.on_io_failure(node, dir, failure, effects);
+                if let IoFailure::Broken(_) = failure {
+                    Self::discard_cleaning(partitions, node, key, replacing.cleaning, effects);
+                } else {
+                    // No segment of the log may be deleted until the copy has its place.
+                    partitions.retry_later(now, node, key, Retry::Replace(replacing));
+                }
+            }
+        }
+    }
+
+    /// Every compaction that holds a permit has exactly one thing in flight. For the simulator.
+    pub(in crate::partitions) fn check_cleaning(partitions: &Partitions) {
+        let of_operations = partitions.operations.values().filter_map(|(key, operation)| {
+            matches!(operation, Operation::Clean | Operation::Replace(_)).then_some(*key)
+        });
+        let of_retries = partitions
+            .retries
+            .iter()
+            .filter_map(|(key, what)| matches!(what, Retry::Replace(_)).then_some(*key));
+        let mut in_flight: Vec<PartitionKey> = of_operations.chain(of_retries).collect();
+        in_flight.sort_unstable();
+        let expected =
+            partitions.cleaner.running().filter(|(_, is_throttled)| !is_throttled).map(|(key, _)| key);
+        assert_eq!(in_flight, Vec::from_iter(expected), "a permit is held as long as its compaction lasts");
+    }
+
+    fn continue_cleaning(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        mut cleaning: Box<Cleaning>,
+        effects: &mut Effects,
+    ) {
+        let moved_bytes = cleaning.take_moved();
+        partitions.page_cache.pass(moved_bytes);
+        if let Some(cleaning) = partitions.cleaner.throttle(now, node, key, cleaning, moved_bytes) {
+            Self::run_cleaning(partitions, node, key, cleaning, effects);
+        }
+    }
+
+    fn run_cleaning(
+        partitions: &mut Partitions,
+        node: &mut Node,
+        key: PartitionKey,
+        mut cleaning: Box<Cleaning>,
+        effects: &mut Effects,
+    ) {
+        let token = partitions.begin(node, key, Operation::Clean);
+        effects.job(JobQueue::Long, move |disk| {
+            let result = cleaning.step(disk);
+            JobResult::Cleaned(token, Box::new(CleanerStep { cleaning, result }))
+        });
+    }
+
+    /// Removes what a compaction has begun to write, and then ends it. What stays behind is removed when the log is opened next.
+    fn discard_cleaning(
+        partitions: &mut Partitions,
+        node: &mut Node,
+        key: PartitionKey,
+        cleaning: Box<Cleaning>,
+        effects: &mut Effects,
+    ) {
+        let token = partitions.begin(node, key, Operation::Clean);
+        effects.job(JobQueue::File, move |disk| {
+            let _ = cleaning.discard(disk);
+            JobResult::FileWork(token, Ok(()))
+        });
+    }
+}
+
+impl Partitions {
     /// Handles a message between the cleaners of two shards.
     pub fn on_cleaner_permit(
         &mut self,
@@ -41,7 +200,7 @@ impl Partitions {
         let is_free = !self.are_closing() && !self.moves.is_moving(key);
         let partition = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_free);
         if let Some(cleaning) = self.cleaner.start(now, node, partition, &mut Rng::new(self.rng.next_u64())) {
-            self.run_cleaning(node, key, cleaning, effects);
+            Cleaner::run_cleaning(self, node, key, cleaning, effects);
         }
     }
 
@@ -59,157 +218,20 @@ impl Partitions {
         let partition = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_running);
         let dir = partition.as_ref().map(|partition| partition.dir);
         match self.cleaner.on_step(now, node, partition, step, effects) {
-            Next::Continue(cleaning) => self.continue_cleaning(now, node, key, cleaning, effects),
-            Next::Replace(replacing) => self.replace(node, key, replacing, effects),
+            Next::Continue(cleaning) => Cleaner::continue_cleaning(self, now, node, key, cleaning, effects),
+            Next::Replace(replacing) => Cleaner::replace(self, node, key, replacing, effects),
             Next::Discard(cleaning, failure) => {
                 if let Some((dir, failure)) = dir.zip(failure) {
                     self.on_io_failure(node, dir, failure, effects);
                 }
-                self.discard_cleaning(node, key, cleaning, effects);
+                Cleaner::discard_cleaning(self, node, key, cleaning, effects);
             }
             Next::Done => {
-                self.mark_changed(key);
-                self.retain(now, node, key, effects);
-                self.begin_round(now, node, MaintenanceTask::Clean, effects);
+                Schedule::mark_changed(self, key);
+                Retention::retain(self, now, node, key, effects);
+                Schedule::begin_round(self, now, node, MaintenanceTask::Clean, effects);
             }
         }
         self.step(node, key, effects);
-    }
-
-    /// A compaction has waited for the rate limit.
-    pub(super) fn wake_cleaning(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let Some(cleaning) = self.cleaner.take_throttled(key) else { return };
-        if self.get(key).is_some() {
-            self.run_cleaning(node, key, cleaning, effects);
-        } else {
-            self.cleaner.end(node, key);
-        }
-    }
-
-    /// The node stops, or one partition leaves: throttled compactions do not continue.
-    pub(in crate::partitions) fn forget_cleaning(
-        &mut self,
-        node: &mut Node,
-        only: Option<PartitionKey>,
-        effects: &mut Effects,
-    ) {
-        let keys = self.cleaner.running().map(|(key, _)| key);
-        for key in keys.filter(|key| only.is_none_or(|only| only == *key)).collect::<Vec<_>>() {
-            if let Some(cleaning) = self.cleaner.take_throttled(key) {
-                self.discard_cleaning(node, key, cleaning, effects);
-            }
-        }
-    }
-
-    /// Renames the files of a compacted copy, in order with rolls and deletions.
-    pub(in crate::partitions) fn replace(
-        &mut self,
-        node: &mut Node,
-        key: PartitionKey,
-        replacing: Box<Replacing>,
-        effects: &mut Effects,
-    ) {
-        let work = replacing.work.clone();
-        let token = self.begin(node, key, Operation::Replace(replacing));
-        effects.job(JobQueue::File, move |disk| {
-            JobResult::FileWork(token, io_result(replace::replace(disk, &work)))
-        });
-    }
-
-    /// A copy has taken the place of some segments, or cannot.
-    pub(in crate::partitions) fn on_replaced(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        key: PartitionKey,
-        mut replacing: Box<Replacing>,
-        result: IoResult<()>,
-        effects: &mut Effects,
-    ) {
-        // Once renaming has begun, the next start completes it if this run does not.
-        replacing.cleaning.claim();
-        let Some(partition) = self.get(key) else {
-            return self.discard_cleaning(node, key, replacing.cleaning, effects);
-        };
-        let dir = partition.dir;
-        match result {
-            Ok(()) => {
-                let Replacing { cleaning, copy, work } = *replacing;
-                partition.log.replaced(copy.segment, &copy.old, now.wall);
-                self.retention.remove_later(now, node, work.delay_ms, Removal::Segments(work.leftovers()));
-                self.mark_changed(key);
-                if self.are_closing() {
-                    self.discard_cleaning(node, key, cleaning, effects);
-                } else {
-                    self.continue_cleaning(now, node, key, cleaning, effects);
-                }
-            }
-            Err(failure) => {
-                self.on_io_failure(node, dir, failure, effects);
-                if let IoFailure::Broken(_) = failure {
-                    self.discard_cleaning(node, key, replacing.cleaning, effects);
-                } else {
-                    // No segment of the log may be deleted until the copy has its place.
-                    self.retry_later(now, node, key, Retry::Replace(replacing));
-                }
-            }
-        }
-    }
-
-    /// Every compaction that holds a permit has exactly one thing in flight. For the simulator.
-    pub(in crate::partitions) fn check_cleaning(&self) {
-        let of_operations = self.operations.values().filter_map(|(key, operation)| {
-            matches!(operation, Operation::Clean | Operation::Replace(_)).then_some(*key)
-        });
-        let of_retries =
-            self.retries.iter().filter_map(|(key, what)| matches!(what, Retry::Replace(_)).then_some(*key));
-        let mut in_flight: Vec<PartitionKey> = of_operations.chain(of_retries).collect();
-        in_flight.sort_unstable();
-        let expected = self.cleaner.running().filter(|(_, is_throttled)| !is_throttled).map(|(key, _)| key);
-        assert_eq!(in_flight, Vec::from_iter(expected), "a permit is held as long as its compaction lasts");
-    }
-
-    fn continue_cleaning(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        key: PartitionKey,
-        mut cleaning: Box<Cleaning>,
-        effects: &mut Effects,
-    ) {
-        let moved_bytes = cleaning.take_moved();
-        self.page_cache.pass(moved_bytes);
-        if let Some(cleaning) = self.cleaner.throttle(now, node, key, cleaning, moved_bytes) {
-            self.run_cleaning(node, key, cleaning, effects);
-        }
-    }
-
-    fn run_cleaning(
-        &mut self,
-        node: &mut Node,
-        key: PartitionKey,
-        mut cleaning: Box<Cleaning>,
-        effects: &mut Effects,
-    ) {
-        let token = self.begin(node, key, Operation::Clean);
-        effects.job(JobQueue::Long, move |disk| {
-            let result = cleaning.step(disk);
-            JobResult::Cleaned(token, Box::new(CleanerStep { cleaning, result }))
-        });
-    }
-
-    /// Removes what a compaction has begun to write, and then ends it. What stays behind is removed when the log is opened next.
-    fn discard_cleaning(
-        &mut self,
-        node: &mut Node,
-        key: PartitionKey,
-        cleaning: Box<Cleaning>,
-        effects: &mut Effects,
-    ) {
-        let token = self.begin(node, key, Operation::Clean);
-        effects.job(JobQueue::File, move |disk| {
-            let _ = cleaning.discard(disk);
-            JobResult::FileWork(token, Ok(()))
-        });
     }
 }

@@ -27,7 +27,12 @@ use crate::messages::timer::{MaintenanceTask, Timer};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::partitions::lifecycle::{Entry, Stage};
-use crate::partitions::partition::Role;
+use crate::partitions::maintenance::cleaner::Cleaner;
+use crate::partitions::maintenance::idle::Idle;
+use crate::partitions::maintenance::moves::Moves;
+use crate::partitions::maintenance::retention::Retention;
+use crate::partitions::partition::{Partition, Role};
+use crate::partitions::remote::RemoteReads;
 
 /// How often it is looked whether a log has to be synced for its age, at least.
 const SYNC_CHECK_MS: i64 = 5_000;
@@ -46,7 +51,7 @@ pub(super) struct Schedule {
     /// Partitions that differ from their log dir's checkpoint files.
     changed: Vec<PartitionKey>,
     /// Partitions that have space preallocated.
-    pub preallocating: Vec<PartitionKey>,
+    preallocating: Vec<PartitionKey>,
     /// Partitions whose configs ask for a sync by age and that may have something unsynced.
     unsynced: Vec<PartitionKey>,
     /// Whether [`MaintenanceTask::IsrExpiration`] has begun.
@@ -62,6 +67,17 @@ struct Intervals {
     expiry_ms: i64,
     /// What the first retention waits for.
     initial_ms: i64,
+}
+
+/// Records which lists of the [`Schedule`] contain a partition.
+#[derive(Default)]
+pub(in crate::partitions) struct ScheduleState {
+    /// Whether it is in the list of partitions that are other than their checkpoints say.
+    is_changed: bool,
+    /// Whether it is in the list of partitions that may have to be synced for the age of their records.
+    is_unsynced: bool,
+    /// Whether it is in the list of partitions that keep room ahead of their logs' tails.
+    is_preallocating: bool,
 }
 
 impl Schedule {
@@ -88,6 +104,15 @@ impl Schedule {
         }
     }
 
+    #[inline]
+    pub fn track_preallocation(&mut self, partition: &mut Partition) {
+        if partition.log.preallocated_bytes() > 0
+            && !std::mem::replace(&mut partition.schedule.is_preallocating, true)
+        {
+            self.preallocating.push(partition.key);
+        }
+    }
+
     fn period_ms(&self, node: &Node, round: MaintenanceTask) -> i64 {
         match round {
             MaintenanceTask::Checkpoint => self.intervals.checkpoint_ms,
@@ -100,12 +125,15 @@ impl Schedule {
             MaintenanceTask::IsrExpiration => (node.identity.config.fixed.replica_lag_time_max_ms / 2).max(1),
         }
     }
-}
 
-impl Partitions {
     /// The first metadata is in: the clock begins to ask.
-    pub(super) fn begin_maintenance(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        self.measure_free_space(node, effects);
+    pub(super) fn begin_maintenance(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        effects: &mut Effects,
+    ) {
+        Self::measure_free_space(partitions, node, effects);
         for round in [
             MaintenanceTask::Checkpoint,
             MaintenanceTask::Sync,
@@ -114,50 +142,226 @@ impl Partitions {
             MaintenanceTask::ProducerExpiration,
         ] {
             let first_ms = match round {
-                MaintenanceTask::Retention => self.schedule.intervals.initial_ms,
-                MaintenanceTask::Clean if !self.identity.config.fixed.log_cleaner_enable => continue,
-                _ => self.schedule.period_ms(node, round),
+                MaintenanceTask::Retention => partitions.schedule.intervals.initial_ms,
+                MaintenanceTask::Clean if !partitions.identity.config.fixed.log_cleaner_enable => continue,
+                _ => partitions.schedule.period_ms(node, round),
             };
             node.timers.insert(now.mono.after_ms(first_ms), Timer::Maintenance(round));
         }
     }
 
     /// A partition has followers.
-    pub(super) fn begin_lag_checks(&mut self, now: Now, node: &mut Node) {
-        if !std::mem::replace(&mut self.schedule.has_followers, true) {
+    pub(super) fn begin_lag_checks(partitions: &mut Partitions, now: Now, node: &mut Node) {
+        if !std::mem::replace(&mut partitions.schedule.has_followers, true) {
             node.timers.insert(
-                now.mono.after_ms(self.schedule.period_ms(node, MaintenanceTask::IsrExpiration)),
+                now.mono.after_ms(partitions.schedule.period_ms(node, MaintenanceTask::IsrExpiration)),
                 Timer::Maintenance(MaintenanceTask::IsrExpiration),
             );
         }
     }
 
     /// Brokers have come or gone: nothing is to wait for one that is fenced.
-    pub(super) fn restart_lag_checks(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        if self.schedule.has_followers && !self.are_closing() {
-            self.schedule.rounds.retain(|(round, _)| *round != MaintenanceTask::IsrExpiration);
-            self.begin_round(now, node, MaintenanceTask::IsrExpiration, effects);
+    pub(super) fn restart_lag_checks(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        effects: &mut Effects,
+    ) {
+        if partitions.schedule.has_followers && !partitions.are_closing() {
+            partitions.schedule.rounds.retain(|(round, _)| *round != MaintenanceTask::IsrExpiration);
+            Self::begin_round(partitions, now, node, MaintenanceTask::IsrExpiration, effects);
         }
     }
 
+    pub(super) fn begin_round(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        round: MaintenanceTask,
+        effects: &mut Effects,
+    ) {
+        if partitions.schedule.rounds.iter().any(|(in_flight, _)| *in_flight == round) {
+            return;
+        }
+        let mut keys = match round {
+            MaintenanceTask::Checkpoint => {
+                Self::measure_free_space(partitions, node, effects);
+                Self::touch_checkpoints(partitions, node);
+                partitions.rejections.expire(now.mono);
+                Idle::settle_idle(partitions, now, node, effects);
+                node.log_limiter.maybe_end_window(now.mono, effects);
+                std::mem::take(&mut partitions.schedule.changed)
+            }
+            MaintenanceTask::Sync => std::mem::take(&mut partitions.schedule.unsynced),
+            MaintenanceTask::Retention
+            | MaintenanceTask::Clean
+            | MaintenanceTask::ProducerExpiration
+            | MaintenanceTask::IsrExpiration => partitions.entries.keys().copied().collect(),
+        };
+        if round == MaintenanceTask::Clean {
+            partitions.cleaner.begin_round(now);
+            if keys.is_empty() {
+                partitions.cleaner.end_round(node);
+            }
+        }
+        if !keys.is_empty() {
+            // From the end, so that the first come first.
+            keys.sort_unstable_by(|a, b| b.cmp(a));
+            partitions.schedule.rounds.push((round, keys));
+            Self::slice(partitions, now, node, effects);
+        }
+    }
+
+    /// Does the next part of every round.
+    fn slice(partitions: &mut Partitions, now: Now, node: &mut Node, effects: &mut Effects) {
+        let mut rounds = std::mem::take(&mut partitions.schedule.rounds);
+        for (round, keys) in &mut rounds {
+            let part = keys.split_off(keys.len().saturating_sub(SLICE_COUNT));
+            match round {
+                MaintenanceTask::Checkpoint => Self::checkpoint(partitions, now, node, &part, effects),
+                MaintenanceTask::Sync => {
+                    part.iter().for_each(|key| Self::sync_if_due(partitions, now, node, *key, effects))
+                }
+                MaintenanceTask::Retention => {
+                    part.iter().for_each(|key| Retention::retain(partitions, now, node, *key, effects))
+                }
+                MaintenanceTask::Clean => {
+                    part.iter().for_each(|key| Cleaner::visit(partitions, now, node, *key, effects))
+                }
+                MaintenanceTask::IsrExpiration => {
+                    part.iter().for_each(|key| partitions.check_lag(now, node, *key))
+                }
+                MaintenanceTask::ProducerExpiration => part.iter().for_each(|key| {
+                    if let Some(partition) = partitions.get(*key) {
+                        partition.log.expire_producers(node.identity.retention_hold.apply(now));
+                    }
+                }),
+            }
+        }
+        let all_evaluated =
+            rounds.iter().any(|(round, keys)| *round == MaintenanceTask::Clean && keys.is_empty());
+        rounds.retain(|(_, keys)| !keys.is_empty());
+        if !rounds.is_empty() {
+            node.timers.insert(now.mono.after_ms(SLICE_MS), Timer::MaintenanceSlice);
+        }
+        partitions.schedule.rounds = rounds;
+        Idle::settle_idle(partitions, now, node, effects);
+        if all_evaluated {
+            partitions.cleaner.end_round(node);
+        }
+    }
+
+    /// Checkpoint files that could not be written are tried again, whether anything has changed since or not.
+    fn touch_checkpoints(partitions: &Partitions, node: &mut Node) {
+        for dir in (0..partitions.identity.dirs.len() as u16)
+            .filter(|dir| partitions.identity.dir_owner(*dir) == partitions.core)
+        {
+            node.send(partitions.core, Mesh::CheckpointRequest(Box::new(CheckpointEntries::of(dir))));
+        }
+    }
+
+    /// The next checkpoints are to look at a partition.
+    pub(super) fn mark_changed(partitions: &mut Partitions, key: PartitionKey) {
+        if let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open)
+            && !std::mem::replace(&mut partition.schedule.is_changed, true)
+        {
+            partitions.schedule.changed.push(key);
+        }
+    }
+
+    /// Sends what the checkpoint files should say of partitions that have changed.
+    fn checkpoint(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        part: &[PartitionKey],
+        effects: &mut Effects,
+    ) {
+        let mut by_dir: Vec<Option<CheckpointEntries>> =
+            (0..partitions.identity.dirs.len()).map(|_| None).collect();
+        for key in part {
+            let is_awake = Idle::check_idle(partitions, now, *key);
+            let Some(partition) = partitions.entries.get_mut(key).and_then(Entry::open) else { continue };
+            partition.schedule.is_changed = is_awake;
+            if is_awake {
+                partitions.schedule.changed.push(*key);
+            }
+            let entries = &mut by_dir[usize::from(partition.dir)];
+            entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir)).open(partition);
+            if partition.role != Role::Offline
+                && let Some(write) = partition.log.gathered_sidecars()
+            {
+                partitions.work_on(node, *key, Work::Sidecars(write), effects);
+            }
+        }
+        for (dir, entries) in (0u16..).zip(by_dir) {
+            if let Some(entries) = entries {
+                node.send(partitions.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
+            }
+        }
+    }
+
+    /// Syncs what `flush.ms` has made due.
+    fn sync_if_due(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        let Some(partition) = partitions.get(key) else { return };
+        partition.schedule.is_unsynced = false;
+        if let Some(plan) = partition.sync_due(now) {
+            partitions.sync(node, key, plan, effects);
+        }
+        Self::mark_unsynced(partitions, key);
+    }
+
+    /// Looks at a partition again with the next syncs for age, if it has reason to.
+    pub(super) fn mark_unsynced(partitions: &mut Partitions, key: PartitionKey) {
+        if let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open)
+            && partition.needs_sync_check()
+            && !std::mem::replace(&mut partition.schedule.is_unsynced, true)
+        {
+            partitions.schedule.unsynced.push(key);
+        }
+    }
+
+    fn measure_free_space(partitions: &Partitions, node: &mut Node, effects: &mut Effects) {
+        for dir in 0..partitions.identity.dirs.len() as u16 {
+            // The question may hang there.
+            if node.dirs.is_failed(dir) {
+                node.quotas.on_free_space(dir, None);
+                continue;
+            }
+            let path = partitions.identity.dirs[usize::from(dir)].path.clone();
+            effects.job(JobQueue::File, move |disk| {
+                disk.refill_reserve(&path);
+                JobResult::FreeSpace(dir, io_result(disk.space(&path)))
+            });
+        }
+    }
+}
+
+impl Partitions {
     /// Something of this room is due.
     pub fn on_due(&mut self, now: Now, node: &mut Node, due: Timer, effects: &mut Effects) {
         if self.lifecycle.queue.stage >= Stage::Closing && !matches!(due, Timer::RemoteRead(_)) {
             return;
         }
         match due {
-            Timer::RemoteRead(token) => self.on_remote_due(now, node, token, effects),
+            Timer::RemoteRead(token) => RemoteReads::on_remote_due(self, now, node, token, effects),
             Timer::Maintenance(round) => {
                 node.timers.insert(now.mono.after_ms(self.schedule.period_ms(node, round)), due);
-                self.begin_round(now, node, round, effects);
+                Schedule::begin_round(self, now, node, round, effects);
             }
-            Timer::MaintenanceSlice => self.slice(now, node, effects),
-            Timer::Clean(key) => self.wake_cleaning(node, key, effects),
-            Timer::Move(key) => self.wake_move(now, node, key, effects),
+            Timer::MaintenanceSlice => Schedule::slice(self, now, node, effects),
+            Timer::Clean(key) => Cleaner::wake_cleaning(self, node, key, effects),
+            Timer::Move(key) => Moves::wake_move(self, now, node, key, effects),
             Timer::Unwritable(key) => self.on_unwritable_due(now, node, key, effects),
             Timer::Probe(dir) => self.probe(node, dir, effects),
             Timer::RetryFileWork => self.retry_all(node, effects),
-            Timer::Removal => self.remove_due(now, node, effects),
+            Timer::Removal => Retention::remove_due(self, now, node, effects),
             Timer::ProduceTimeout(key) => self.expire_produces(now, node, key),
             Timer::DeleteRecordsTimeout(key) => self.settle_leader(now, node, key),
             Timer::EarlyProduceTimeout(key) => self.expire_early(now, key),
@@ -180,159 +384,6 @@ impl Partitions {
         }
     }
 
-    pub(super) fn begin_round(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        round: MaintenanceTask,
-        effects: &mut Effects,
-    ) {
-        if self.schedule.rounds.iter().any(|(in_flight, _)| *in_flight == round) {
-            return;
-        }
-        let mut keys = match round {
-            MaintenanceTask::Checkpoint => {
-                self.measure_free_space(node, effects);
-                self.touch_checkpoints(node);
-                self.rejections.expire(now.mono);
-                self.settle_idle(now, node, effects);
-                node.log_limiter.maybe_end_window(now.mono, effects);
-                std::mem::take(&mut self.schedule.changed)
-            }
-            MaintenanceTask::Sync => std::mem::take(&mut self.schedule.unsynced),
-            MaintenanceTask::Retention
-            | MaintenanceTask::Clean
-            | MaintenanceTask::ProducerExpiration
-            | MaintenanceTask::IsrExpiration => self.entries.keys().copied().collect(),
-        };
-        if round == MaintenanceTask::Clean {
-            self.cleaner.begin_round(now);
-            if keys.is_empty() {
-                self.cleaner.end_round(node);
-            }
-        }
-        if !keys.is_empty() {
-            // From the end, so that the first come first.
-            keys.sort_unstable_by(|a, b| b.cmp(a));
-            self.schedule.rounds.push((round, keys));
-            self.slice(now, node, effects);
-        }
-    }
-
-    /// Does the next part of every round.
-    fn slice(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        let mut rounds = std::mem::take(&mut self.schedule.rounds);
-        for (round, keys) in &mut rounds {
-            let part = keys.split_off(keys.len().saturating_sub(SLICE_COUNT));
-            match round {
-                MaintenanceTask::Checkpoint => self.checkpoint(now, node, &part, effects),
-                MaintenanceTask::Sync => {
-                    part.iter().for_each(|key| self.sync_if_due(now, node, *key, effects))
-                }
-                MaintenanceTask::Retention => {
-                    part.iter().for_each(|key| self.retain(now, node, *key, effects))
-                }
-                MaintenanceTask::Clean => part.iter().for_each(|key| self.evaluate(now, node, *key, effects)),
-                MaintenanceTask::IsrExpiration => part.iter().for_each(|key| self.check_lag(now, node, *key)),
-                MaintenanceTask::ProducerExpiration => part.iter().for_each(|key| {
-                    if let Some(partition) = self.get(*key) {
-                        partition.log.expire_producers(node.identity.retention_hold.apply(now));
-                    }
-                }),
-            }
-        }
-        let all_evaluated =
-            rounds.iter().any(|(round, keys)| *round == MaintenanceTask::Clean && keys.is_empty());
-        rounds.retain(|(_, keys)| !keys.is_empty());
-        if !rounds.is_empty() {
-            node.timers.insert(now.mono.after_ms(SLICE_MS), Timer::MaintenanceSlice);
-        }
-        self.schedule.rounds = rounds;
-        self.settle_idle(now, node, effects);
-        if all_evaluated {
-            self.cleaner.end_round(node);
-        }
-    }
-
-    /// Checkpoint files that could not be written are tried again, whether anything has changed since or not.
-    fn touch_checkpoints(&self, node: &mut Node) {
-        for dir in
-            (0..self.identity.dirs.len() as u16).filter(|dir| self.identity.dir_owner(*dir) == self.core)
-        {
-            node.send(self.core, Mesh::CheckpointRequest(Box::new(CheckpointEntries::of(dir))));
-        }
-    }
-
-    /// The next checkpoints are to look at a partition.
-    pub(super) fn mark_changed(&mut self, key: PartitionKey) {
-        if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
-            && !std::mem::replace(&mut partition.is_changed, true)
-        {
-            self.schedule.changed.push(key);
-        }
-    }
-
-    /// Sends what the checkpoint files should say of partitions that have changed.
-    fn checkpoint(&mut self, now: Now, node: &mut Node, part: &[PartitionKey], effects: &mut Effects) {
-        let mut by_dir: Vec<Option<CheckpointEntries>> =
-            (0..self.identity.dirs.len()).map(|_| None).collect();
-        for key in part {
-            let is_awake = self.check_idle(now, *key);
-            let Some(partition) = self.entries.get_mut(key).and_then(Entry::open) else { continue };
-            partition.is_changed = is_awake;
-            if is_awake {
-                self.schedule.changed.push(*key);
-            }
-            let entries = &mut by_dir[usize::from(partition.dir)];
-            entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir)).open(partition);
-            if partition.role != Role::Offline
-                && let Some(write) = partition.log.gathered_sidecars()
-            {
-                self.work_on(node, *key, Work::Sidecars(write), effects);
-            }
-        }
-        for (dir, entries) in (0u16..).zip(by_dir) {
-            if let Some(entries) = entries {
-                node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
-            }
-        }
-    }
-
-    /// Syncs what `flush.ms` has made due.
-    fn sync_if_due(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let Some(partition) = self.get(key) else { return };
-        partition.is_unsynced = false;
-        if let Some(plan) = partition.sync_due(now) {
-            self.sync(node, key, plan, effects);
-        }
-        self.mark_unsynced(key);
-    }
-
-    /// Looks at a partition again with the next syncs for age, if it has reason to.
-    pub(super) fn mark_unsynced(&mut self, key: PartitionKey) {
-        if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
-            && partition.needs_sync_check()
-            && !std::mem::replace(&mut partition.is_unsynced, true)
-        {
-            self.schedule.unsynced.push(key);
-        }
-    }
-
-    fn measure_free_space(&self, node: &mut Node, effects: &mut Effects) {
-        for dir in 0..self.identity.dirs.len() as u16 {
-            // The question may hang there.
-            if node.dirs.is_failed(dir) {
-                node.quotas.on_free_space(dir, None);
-                continue;
-            }
-            let path = self.identity.dirs[usize::from(dir)].path.clone();
-            effects.job(JobQueue::File, move |disk| {
-                disk.refill_reserve(&path);
-                JobResult::FreeSpace(dir, io_result(disk.space(&path)))
-            });
-        }
-    }
-
     /// It is known how much is free where a log dir lies. What this core's logs keep ahead of their tails already counts.
     pub fn on_free_space(&mut self, node: &mut Node, dir: u16, space: IoResult<DiskSpace>) {
         // Nobody has to keep room free in a log dir that is out of service.
@@ -348,8 +399,8 @@ impl Partitions {
             let Some(partition) = self.entries.get_mut(key).and_then(Entry::open) else { return false };
             let bytes = partition.log.preallocated_bytes();
             kept += if partition.dir == dir { bytes } else { 0 };
-            partition.is_preallocating = bytes > 0;
-            partition.is_preallocating
+            partition.schedule.is_preallocating = bytes > 0;
+            partition.schedule.is_preallocating
         });
         let share = space.free_bytes / PREALLOCATION_DIVISOR / u64::from(self.identity.shards.max(1));
         *node.dirs.spare_bytes(dir) = share.saturating_sub(kept);

@@ -11,7 +11,7 @@ use storage::jobs::dir;
 use storage::jobs::future::{CopyError, FutureReplica, promote};
 use storage::names::{DirKind, DirName};
 
-use super::moves::{RETRY_MS, Situation, Step};
+use super::moves::{Moves, RETRY_MS, Situation, Step};
 use super::retention::Removal;
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
@@ -31,10 +31,10 @@ use crate::partitions::{Operation, Partitions, Retry};
 /// How often it is checked whether the metadata still assigns the log dir in which a future replica is to be created.
 const ASSIGNED_CHECK_MS: i64 = 100;
 
-impl Partitions {
+impl Moves {
     /// Handles a request to move a partition to a log dir. `None` when the response comes later.
     pub(in crate::partitions) fn move_log(
-        &mut self,
+        partitions: &mut Partitions,
         now: Now,
         node: &mut Node,
         requester: Requester,
@@ -42,44 +42,39 @@ impl Partitions {
         to: u16,
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
-        let partition = self.get(key)?;
+        let partition = partitions.get(key)?;
         if partition.role == Role::Offline || node.dirs.is_failed(to) {
             return Some(ShardResponse::AlterLogDir(ErrorCode::KafkaStorageError));
         }
-        if partition.dir == to && !self.moves.is_moving(key) {
+        if partition.dir == to && !partitions.moves.is_moving(key) {
             return Some(ShardResponse::AlterLogDir(ErrorCode::None));
         }
-        self.moves.request(key, to, requester);
-        self.step_move(now, node, key, effects);
+        partitions.moves.request(key, to, requester);
+        Self::step_move(partitions, now, node, key, effects);
         None
-    }
-
-    /// Records the preferred log dirs of partitions that this broker does not have yet.
-    pub fn prefer(&mut self, wanted: &[(Arc<str>, i32, u16)]) {
-        self.moves.prefer(wanted);
     }
 
     /// A partition is open of which an earlier run has left a copy in another log dir.
     pub(in crate::partitions) fn resume_move(
-        &mut self,
+        partitions: &mut Partitions,
         node: &mut Node,
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        let future = self.identity.found.future_of(key.topic, key.partition);
+        let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) else { return };
+        let future = partitions.identity.found.future_of(key.topic, key.partition);
         let Some((to, name)) = future.cloned() else { return };
         if partition.dir == to || node.dirs.is_failed(to) {
             return;
         }
         let topic = Arc::clone(&partition.topic);
-        let fields = vec![("partition", DirName::current(&topic, key.partition)), self.dir_field(to)];
+        let fields = vec![("partition", DirName::current(&topic, key.partition)), partitions.dir_field(to)];
         effects.log(Level::Info, "resuming replica move to another log dir", fields);
-        let removed = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
-        self.moves.resume(key, to);
-        let path = self.identity.dirs[usize::from(to)].path.join(name);
-        let is_named = self.assigned_dir(node, key) == Some(to);
-        let token = self.begin(node, key, Operation::Move);
+        let removed = DirName::marked(&topic, key.partition, partitions.random(), DirKind::Delete);
+        partitions.moves.resume(key, to);
+        let path = partitions.identity.dirs[usize::from(to)].path.join(name);
+        let is_named = Self::assigned_dir(partitions, node, key) == Some(to);
+        let token = partitions.begin(node, key, Operation::Move);
         if is_named {
             // Kafka would take it for the log, as the metadata does, and it is not whole.
             effects.job(JobQueue::File, move |disk| {
@@ -94,23 +89,30 @@ impl Partitions {
             let replica = FutureReplica::take_over(disk, path, key.topic);
             done(token, to, replica, |_| MoveProgress::Started)
         };
-        self.retention.removals.add(token, take_over, effects);
+        partitions.retention.removals.add(token, take_over, effects);
     }
 
     /// The log dir to which the metadata assigns a partition.
-    fn assigned_dir(&self, node: &Node, key: PartitionKey) -> Option<u16> {
-        let id =
-            self.named_dir(node, key).filter(|_| node.image.metadata_version().has_directory_assignment())?;
-        (0..).zip(&self.identity.dirs).find(|(_, dir)| dir.id == id).map(|(index, _)| index)
+    fn assigned_dir(partitions: &Partitions, node: &Node, key: PartitionKey) -> Option<u16> {
+        let id = partitions
+            .named_dir(node, key)
+            .filter(|_| node.image.metadata_version().has_directory_assignment())?;
+        (0..).zip(&partitions.identity.dirs).find(|(_, dir)| dir.id == id).map(|(index, _)| index)
     }
 
     /// Takes the next step of a move, unless a job is in flight.
-    fn step_move(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        if !self.moves.is_moving(key) {
+    fn step_move(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        if !partitions.moves.is_moving(key) {
             return;
         }
-        let (assigned, is_stopping) = (self.assigned_dir(node, key), self.are_closing());
-        let Some(partition) = self.get(key) else { return };
+        let (assigned, is_stopping) = (Self::assigned_dir(partitions, node, key), partitions.are_closing());
+        let Some(partition) = partitions.get(key) else { return };
         let situation = Situation {
             dir: partition.dir,
             assigned,
@@ -118,123 +120,136 @@ impl Partitions {
             is_stopping,
             is_truncation_pending: partition.following.truncation.is_some(),
         };
-        match self.moves.next_step(now.mono, node, key, &situation, &mut self.responses) {
+        match partitions.moves.next_step(now.mono, node, key, &situation, &mut partitions.responses) {
             Step::Wait => {}
-            Step::End(code) => self.end_move(now, node, key, code, effects),
+            Step::End(code) => Self::end_move(partitions, now, node, key, code, effects),
             Step::Abandon { dir, replica, has_timed_out } => {
                 if has_timed_out {
                     let what = "AssignReplicasToDirs timed out; restarting the replica move with backoff";
-                    effects.log(Level::Warn, what, self.move_fields(key, dir));
+                    effects.log(Level::Warn, what, Self::move_fields(partitions, key, dir));
                 }
-                self.withdraw_assignment(node, key);
+                Self::withdraw_assignment(partitions, node, key);
                 // First: a log that nothing works on is closed when the node stops.
-                self.delete_future_replica(node, key, dir, replica, effects);
-                self.release(now, node, key, effects);
+                Self::delete_future_replica(partitions, node, key, dir, replica, effects);
+                Self::release(partitions, now, node, key, effects);
             }
             Step::ReportSource => {
                 node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(situation.dir), node.metadata_offset));
                 node.timers.insert(now.mono.after_ms(ASSIGNED_CHECK_MS), Timer::Move(key));
             }
-            Step::Create(to) => self.begin_copy(node, key, to, effects),
-            Step::Copy => match self.replication.throttles.wait_ms(now.mono, Side::Move) {
+            Step::Create(to) => Self::begin_copy(partitions, node, key, to, effects),
+            Step::Copy => match partitions.replication.throttles.wait_ms(now.mono, Side::Move) {
                 // The rate may be raised meanwhile.
-                wait_ms @ 1.. => self.moves.back_off(node, key, now.mono.after_ms(wait_ms.min(RETRY_MS))),
-                _ => self.copy_log(node, key, effects),
+                wait_ms @ 1.. => {
+                    partitions.moves.back_off(node, key, now.mono.after_ms(wait_ms.min(RETRY_MS)))
+                }
+                _ => Self::copy_log(partitions, node, key, effects),
             },
-            Step::Settle => self.settle_copy(node, key, effects),
-            Step::Promote => self.promote_copy(node, key, effects),
+            Step::Settle => Self::settle_copy(partitions, node, key, effects),
+            Step::Promote => Self::promote_copy(partitions, node, key, effects),
         }
     }
 
-    fn move_fields(&self, key: PartitionKey, dir: u16) -> Vec<(&'static str, String)> {
-        let topic = self.entries.get(&key).map_or("", |entry| &entry.topic);
-        vec![("partition", DirName::current(topic, key.partition)), self.dir_field(dir)]
+    fn move_fields(partitions: &Partitions, key: PartitionKey, dir: u16) -> Vec<(&'static str, String)> {
+        let topic = partitions.entries.get(&key).map_or("", |entry| &entry.topic);
+        vec![("partition", DirName::current(topic, key.partition)), partitions.dir_field(dir)]
     }
 
     /// Newer metadata is in: it may say what a move waits for.
-    pub(in crate::partitions) fn on_metadata(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        if let Some(key) = self.moves.current() {
-            self.step_move(now, node, key, effects);
+    pub(in crate::partitions) fn on_metadata(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        effects: &mut Effects,
+    ) {
+        if let Some(key) = partitions.moves.current() {
+            Self::step_move(partitions, now, node, key, effects);
         }
     }
 
     /// A timer of a move has fired.
     pub(in crate::partitions) fn wake_move(
-        &mut self,
+        partitions: &mut Partitions,
         now: Now,
         node: &mut Node,
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        self.moves.on_timer(key);
-        self.step_move(now, node, key, effects);
+        partitions.moves.on_timer(key);
+        Self::step_move(partitions, now, node, key, effects);
     }
 
-    fn begin_copy(&mut self, node: &mut Node, key: PartitionKey, to: u16, effects: &mut Effects) {
-        let Some(topic) = self.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
-        let id = self.random();
-        let root = self.identity.dirs[usize::from(to)].path.clone();
+    fn begin_copy(
+        partitions: &mut Partitions,
+        node: &mut Node,
+        key: PartitionKey,
+        to: u16,
+        effects: &mut Effects,
+    ) {
+        let Some(topic) = partitions.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
+        let id = partitions.random();
+        let root = partitions.identity.dirs[usize::from(to)].path.clone();
         let draft = DirName::marked(&topic, key.partition, id, DirKind::Delete);
         let name = DirName::marked(&topic, key.partition, id, DirKind::Future);
-        let token = self.begin(node, key, Operation::Move);
+        let token = partitions.begin(node, key, Operation::Move);
         let begin = move |disk: &dyn Disk| {
             let replica = FutureReplica::begin(disk, &root, &draft, &name, key.topic);
             done(token, to, replica, |_| MoveProgress::Started)
         };
-        self.moves.creations.add(token, begin, effects);
+        partitions.moves.creations.add(token, begin, effects);
     }
 
     /// The next bytes are copied.
-    fn copy_log(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let Some(partition) = self.get(key) else { return };
+    fn copy_log(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(partition) = partitions.get(key) else { return };
         let (from, parts) = (partition.log.dir().to_path_buf(), partition.log.parts());
-        self.work_on_copy(node, key, JobQueue::Long, effects, move |disk, replica| {
+        Self::work_on_copy(partitions, node, key, JobQueue::Long, effects, move |disk, replica| {
             replica.step(disk, &from, &parts).map(|()| MoveProgress::Copied)
         });
     }
 
     /// An operation on a partition has ended: if its log is held for that, the rest is copied.
     pub(in crate::partitions) fn settle_held(
-        &mut self,
+        partitions: &mut Partitions,
         node: &mut Node,
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        if self.moves.is_held(key) {
-            self.settle_copy(node, key, effects);
+        if partitions.moves.is_held(key) {
+            Self::settle_copy(partitions, node, key, effects);
         }
     }
 
     /// The log is held: once nothing works on its files, the rest is copied.
-    fn settle_copy(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let is_at_work = self.operations.values().any(|(other, operation)| {
+    fn settle_copy(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let is_at_work = partitions.operations.values().any(|(other, operation)| {
             *other == key && !matches!(operation, Operation::Search(..) | Operation::CorruptionScan(..))
         });
-        if is_at_work || self.has_pending_retry(key) {
+        if is_at_work || Self::has_pending_retry(partitions, key) {
             return;
         }
-        let Some(partition) = self.get(key) else { return };
+        let Some(partition) = partitions.get(key) else { return };
         let (from, parts) = (partition.log.dir().to_path_buf(), partition.log.parts());
-        self.work_on_copy(node, key, JobQueue::File, effects, move |disk, replica| {
+        Self::work_on_copy(partitions, node, key, JobQueue::File, effects, move |disk, replica| {
             replica.settle(disk, &from, &parts).map(|()| MoveProgress::Settled)
         });
     }
 
     /// Whether a retry that touches the log's files is pending.
-    fn has_pending_retry(&self, key: PartitionKey) -> bool {
-        self.retries.iter().any(|(other, what)| *other == key && !matches!(what, Retry::Work(_)))
+    fn has_pending_retry(partitions: &Partitions, key: PartitionKey) -> bool {
+        partitions.retries.iter().any(|(other, what)| *other == key && !matches!(what, Retry::Work(_)))
     }
 
     fn work_on_copy(
-        &mut self,
+        partitions: &mut Partitions,
         node: &mut Node,
         key: PartitionKey,
         queue: JobQueue,
         effects: &mut Effects,
         work: impl FnOnce(&dyn Disk, &mut FutureReplica) -> Result<MoveProgress, CopyError> + Send + 'static,
     ) {
-        let Some((to, mut replica)) = self.moves.start_job(key) else { return };
-        let token = self.begin(node, key, Operation::Move);
+        let Some((to, mut replica)) = partitions.moves.start_job(key) else { return };
+        let token = partitions.begin(node, key, Operation::Move);
         effects.job(queue, move |disk| {
             let result = work(disk, &mut replica);
             JobResult::Moved(token, Box::new(MoveStep { to, replica: Some(replica), result }))
@@ -242,14 +257,14 @@ impl Partitions {
     }
 
     /// The copy takes the place of the log.
-    fn promote_copy(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let id = self.random();
-        let Some(partition) = self.get(key) else { return };
+    fn promote_copy(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let id = partitions.random();
+        let Some(partition) = partitions.get(key) else { return };
         let old = partition.log.dir().to_path_buf();
         let removed =
             old.with_file_name(DirName::marked(&partition.topic, key.partition, id, DirKind::Delete));
         let in_use = partition.log.files_in_use();
-        self.work_on_copy(node, key, JobQueue::File, effects, move |disk, replica| {
+        Self::work_on_copy(partitions, node, key, JobQueue::File, effects, move |disk, replica| {
             let dir = promote(disk, &old, &removed, replica.dir(), &in_use)?;
             Ok(MoveProgress::Promoted(dir, removed))
         });
@@ -257,16 +272,16 @@ impl Partitions {
 
     /// The copy is not wanted: it is removed as a deleted partition is.
     fn delete_future_replica(
-        &mut self,
+        partitions: &mut Partitions,
         node: &mut Node,
         key: PartitionKey,
         to: u16,
         replica: Box<FutureReplica>,
         effects: &mut Effects,
     ) {
-        let Some(topic) = self.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
-        let name = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
-        let token = self.begin(node, key, Operation::Move);
+        let Some(topic) = partitions.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
+        let name = DirName::marked(&topic, key.partition, partitions.random(), DirKind::Delete);
+        let token = partitions.begin(node, key, Operation::Move);
         effects.job(JobQueue::File, move |disk| {
             let result = dir::rename_partition(disk, replica.dir(), &name).map(MoveProgress::Abandoned);
             let result = result.map_err(CopyError::from);
@@ -276,27 +291,27 @@ impl Partitions {
 
     /// Nothing more is done for a move. What there is of a copy stays.
     fn end_move(
-        &mut self,
+        partitions: &mut Partitions,
         now: Now,
         node: &mut Node,
         key: PartitionKey,
         code: ErrorCode,
         effects: &mut Effects,
     ) {
-        self.withdraw_assignment(node, key);
-        if self.moves.is_moving(key) {
-            self.moves.remove(key, code, &mut self.responses);
-            self.release(now, node, key, effects);
-            self.moves.yield_turn(now.mono, node, key);
+        Self::withdraw_assignment(partitions, node, key);
+        if partitions.moves.is_moving(key) {
+            partitions.moves.remove(key, code, &mut partitions.responses);
+            Self::release(partitions, now, node, key, effects);
+            partitions.moves.yield_turn(now.mono, node, key);
         }
     }
 
     /// The partition stays where it is, whatever the other log dir's checkpoints and the controller were told.
-    fn withdraw_assignment(&mut self, node: &mut Node, key: PartitionKey) {
-        let reported = self.moves.take_reported(key);
-        let dir_index = self.get(key).map(|partition| partition.dir);
+    fn withdraw_assignment(partitions: &mut Partitions, node: &mut Node, key: PartitionKey) {
+        let reported = partitions.moves.take_reported(key);
+        let dir_index = partitions.get(key).map(|partition| partition.dir);
         if let (Some(reported), Some(dir_index)) = (reported, dir_index) {
-            self.remove_checkpoint_entries(node, key, reported);
+            Self::remove_checkpoint_entries(partitions, node, key, reported);
             if node.image.metadata_version().has_directory_assignment() {
                 node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(dir_index), node.metadata_offset));
             }
@@ -304,64 +319,222 @@ impl Partitions {
     }
 
     /// Writes of a log go on that were held back.
-    fn release(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        partition.log.release();
-        if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
-            self.dirty.push(key);
-        }
-        if self.retries.iter().any(|(other, what)| *other == key && matches!(what, Retry::Work(_))) {
-            self.retry_all(node, effects);
-        }
-        for (requester, request) in self.moves.take_deletes(key) {
-            let response = self.handle_request(now, node, requester, key, request, effects);
-            self.responses.extend(response.map(|response| (requester, response)));
-        }
-        self.after_write(now, node, key, effects);
-    }
-
-    /// A partition is wanted here no more, and so is its copy.
-    pub(in crate::partitions) fn forget_move(
-        &mut self,
+    fn release(
+        partitions: &mut Partitions,
+        now: Now,
         node: &mut Node,
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        if !self.moves.is_moving(key) {
+        let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) else { return };
+        partition.log.release();
+        if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
+            partitions.dirty.push(key);
+        }
+        if partitions.retries.iter().any(|(other, what)| *other == key && matches!(what, Retry::Work(_))) {
+            partitions.retry_all(node, effects);
+        }
+        for (requester, request) in partitions.moves.take_deletes(key) {
+            let response = partitions.handle_request(now, node, requester, key, request, effects);
+            partitions.responses.extend(response.map(|response| (requester, response)));
+        }
+        partitions.after_write(now, node, key, effects);
+    }
+
+    /// A partition is wanted here no more, and so is its copy.
+    pub(in crate::partitions) fn forget_move(
+        partitions: &mut Partitions,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        if !partitions.moves.is_moving(key) {
             return;
         }
-        self.moves.yield_turn(Mono(0), node, key);
-        if let Some(reported) = self.moves.take_reported(key) {
-            self.remove_checkpoint_entries(node, key, reported);
+        partitions.moves.yield_turn(Mono(0), node, key);
+        if let Some(reported) = partitions.moves.take_reported(key) {
+            Self::remove_checkpoint_entries(partitions, node, key, reported);
         }
-        for (requester, _) in self.moves.take_deletes(key) {
-            self.responses.push((requester, delete_records_error(ErrorCode::UnknownTopicOrPartition)));
+        for (requester, _) in partitions.moves.take_deletes(key) {
+            partitions.responses.push((requester, delete_records_error(ErrorCode::UnknownTopicOrPartition)));
         }
         if let Some((to, replica)) =
-            self.moves.remove(key, ErrorCode::ReplicaNotAvailable, &mut self.responses)
+            partitions.moves.remove(key, ErrorCode::ReplicaNotAvailable, &mut partitions.responses)
         {
-            self.delete_future_replica(node, key, to, replica, effects);
+            Self::delete_future_replica(partitions, node, key, to, replica, effects);
         }
     }
 
     /// A log dir's checkpoints say nothing of a partition that does not lie there after all.
-    fn remove_checkpoint_entries(&mut self, node: &mut Node, key: PartitionKey, dir: u16) {
-        let Some(topic) = self.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
+    fn remove_checkpoint_entries(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, dir: u16) {
+        let Some(topic) = partitions.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
         let mut entries = CheckpointEntries::of(dir);
         entries.remove(&topic, key.partition);
-        node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
+        node.send(partitions.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
     }
 
     /// The node stops: what is beyond copying comes to its end, the rest waits for the next run.
-    pub(in crate::partitions) fn stop_moves(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        for token in [self.moves.creations.cancel(), self.retention.removals.cancel()].concat() {
-            if let Some((key, _)) = self.end(token) {
-                self.moves.end_job(key, None);
+    pub(in crate::partitions) fn stop_moves(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        effects: &mut Effects,
+    ) {
+        for token in [partitions.moves.creations.cancel(), partitions.retention.removals.cancel()].concat() {
+            if let Some((key, _)) = partitions.end(token) {
+                partitions.moves.end_job(key, None);
             }
         }
-        for key in self.moves.keys() {
-            self.step_move(now, node, key, effects);
+        for key in partitions.moves.keys() {
+            Self::step_move(partitions, now, node, key, effects);
         }
+    }
+
+    /// The partition is leaving by now.
+    fn on_moved_after_removal(
+        partitions: &mut Partitions,
+        node: &mut Node,
+        key: PartitionKey,
+        to: u16,
+        replica: Option<Box<FutureReplica>>,
+        result: Result<MoveProgress, CopyError>,
+        effects: &mut Effects,
+    ) {
+        match (result, replica) {
+            (Ok(MoveProgress::Promoted(dir, removed)), _) => {
+                if let Some(from) = partitions.dir_of(&removed) {
+                    Self::remove_checkpoint_entries(partitions, node, key, from);
+                }
+                // Its directory is another one than the one that was to go.
+                if let Some(entry) = partitions.entries.get_mut(&key)
+                    && let ReplicaState::Leaving(path) = &mut entry.state
+                {
+                    *path = dir;
+                }
+            }
+            (_, Some(replica)) => Self::delete_future_replica(partitions, node, key, to, replica, effects),
+            _ => {}
+        }
+    }
+
+    /// The next bytes are copied at once or, where a rate is set, later. For the last ones the log is held.
+    fn pace_copy(partitions: &mut Partitions, now: Now, node: &mut Node, key: PartitionKey) {
+        // More may have been written during the step than it has copied.
+        let Some(parts) = partitions.get(key).map(|partition| partition.log.parts()) else { return };
+        let is_busy = partitions.cleaner.is_cleaning(key) || Self::has_pending_retry(partitions, key);
+        let (copied, must_hold) = partitions.moves.on_copied(now.mono, node, key, &parts, is_busy);
+        partitions.page_cache.pass(2 * copied);
+        partitions.replication.throttles.record(now.mono, Side::Move, copied);
+        if let Some(partition) = partitions.get(key).filter(|_| must_hold) {
+            partition.log.hold();
+        }
+    }
+
+    /// All is copied: the new log dir's checkpoints are written, and the controller hears where the replica lies from now on.
+    fn report_move(partitions: &mut Partitions, now: Now, node: &mut Node, key: PartitionKey, to: u16) {
+        partitions.moves.on_settled(now.mono, node, key, to);
+        let token = partitions.begin(node, key, Operation::CheckpointMove);
+        let mut entries = CheckpointEntries::of(to);
+        if let Some(partition) = partitions.get(key) {
+            entries.open(partition);
+        }
+        entries.notify_partition_when_durable(partitions.core, token);
+        node.send(partitions.identity.dir_owner(to), Mesh::CheckpointRequest(Box::new(entries)));
+        if node.image.metadata_version().has_directory_assignment() {
+            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(to), node.metadata_offset));
+        }
+    }
+
+    /// The new log dir's checkpoints speak of a partition that is about to lie there.
+    pub(in crate::partitions) fn on_move_checkpointed(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        partitions.moves.on_checkpointed(now.mono, node, key);
+        Self::step_move(partitions, now, node, key, effects);
+    }
+
+    /// The copy has taken the place of the log.
+    fn take_over(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        to: u16,
+        dir: PathBuf,
+        effects: &mut Effects,
+    ) {
+        let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) else { return };
+        let from = std::mem::replace(&mut partition.dir, to);
+        partition.on_moved(dir);
+        // The old log dir may have failed meanwhile, and the copy is whole.
+        let is_back = partition.role == Role::Offline && !node.dirs.is_failed(to);
+        if is_back {
+            partition.role = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
+        }
+        for (_, what) in partitions.retries.iter_mut().filter(|(other, _)| *other == key) {
+            if let Retry::Work(work) = what {
+                partition.log.redirect(work);
+            }
+        }
+        partition.advance(&mut partitions.responses);
+        partition.fire(&mut partitions.fired);
+        let mut entries = CheckpointEntries::of(from);
+        entries.remove(&partition.topic, key.partition);
+        let fields = vec![
+            ("partition", DirName::current(&partition.topic, key.partition)),
+            partition.epoch_field(),
+            partitions.dir_field(to),
+        ];
+        effects.log(Level::Info, "moved replica to another log dir", fields);
+        node.send(partitions.identity.dir_owner(from), Mesh::CheckpointRequest(Box::new(entries)));
+        partitions.moves.on_promoted(key);
+        if is_back {
+            partitions.apply_role(now, node, key, effects);
+        } else if node.dirs.is_failed(to) {
+            // It was not yet among that dir's partitions when those went offline.
+            partitions.on_dir_failed(to);
+        }
+        Self::release(partitions, now, node, key, effects);
+        partitions.report_dir(node, key, to);
+        partitions.check_writable(now, node, key, effects);
+        // A newer request may have named another log dir.
+        Self::step_move(partitions, now, node, key, effects);
+    }
+
+    fn on_move_failed(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        at: u16,
+        failure: IoFailure,
+        effects: &mut Effects,
+    ) {
+        Self::withdraw_assignment(partitions, node, key);
+        Self::release(partitions, now, node, key, effects);
+        if let IoFailure::Broken(_) = failure {
+            return partitions.on_io_failure(node, at, failure, effects);
+        }
+        match partitions.moves.on_failed(now.mono, node, key) {
+            None => Self::end_move(partitions, now, node, key, ErrorCode::KafkaStorageError, effects),
+            Some(true) => {
+                let mut fields = Self::move_fields(partitions, key, at);
+                fields.push(failure.field());
+                effects.log(Level::Warn, "failed to move replica to another log dir; retrying", fields);
+            }
+            Some(false) => {}
+        }
+    }
+}
+
+impl Partitions {
+    /// Records the preferred log dirs of partitions that this broker does not have yet.
+    pub fn prefer(&mut self, wanted: &[(Arc<str>, i32, u16)]) {
+        self.moves.prefer(wanted);
     }
 
     /// A job of a move has ended.
@@ -382,163 +555,25 @@ impl Partitions {
             self.retention.remove_later(now, node, delay_ms, Removal::Dir(path.clone()));
         }
         if !self.moves.is_moving(key) {
-            self.on_moved_after_removal(node, key, to, replica, result, effects);
+            Moves::on_moved_after_removal(self, node, key, to, replica, result, effects);
             return self.step(node, key, effects);
         }
         self.moves.end_job(key, replica.map(|replica| (to, replica)));
         match result {
             Ok(MoveProgress::Started) => self.moves.on_created(now.mono, node, key),
-            Ok(MoveProgress::Copied) => self.pace_copy(now, node, key),
-            Ok(MoveProgress::Settled) => self.report_move(now, node, key, to),
-            Ok(MoveProgress::Promoted(dir, _)) => return self.take_over(now, node, key, to, dir, effects),
+            Ok(MoveProgress::Copied) => Moves::pace_copy(self, now, node, key),
+            Ok(MoveProgress::Settled) => Moves::report_move(self, now, node, key, to),
+            Ok(MoveProgress::Promoted(dir, _)) => {
+                return Moves::take_over(self, now, node, key, to, dir, effects);
+            }
             Ok(MoveProgress::Abandoned(_)) => self.moves.on_abandoned(key),
             Err(CopyError { error, is_of_source }) => {
                 let at = self.get(key).filter(|_| is_of_source).map_or(to, |partition| partition.dir);
-                self.on_move_failed(now, node, key, at, io_failure(&error), effects);
+                Moves::on_move_failed(self, now, node, key, at, io_failure(&error), effects);
             }
         }
-        self.step_move(now, node, key, effects);
+        Moves::step_move(self, now, node, key, effects);
         self.step(node, key, effects);
-    }
-
-    /// The partition is leaving by now.
-    fn on_moved_after_removal(
-        &mut self,
-        node: &mut Node,
-        key: PartitionKey,
-        to: u16,
-        replica: Option<Box<FutureReplica>>,
-        result: Result<MoveProgress, CopyError>,
-        effects: &mut Effects,
-    ) {
-        match (result, replica) {
-            (Ok(MoveProgress::Promoted(dir, removed)), _) => {
-                if let Some(from) = self.dir_of(&removed) {
-                    self.remove_checkpoint_entries(node, key, from);
-                }
-                // Its directory is another one than the one that was to go.
-                if let Some(entry) = self.entries.get_mut(&key)
-                    && let ReplicaState::Leaving(path) = &mut entry.state
-                {
-                    *path = dir;
-                }
-            }
-            (_, Some(replica)) => self.delete_future_replica(node, key, to, replica, effects),
-            _ => {}
-        }
-    }
-
-    /// The next bytes are copied at once or, where a rate is set, later. For the last ones the log is held.
-    fn pace_copy(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
-        // More may have been written during the step than it has copied.
-        let Some(parts) = self.get(key).map(|partition| partition.log.parts()) else { return };
-        let is_busy = self.cleaner.is_cleaning(key) || self.has_pending_retry(key);
-        let (copied, must_hold) = self.moves.on_copied(now.mono, node, key, &parts, is_busy);
-        self.page_cache.pass(2 * copied);
-        self.replication.throttles.record(now.mono, Side::Move, copied);
-        if let Some(partition) = self.get(key).filter(|_| must_hold) {
-            partition.log.hold();
-        }
-    }
-
-    /// All is copied: the new log dir's checkpoints are written, and the controller hears where the replica lies from now on.
-    fn report_move(&mut self, now: Now, node: &mut Node, key: PartitionKey, to: u16) {
-        self.moves.on_settled(now.mono, node, key, to);
-        let token = self.begin(node, key, Operation::CheckpointMove);
-        let mut entries = CheckpointEntries::of(to);
-        if let Some(partition) = self.get(key) {
-            entries.open(partition);
-        }
-        entries.notify_partition_when_durable(self.core, token);
-        node.send(self.identity.dir_owner(to), Mesh::CheckpointRequest(Box::new(entries)));
-        if node.image.metadata_version().has_directory_assignment() {
-            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(to), node.metadata_offset));
-        }
-    }
-
-    /// The new log dir's checkpoints speak of a partition that is about to lie there.
-    pub(in crate::partitions) fn on_move_checkpointed(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        key: PartitionKey,
-        effects: &mut Effects,
-    ) {
-        self.moves.on_checkpointed(now.mono, node, key);
-        self.step_move(now, node, key, effects);
-    }
-
-    /// The copy has taken the place of the log.
-    fn take_over(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        key: PartitionKey,
-        to: u16,
-        dir: PathBuf,
-        effects: &mut Effects,
-    ) {
-        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        let from = std::mem::replace(&mut partition.dir, to);
-        partition.on_moved(dir);
-        // The old log dir may have failed meanwhile, and the copy is whole.
-        let is_back = partition.role == Role::Offline && !node.dirs.is_failed(to);
-        if is_back {
-            partition.role = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
-        }
-        for (_, what) in self.retries.iter_mut().filter(|(other, _)| *other == key) {
-            if let Retry::Work(work) = what {
-                partition.log.redirect(work);
-            }
-        }
-        partition.advance(&mut self.responses);
-        partition.fire(&mut self.fired);
-        let mut entries = CheckpointEntries::of(from);
-        entries.remove(&partition.topic, key.partition);
-        let fields = vec![
-            ("partition", DirName::current(&partition.topic, key.partition)),
-            partition.epoch_field(),
-            self.dir_field(to),
-        ];
-        effects.log(Level::Info, "moved replica to another log dir", fields);
-        node.send(self.identity.dir_owner(from), Mesh::CheckpointRequest(Box::new(entries)));
-        self.moves.on_promoted(key);
-        if is_back {
-            self.apply_role(now, node, key, effects);
-        } else if node.dirs.is_failed(to) {
-            // It was not yet among that dir's partitions when those went offline.
-            self.on_dir_failed(to);
-        }
-        self.release(now, node, key, effects);
-        self.report_dir(node, key, to);
-        self.check_writable(now, node, key, effects);
-        // A newer request may have named another log dir.
-        self.step_move(now, node, key, effects);
-    }
-
-    fn on_move_failed(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        key: PartitionKey,
-        at: u16,
-        failure: IoFailure,
-        effects: &mut Effects,
-    ) {
-        self.withdraw_assignment(node, key);
-        self.release(now, node, key, effects);
-        if let IoFailure::Broken(_) = failure {
-            return self.on_io_failure(node, at, failure, effects);
-        }
-        match self.moves.on_failed(now.mono, node, key) {
-            None => self.end_move(now, node, key, ErrorCode::KafkaStorageError, effects),
-            Some(true) => {
-                let mut fields = self.move_fields(key, at);
-                fields.push(failure.field());
-                effects.log(Level::Warn, "failed to move replica to another log dir; retrying", fields);
-            }
-            Some(false) => {}
-        }
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use protocol::{Map, Mono, Now};
+use protocol::{Map, Mono, Now, Offset, Timestamp};
 use storage::Disk;
 use storage::jobs::{dir, perform};
 use storage::names::DirName;
@@ -20,6 +20,7 @@ use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::lifecycle::Entry;
+use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::Partition;
 use crate::partitions::serial_jobs::SerialJobs;
 
@@ -33,7 +34,7 @@ const FAILURE_BACKOFF_MS: i64 = 5_000;
 pub(in crate::partitions) struct Retention {
     pending: Vec<(Mono, Removal)>,
     /// The jobs that remove files, which may take long.
-    pub removals: SerialJobs,
+    pub(super) removals: SerialJobs,
     /// What those jobs remove, and whether it has failed before.
     in_flight: Map<Token, (Removal, bool)>,
     /// Removals that have failed, with the time of their retry.
@@ -60,6 +61,13 @@ impl Removal {
             Self::Segments(segments) => &segments.dir,
         }
     }
+}
+
+/// Retention's state for one partition.
+#[derive(Default)]
+pub(in crate::partitions) struct RetentionState {
+    /// The segment with records of the future that was last told of.
+    dated_ahead: Option<(Offset, Timestamp)>,
 }
 
 impl Default for Retention {
@@ -105,57 +113,56 @@ impl Retention {
         };
         self.removals.add(token, remove, effects);
     }
-}
 
-impl Partitions {
     /// Deletes the segments that retention no longer keeps.
     pub(in crate::partitions) fn retain(
-        &mut self,
+        partitions: &mut Partitions,
         now: Now,
         node: &mut Node,
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        if self.maybe_checkpoint_start(node, key) {
+        if Self::maybe_checkpoint_start(partitions, node, key) {
             return;
         }
-        let is_cleaning = self.cleaner.is_cleaning(key);
-        if !is_cleaning && let Ok((partition, remote)) = self.tiered(node, key, effects) {
+        let is_cleaning = partitions.cleaner.is_cleaning(key);
+        if !is_cleaning && let Ok((partition, remote)) = partitions.tiered(node, key, effects) {
             let deleted = partition.log.delete_copied_segments(now, remote);
             partition.log_deleted_local_segments(now.mono, node, deleted, effects);
         }
-        self.apply_total_retention(now, node, key, effects);
-        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        Self::apply_total_retention(partitions, now, node, key, effects);
+        let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) else { return };
         if !is_cleaning {
             let deleted = partition.log.delete_old_segments(node.identity.retention_hold.apply(now));
             partition.log_deleted_segments(now.mono, node, deleted, effects);
             // The last stable offset is never before the log start.
-            partition.fire(&mut self.fired);
+            partition.fire(&mut partitions.fired);
         }
-        self.idle.closed.extend(partition.log.close_files(false));
+        partitions.idle.close_later(partition.log.close_files(false));
         warn_of_future_timestamp(now, partition, effects);
         if partition.log.has_pending_work() {
-            self.mark_changed(key);
-            self.work(node, key, effects);
+            Schedule::mark_changed(partitions, key);
+            partitions.work(node, key, effects);
         }
     }
 
     /// A job has ended, which may be a removal. A failed one is retried for as long as its log dir is online.
     pub(in crate::partitions) fn on_removed(
-        &mut self,
+        partitions: &mut Partitions,
         now: Now,
         node: &mut Node,
         token: Token,
         result: IoResult<()>,
         effects: &mut Effects,
     ) {
-        self.retention.removals.on_completed(token, effects);
-        let (Some((removal, is_retry)), Err(failure)) = (self.retention.in_flight.remove(&token), result)
+        partitions.retention.removals.on_completed(token, effects);
+        let (Some((removal, is_retry)), Err(failure)) =
+            (partitions.retention.in_flight.remove(&token), result)
         else {
             return;
         };
         if failure == IoFailure::NotFound
-            || self.dir_of(removal.path()).is_some_and(|dir| node.dirs.is_failed(dir))
+            || partitions.dir_of(removal.path()).is_some_and(|dir| node.dirs.is_failed(dir))
         {
             return;
         }
@@ -169,31 +176,38 @@ impl Partitions {
             );
         }
         let at = now.mono.after_ms(FAILURE_BACKOFF_MS);
-        self.retention.failed.push((at, removal));
+        partitions.retention.failed.push((at, removal));
         node.timers.insert(at, Timer::Removal);
     }
 
-    pub(super) fn remove_due(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        for (_, removal) in Vec::from_iter(self.retention.failed.extract_if(.., |(at, _)| *at <= now.mono)) {
-            self.retention.start_job(node, removal, true, effects);
+    pub(super) fn remove_due(partitions: &mut Partitions, now: Now, node: &mut Node, effects: &mut Effects) {
+        for (_, removal) in
+            Vec::from_iter(partitions.retention.failed.extract_if(.., |(at, _)| *at <= now.mono))
+        {
+            partitions.retention.start_job(node, removal, true, effects);
         }
-        for removal in self.retention.take_due(now.mono) {
+        for removal in partitions.retention.take_due(now.mono) {
             match removal {
-                Removal::Deleted(key, ref path) if !self.release_deleted(node, key, path) => {
-                    self.retention.remove_later(now, node, REMOVAL_RETRY_MS, removal);
+                Removal::Deleted(key, ref path) if !partitions.release_deleted(node, key, path) => {
+                    partitions.retention.remove_later(now, node, REMOVAL_RETRY_MS, removal);
                 }
-                Removal::Deleted(key, path) if self.awaits_remote_deletion(node, key) => {
+                Removal::Deleted(key, path) if Self::awaits_remote_deletion(partitions, node, key) => {
                     let message =
                         "keeping an emptied -delete directory until its remote segments are deleted";
                     let fields = || vec![("dir", path.display().to_string())];
                     node.log_limiter.log(now.mono, effects, Level::Info, message, fields);
-                    self.retention.remove(node, Removal::Contents(path.clone()), effects);
-                    self.retention.remove_later(now, node, REMOVAL_RETRY_MS, Removal::Marker(key, path));
+                    partitions.retention.remove(node, Removal::Contents(path.clone()), effects);
+                    partitions.retention.remove_later(
+                        now,
+                        node,
+                        REMOVAL_RETRY_MS,
+                        Removal::Marker(key, path),
+                    );
                 }
-                Removal::Marker(key, _) if self.awaits_remote_deletion(node, key) => {
-                    self.retention.remove_later(now, node, MARKER_RETRY_MS, removal);
+                Removal::Marker(key, _) if Self::awaits_remote_deletion(partitions, node, key) => {
+                    partitions.retention.remove_later(now, node, MARKER_RETRY_MS, removal);
                 }
-                _ => self.retention.remove(node, removal, effects),
+                _ => partitions.retention.remove(node, removal, effects),
             }
         }
     }
@@ -201,7 +215,7 @@ impl Partitions {
 
 fn warn_of_future_timestamp(now: Now, partition: &mut Partition, effects: &mut Effects) {
     let ahead = partition.log.dated_ahead(now);
-    if let Some((_, timestamp)) = ahead.filter(|_| partition.dated_ahead != ahead) {
+    if let Some((_, timestamp)) = ahead.filter(|_| partition.retention.dated_ahead != ahead) {
         let what = "a record timestamp in the future delays segment rolling and time-based retention";
         let fields = vec![
             ("partition", DirName::current(&partition.topic, partition.key.partition)),
@@ -210,5 +224,5 @@ fn warn_of_future_timestamp(now: Now, partition: &mut Partition, effects: &mut E
         ];
         effects.log(Level::Warn, what, fields);
     }
-    partition.dated_ahead = ahead;
+    partition.retention.dated_ahead = ahead;
 }

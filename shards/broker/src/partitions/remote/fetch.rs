@@ -15,7 +15,7 @@ use storage::store::{
 };
 use storage::txn_index::AbortedTxn;
 
-use super::{Goal, Pending, Step};
+use super::{Goal, Pending, RemoteReads, Step};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::{
@@ -57,10 +57,10 @@ impl Partition {
     }
 }
 
-impl Partitions {
+impl RemoteReads {
     #[cold]
     pub(in crate::partitions) fn fetch_remote(
-        &mut self,
+        partitions: &mut Partitions,
         now: Now,
         node: &mut Node,
         requester: Requester,
@@ -79,7 +79,7 @@ impl Partitions {
             walked_count: 0,
         };
         let pending = Pending { requester, key, deadline, segment: None, goal: Goal::Fetch(fetch) };
-        self.start_remote(now, node, pending, effects)
+        Self::start_remote(partitions, now, node, pending, effects)
     }
 }
 

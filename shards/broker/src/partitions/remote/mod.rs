@@ -10,7 +10,7 @@
 
 mod fetch;
 mod offsets;
-mod retention;
+pub(super) mod retention;
 
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Uuid};
 use storage::log::{ClosedSegment, RestoredEpochs};
@@ -26,6 +26,7 @@ use crate::messages::log::Level;
 use crate::messages::partition::{FetchResult, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::partitions::maintenance::Schedule;
 use crate::report::RemoteReadsReport;
 
 /// Allocated ahead in each partition of `__remote_log_metadata`, because a full disk is freed only by copies
@@ -101,6 +102,112 @@ impl Partition {
     }
 }
 
+impl RemoteReads {
+    /// The deadline of a pending request has passed, or its pause is over.
+    pub(super) fn on_remote_due(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        effects: &mut Effects,
+    ) {
+        let Some(pending) = partitions.remote_reads.pending.remove(&token) else { return };
+        if now.mono < pending.deadline {
+            return Self::resume_remote(partitions, now, node, token, pending, None, effects);
+        }
+        match pending.goal {
+            Goal::Fetch(_) => partitions.remote_reads.expired_fetches += 1,
+            Goal::Search(_) => partitions.remote_reads.expired_searches += 1,
+        }
+        let response = match (partitions.get(pending.key), &pending.goal) {
+            (Some(partition), Goal::Fetch(fetch)) => fetch.retry_now(partition),
+            (_, Goal::Fetch(_)) => pending.goal.fail(partitions.missing_error(node, pending.key)),
+            (_, Goal::Search(_)) => pending.goal.fail(ErrorCode::RequestTimedOut),
+        };
+        partitions.responses.push((pending.requester, response));
+    }
+
+    fn start_remote(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        pending: Pending,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let token = node.token(Issuer::Partition);
+        node.timers.insert(pending.deadline, Timer::RemoteRead(token));
+        Self::step_remote(partitions, now, node, token, pending, None, effects)
+    }
+
+    fn resume_remote(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        pending: Pending,
+        result: Option<StoreResult>,
+        effects: &mut Effects,
+    ) {
+        let requester = pending.requester;
+        if let Some(response) = Self::step_remote(partitions, now, node, token, pending, result, effects) {
+            partitions.responses.push((requester, response));
+        }
+    }
+
+    fn step_remote(
+        partitions: &mut Partitions,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        mut pending: Pending,
+        result: Option<StoreResult>,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let (key, is_running) = (pending.key, !partitions.are_closing());
+        let is_open = is_running && partitions.get(key).is_some();
+        let step = match partitions.tiered(node, key, effects).ok().filter(|_| is_running) {
+            Some((partition, remote)) => pending.next_step(node, partition, remote, result),
+            None if is_open => Step::Respond(pending.goal.fail(NOT_LOADED)),
+            None => Step::Respond(pending.goal.fail(partitions.missing_error(node, key))),
+        };
+        let (requester, deadline) = (pending.requester, pending.deadline);
+        let response = match step {
+            Step::Store(segment, request) => {
+                let held_bytes = if let Goal::Fetch(fetch) = &pending.goal { fetch.held_bytes() } else { 0 };
+                let wait = ClientWait { timeout: deadline.since(now.mono), held_bytes };
+                effects.push(Effect::StoreRead { token, request: Box::new(request), wait });
+                partitions.remote_reads.pending.insert(token, Pending { segment: Some(segment), ..pending });
+                return None;
+            }
+            Step::Pause(ms) => {
+                node.timers.insert(now.mono.after_ms(ms), Timer::RemoteRead(token));
+                partitions.remote_reads.pending.insert(token, Pending { segment: None, ..pending });
+                return None;
+            }
+            Step::Unlisted(offset) => {
+                if let Some(partition) = partitions.get(key).filter(|it| matches!(it.role, Role::Leader(_))) {
+                    let message = "__remote_log_metadata lists no segment for an offset of the log";
+                    let fields = || vec![partition.name_field(), ("offset", offset.to_string())];
+                    node.log_limiter.log(now.mono, effects, Level::Warn, message, fields);
+                }
+                // OFFSET_OUT_OF_RANGE would make the consumer skip records that may still be in the store.
+                Some(pending.goal.fail(ErrorCode::KafkaStorageError))
+            }
+            Step::Respond(response) => Some(response),
+            Step::ContinueLocally => match pending.goal {
+                Goal::Fetch(fetch) => {
+                    partitions.handle_request(now, node, requester, key, fetch.local_request(), effects)
+                }
+                Goal::Search(search) => {
+                    Self::list_local_offset(partitions, node, requester, key, &search.query, effects)
+                }
+            },
+        };
+        node.timers.remove(deadline, &Timer::RemoteRead(token));
+        response
+    }
+}
+
 impl Partitions {
     /// An open partition of a tiered topic whose remote metadata is loaded. First repairs what only that metadata can: lost leader epochs,
     /// and on a leader a log start offset below the first remote segment.
@@ -133,7 +240,7 @@ impl Partitions {
             is_repaired = true;
         }
         if is_repaired {
-            self.mark_changed(key);
+            Schedule::mark_changed(self, key);
             self.work(node, key, effects);
         }
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
@@ -164,108 +271,14 @@ impl Partitions {
         let is_due =
             self.remote_reads.pending.get(&token).is_some_and(|pending| pending.deadline <= now.mono);
         if is_due && matches!(result, Err(StoreError::Throttled)) {
-            return self.on_remote_due(now, node, token, effects);
+            return RemoteReads::on_remote_due(self, now, node, token, effects);
         }
         match self.remote_reads.pending.remove(&token) {
-            Some(pending) => self.resume_remote(now, node, token, pending, Some(result), effects),
+            Some(pending) => {
+                RemoteReads::resume_remote(self, now, node, token, pending, Some(result), effects)
+            }
             None => self.on_restore_step(now, node, token, result, effects),
         }
-    }
-
-    /// The deadline of a pending request has passed, or its pause is over.
-    pub(super) fn on_remote_due(&mut self, now: Now, node: &mut Node, token: Token, effects: &mut Effects) {
-        let Some(pending) = self.remote_reads.pending.remove(&token) else { return };
-        if now.mono < pending.deadline {
-            return self.resume_remote(now, node, token, pending, None, effects);
-        }
-        match pending.goal {
-            Goal::Fetch(_) => self.remote_reads.expired_fetches += 1,
-            Goal::Search(_) => self.remote_reads.expired_searches += 1,
-        }
-        let response = match (self.get(pending.key), &pending.goal) {
-            (Some(partition), Goal::Fetch(fetch)) => fetch.retry_now(partition),
-            (_, Goal::Fetch(_)) => pending.goal.fail(self.missing_error(node, pending.key)),
-            (_, Goal::Search(_)) => pending.goal.fail(ErrorCode::RequestTimedOut),
-        };
-        self.responses.push((pending.requester, response));
-    }
-
-    fn start_remote(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        pending: Pending,
-        effects: &mut Effects,
-    ) -> Option<ShardResponse> {
-        let token = node.token(Issuer::Partition);
-        node.timers.insert(pending.deadline, Timer::RemoteRead(token));
-        self.step_remote(now, node, token, pending, None, effects)
-    }
-
-    fn resume_remote(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        token: Token,
-        pending: Pending,
-        result: Option<StoreResult>,
-        effects: &mut Effects,
-    ) {
-        let requester = pending.requester;
-        if let Some(response) = self.step_remote(now, node, token, pending, result, effects) {
-            self.responses.push((requester, response));
-        }
-    }
-
-    fn step_remote(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        token: Token,
-        mut pending: Pending,
-        result: Option<StoreResult>,
-        effects: &mut Effects,
-    ) -> Option<ShardResponse> {
-        let (key, is_running) = (pending.key, !self.are_closing());
-        let is_open = is_running && self.get(key).is_some();
-        let step = match self.tiered(node, key, effects).ok().filter(|_| is_running) {
-            Some((partition, remote)) => pending.next_step(node, partition, remote, result),
-            None if is_open => Step::Respond(pending.goal.fail(NOT_LOADED)),
-            None => Step::Respond(pending.goal.fail(self.missing_error(node, key))),
-        };
-        let (requester, deadline) = (pending.requester, pending.deadline);
-        let response = match step {
-            Step::Store(segment, request) => {
-                let held_bytes = if let Goal::Fetch(fetch) = &pending.goal { fetch.held_bytes() } else { 0 };
-                let wait = ClientWait { timeout: deadline.since(now.mono), held_bytes };
-                effects.push(Effect::StoreRead { token, request: Box::new(request), wait });
-                self.remote_reads.pending.insert(token, Pending { segment: Some(segment), ..pending });
-                return None;
-            }
-            Step::Pause(ms) => {
-                node.timers.insert(now.mono.after_ms(ms), Timer::RemoteRead(token));
-                self.remote_reads.pending.insert(token, Pending { segment: None, ..pending });
-                return None;
-            }
-            Step::Unlisted(offset) => {
-                if let Some(partition) = self.get(key).filter(|it| matches!(it.role, Role::Leader(_))) {
-                    let message = "__remote_log_metadata lists no segment for an offset of the log";
-                    let fields = || vec![partition.name_field(), ("offset", offset.to_string())];
-                    node.log_limiter.log(now.mono, effects, Level::Warn, message, fields);
-                }
-                // OFFSET_OUT_OF_RANGE would make the consumer skip records that may still be in the store.
-                Some(pending.goal.fail(ErrorCode::KafkaStorageError))
-            }
-            Step::Respond(response) => Some(response),
-            Step::ContinueLocally => match pending.goal {
-                Goal::Fetch(fetch) => {
-                    self.handle_request(now, node, requester, key, fetch.local_request(), effects)
-                }
-                Goal::Search(search) => self.list_local_offset(node, requester, key, &search.query, effects),
-            },
-        };
-        node.timers.remove(deadline, &Timer::RemoteRead(token));
-        response
     }
 }
 

@@ -5,7 +5,7 @@ use protocol::{ErrorCode, Now, Offset, Timestamp};
 use storage::remote::RemoteLog;
 use storage::store::{StoreRequest, StoreResponse};
 
-use super::{Goal, NOT_LOADED, Pending, Step};
+use super::{Goal, NOT_LOADED, Pending, RemoteReads, Step};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::{OffsetQuery, ShardResponse};
@@ -26,10 +26,10 @@ pub(super) struct RemoteSearch {
     span_end: Offset,
 }
 
-impl Partitions {
+impl RemoteReads {
     /// `None` if the response comes later.
     pub(in crate::partitions) fn list_offset(
-        &mut self,
+        partitions: &mut Partitions,
         now: Now,
         node: &mut Node,
         requester: Requester,
@@ -37,11 +37,11 @@ impl Partitions {
         query: OffsetQuery,
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
-        let tiered = self.tiered(node, key, effects).ok();
+        let tiered = partitions.tiered(node, key, effects).ok();
         let is_loaded = tiered.is_some();
         let copied = tiered.and_then(|(partition, remote)| remote.highest_copied(partition.log.epochs()));
-        let deleted = self.remote_logs.get(&key).and_then(RemoteLog::highest_deleted);
-        let partition = self.get(key)?;
+        let deleted = partitions.remote_logs.get(&key).and_then(RemoteLog::highest_deleted);
+        let partition = partitions.get(key)?;
         if let Err(error) = partition.validate_list_offsets(&query) {
             return Some(list_offsets_error(error));
         }
@@ -65,9 +65,9 @@ impl Partitions {
                 let goal = Goal::Search(RemoteSearch { query, cursor: start, span_end: start });
                 let pending =
                     Pending { requester, key, deadline: now.mono.after_ms(timeout_ms), segment: None, goal };
-                return self.start_remote(now, node, pending, effects);
+                return Self::start_remote(partitions, now, node, pending, effects);
             }
-            _ => return self.list_local_offset(node, requester, key, &query, effects),
+            _ => return Self::list_local_offset(partitions, node, requester, key, &query, effects),
         };
         Some(offset.map_or(list_offsets_error(ErrorCode::None), |offset| {
             search::if_visible(partition, query.end, offset, Timestamp::NONE)
@@ -75,15 +75,15 @@ impl Partitions {
     }
 
     pub(super) fn list_local_offset(
-        &mut self,
+        partitions: &mut Partitions,
         node: &mut Node,
         requester: Requester,
         key: PartitionKey,
         query: &OffsetQuery,
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
-        let step = Search::offset(self.get(key)?, query);
-        self.continue_search(node, key, requester, step, effects)
+        let step = Search::offset(partitions.get(key)?, query);
+        partitions.continue_search(node, key, requester, step, effects)
     }
 }
 

@@ -28,6 +28,7 @@ use crate::messages::log::Level;
 use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::lifecycle::{Entry, ReplicaState, Stage};
+use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::{Partition, Role};
 
 /// No log reaches it. A fetch from here acknowledges nothing, and is told where the epoch ends that it names.
@@ -227,7 +228,7 @@ impl Partitions {
             partition.follow_leader();
             partition.fire(&mut self.fired);
             self.work(node, key, effects);
-            self.mark_changed(key);
+            Schedule::mark_changed(self, key);
         }
     }
 
@@ -318,7 +319,7 @@ impl Partitions {
         if partition.log.has_pending_work() {
             self.work(node, key, effects);
         }
-        self.mark_changed(key);
+        Schedule::mark_changed(self, key);
         planned
     }
 }

@@ -22,6 +22,7 @@ use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::events::broker_list;
 use crate::partitions::lifecycle::Entry;
+use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::{Partition, Role, delete_records_error};
 
 /// A DeleteRecords that waits until the logs of all live replicas begin at `before`.
@@ -262,7 +263,7 @@ impl Partitions {
                 node.send(self.identity.dir_owner(partition.dir), Mesh::CheckpointRequest(Box::new(entries)));
             }
         }
-        self.mark_changed(key);
+        Schedule::mark_changed(self, key);
     }
 }
 

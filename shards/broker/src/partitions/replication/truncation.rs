@@ -31,6 +31,9 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::node::Node;
 use crate::partitions::lifecycle::{Entry, ReplicaState, is_wanted};
+use crate::partitions::maintenance::ScheduleState;
+use crate::partitions::maintenance::cleaner::Cleaner;
+use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::{Operation, Partitions, Retry, log_config};
 
 /// What is to become of a log.
@@ -94,7 +97,7 @@ impl Partitions {
         ];
         effects.log(level, what, fields);
         partition.following.truncation = Some(Box::new(truncation));
-        self.forget_cleaning(node, Some(key), effects);
+        Cleaner::forget_cleaning(self, node, Some(key), effects);
         self.work(node, key, effects);
         self.step(node, key, effects);
     }
@@ -226,7 +229,7 @@ impl Partitions {
                     fields,
                 );
                 entry.state = ReplicaState::Offline;
-                self.forget_move(node, key, effects);
+                Moves::forget_move(self, node, key, effects);
                 self.fail_dir(node, dir);
             }
         }
@@ -272,7 +275,7 @@ impl Partitions {
             partition.log.set_config(log_config(topic, node));
         }
         partition.subscribers = self.subscribers.get(&key).cloned().unwrap_or_default();
-        (partition.is_changed, partition.is_unsynced, partition.is_preallocating) = (false, false, false);
+        partition.schedule = ScheduleState::default();
         partition.log.roll(now);
         let role = partition.role;
         entry.state = ReplicaState::Open(partition);
@@ -285,7 +288,7 @@ impl Partitions {
             let _ = self.append_replicated(now, node, key, records.into(), effects);
         }
         self.work(node, key, effects);
-        self.wake_move(now, node, key, effects);
+        Moves::wake_move(self, now, node, key, effects);
         self.step(node, key, effects);
     }
 }
