@@ -1,4 +1,4 @@
-//! What must hold of all partitions between two turns. The simulator looks after every one.
+//! Invariants of all partitions between two turns. The simulator checks them after every turn.
 
 use protocol::Map;
 
@@ -9,11 +9,11 @@ use crate::messages::ids::{PartitionKey, Requester};
 use crate::partitions::maintenance::cleaner::Cleaner;
 
 impl Partitions {
-    /// Panics at the first thing that does not hold.
+    /// Panics at the first violated invariant.
     pub fn check(&self) {
         assert!(
             self.responses.is_empty() && self.fired.is_empty() && !self.verifications.has_unsent(),
-            "whoever is due an answer has it"
+            "all responses are delivered"
         );
         assert!(self.dirty.is_empty(), "a pass ends with its writes");
         let mut in_flight: Map<PartitionKey, u32> = Map::default();
@@ -29,7 +29,7 @@ impl Partitions {
         self.verifier.check();
     }
 
-    /// Those whose logs are open.
+    /// The partitions whose logs are open.
     pub fn open(&self) -> impl Iterator<Item = &Partition> {
         self.entries.values().filter_map(|entry| match &entry.state {
             ReplicaState::Open(partition) | ReplicaState::Closing(partition) => Some(&**partition),
@@ -37,7 +37,7 @@ impl Partitions {
         })
     }
 
-    /// Whoever has left a watch.
+    /// The requesters that have a watch on a partition.
     pub fn watchers(&self) -> impl Iterator<Item = Requester> {
         self.open().flat_map(|partition| partition.watches.iter().map(|watch| watch.requester))
     }

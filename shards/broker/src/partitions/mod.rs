@@ -1,13 +1,13 @@
-//! The partitions that this core owns, and the answers to questions about them.
+//! The partitions that this shard owns, and the handling of requests to them.
 //!
-//! A question comes from this core or, through the mesh, from another; its answer goes back the same way, at once or
-//! when a write, a sync or a search has ended. Everything about one partition is decided here and nowhere else. This room
-//! knows neither connections nor who stands behind an `Requester`.
+//! A request comes from this shard or, through the mesh, from another. Its response returns the same way,
+//! immediately or when a write, a sync or a search has completed. Every decision about a partition is made
+//! here. This module knows neither connections nor the client behind a `Requester`.
 //!
-//! `lifecycle` opens, closes and deletes logs; `replication` has the leader's and the follower's side; `maintenance` the background
-//! work; `remote` reads from remote storage.
-//! The files beside this one serve requests: `partition` and `writes` append, `reads` and `search` read, and `transactions` holds
-//! what waits for a coordinator.
+//! `lifecycle` opens, closes and deletes logs; `replication` has the leader's and the follower's side;
+//! `maintenance` the background work; `remote` reads from remote storage. The files beside this one serve
+//! requests: `partition` and `writes` append, `reads` and `search` read, and `transactions` holds what waits
+//! for a coordinator.
 
 mod check;
 mod events;
@@ -69,37 +69,38 @@ use replication::Replication;
 use search::{BlockedRequest, Search, SearchInput, Step};
 use serial_jobs::SerialJobs;
 
-/// See the module's comment.
 pub struct Partitions {
-    /// Answers that became due; whoever runs the core takes them away after every event.
+    /// Completed responses. The shard drains them after every event.
     pub responses: Responses,
-    /// Watches that fired, likewise.
+    /// Watches that have fired, drained after every event.
     pub fired: Vec<Requester>,
-    /// Requests to transaction coordinators, sent at the end of the pass. Responses go to [`Partitions::on_verification_response`].
+    /// Requests to transaction coordinators, sent at the end of the pass. Responses go to
+    /// [`Partitions::on_verification_response`].
     pub verifications: verifications::Verifications,
-    /// Partitions that begin to lead with transactions in doubt, likewise.
+    /// New leaders with transactions in doubt, drained at the end of the pass.
     pub in_doubt: Vec<PartitionKey>,
-    /// The remote segments of this shard's tiered partitions, whether their logs are open or not. Only `tiered/` changes them.
+    /// The remote segments of this shard's tiered partitions, whether their logs are open or not. Only
+    /// `tiered/` changes them.
     pub remote_logs: Map<PartitionKey, RemoteLog>,
-    /// Those of them whose topic is deleted, until the controller confirms that it cannot be undeleted.
+    /// Tiered partitions of deleted topics, until the controller confirms that they cannot be undeleted.
     pub restorable: protocol::Set<PartitionKey>,
     remote_reads: remote::RemoteReads,
-    /// Batches that wait for those answers.
+    /// Batches that wait for transaction verification.
     verifier: TxnVerifier<transactions::Batch>,
     rejections: rejections::Rejections,
     core: CoreId,
     identity: Arc<Identity>,
     entries: Map<PartitionKey, Entry>,
     operations: Map<Token, (PartitionKey, Operation)>,
-    /// Who hears of a partition, whether it is here or not.
+    /// The subscribers of each partition, whether or not this broker has a replica.
     subscribers: Map<PartitionKey, Vec<Requester>>,
     /// Partitions with something to write at the end of the pass.
     dirty: Vec<PartitionKey>,
     page_cache: PageCache,
-    /// Batches that are searched.
+    /// The jobs that search a batch for a record.
     finds: SerialJobs,
     spare: Vec<Vec<Bytes>>,
-    /// File work that found its log dir full or no descriptor, to be tried again at `again_at`.
+    /// File work that failed for lack of space or descriptors. It is retried at `retry_at`.
     retries: Vec<(PartitionKey, Retry)>,
     retry_at: Option<Mono>,
     lifecycle: Lifecycle,
@@ -112,7 +113,7 @@ pub struct Partitions {
     rng: Rng,
 }
 
-/// File work to be tried again.
+/// File work that waits for a retry.
 enum Retry {
     Work(Box<Work>),
     Sync(Box<SyncPlan>),
@@ -120,42 +121,41 @@ enum Retry {
     Replace(Box<Replacing>),
 }
 
-/// What was started for a partition.
+/// An operation in flight on a partition.
 enum Operation {
     Append,
     Sync(Box<SyncPlan>),
     Search(Requester, Box<Search>),
-    /// Damage in the way of a question is measured, in this file.
+    /// Measures the corruption in this segment that blocks a request.
     CorruptionScan(Requester, BlockedRequest, SegmentId),
-    /// Its log is compacted, or what that has begun is removed.
+    /// Compacts the log, or removes the files of an aborted compaction.
     Clean,
     /// A compacted copy takes the place of some segments.
     Replace(Box<Replacing>),
-    /// A job of the log's own.
+    /// File work that the log has requested.
     Work(Box<Work>),
     Rollback(Box<Rollback>),
-    /// Its log is opened in this log dir.
+    /// Opens the log in this log dir.
     Open(u16),
-    /// Its log is closed; whether nothing of it was left undone.
+    /// Closes the log. `is_whole` is false if file work was abandoned.
     Close {
         is_whole: bool,
     },
-    /// The checkpoint files are written without it.
+    /// Removes the partition from the checkpoint files.
     RemoveCheckpoint,
-    /// Those of the log dir that it moves to are written with it.
+    /// Adds the partition to the checkpoint files of the log dir that it moves to.
     CheckpointMove,
-    /// They are written with a log start of at least this, before retention deletes the segments below it.
+    /// Checkpoints at least this log start offset before retention deletes the segments below it.
     CheckpointStart(Offset),
-    /// A copy of it in another log dir is worked on.
+    /// Works on the future replica.
     Move,
-    /// Its log is cut, or the checkpoint files are written behind that.
+    /// Truncates the log, or writes the checkpoint files afterwards.
     Truncate,
-    /// Its directory gets this name, under which it is removed later.
+    /// Renames the directory to this path for delayed removal.
     Rename(PathBuf),
 }
 
 impl Partitions {
-    /// Of a core that has seen no metadata.
     #[must_use]
     pub fn new(core: CoreId, identity: &Arc<Identity>, rng: Rng) -> Self {
         Self {
@@ -195,7 +195,7 @@ impl Partitions {
         self.entries.get_mut(&key).and_then(Entry::open)
     }
 
-    /// An operation on a partition begins; its completion carries the token.
+    /// Registers an operation. Its completion carries the returned token.
     fn begin(&mut self, node: &mut Node, key: PartitionKey, operation: Operation) -> Token {
         if let Some(entry) = self.entries.get_mut(&key) {
             entry.in_flight += 1;
@@ -205,7 +205,6 @@ impl Partitions {
         token
     }
 
-    /// An operation has ended.
     fn end(&mut self, token: Token) -> Option<(PartitionKey, Operation)> {
         let (key, operation) = self.operations.remove(&token)?;
         let entry = self.entries.get_mut(&key).expect("an entry stays until its operations have ended");
@@ -213,7 +212,7 @@ impl Partitions {
         Some((key, operation))
     }
 
-    /// Answers a question about one partition; `None` when the answer comes later in `responses`.
+    /// Handles a request to one partition. Returns `None` if the response comes later, in `responses`.
     pub fn handle_request(
         &mut self,
         now: Now,
@@ -226,7 +225,7 @@ impl Partitions {
         if matches!(request, PartitionRequest::Subscribe) {
             return Some(self.subscribe(requester, key));
         }
-        // While the node stops nothing new is begun: a log that is never idle would never be closed.
+        // No new work starts during shutdown: a log that is never idle would never be closed.
         let is_open = self.lifecycle.queue.stage < Stage::Closing;
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_open) else {
             let request = self.wait_for_log(now, node, requester, key, request)?;
@@ -238,7 +237,7 @@ impl Partitions {
         };
         partition.log.enter_age(self.page_cache.age());
         match request {
-            // It comes again, and finds it decided.
+            // The producer retries until the transaction is resolved.
             PartitionRequest::Produce { info, .. } if partition.is_in_doubt(info.producer_id) => {
                 self.rejections.insert(now.mono, key, (&info).into(), ErrorCode::NotLeaderOrFollower);
                 Some(partition::error_response(ErrorCode::NotLeaderOrFollower, None))
@@ -356,7 +355,7 @@ impl Partitions {
         }
     }
 
-    /// Goes on with a question that is not answered at once; the answer if it is.
+    /// Starts the next step of a search, or returns the response if the search is done.
     fn continue_search(
         &mut self,
         node: &mut Node,
@@ -394,7 +393,7 @@ impl Partitions {
         None
     }
 
-    /// Damage was measured: the log knows the hole, and the question is asked again.
+    /// Records the hole that a corruption scan has found, and retries the blocked request.
     pub fn on_hole_measured(
         &mut self,
         node: &mut Node,
@@ -424,7 +423,7 @@ impl Partitions {
                 }
             }
             Err(IoFailure::NotFound) => {
-                // Deleted meanwhile: the log start says so.
+                // The segment was deleted meanwhile. The retry sees the new log start offset.
                 let step = stopped.retry(partition);
                 if let Some(response) = self.continue_search(node, key, requester, step, effects) {
                     self.responses.push((requester, response));
@@ -439,8 +438,8 @@ impl Partitions {
         self.step(node, key, effects);
     }
 
-    /// Where whoever reads a whole log goes on from an offset: behind what retention has taken, and behind damage. `None` where
-    /// the log is not open.
+    /// The first offset from `offset` on that is neither deleted nor in a hole. `None` if the log is not
+    /// open.
     pub fn readable_from(&mut self, key: PartitionKey, offset: Offset) -> Option<Offset> {
         let partition = self.get(key)?;
         Some(partition.skip_holes(offset.max(partition.log.log_start())))
@@ -459,7 +458,7 @@ impl Partitions {
         Ok((partition, partition.check_leader(protocol::LeaderEpoch::NONE)?))
     }
 
-    /// A reader on some core has met a batch: its next fetch begins there.
+    /// Caches a batch position that a reader on any shard has found, since its next fetch starts there.
     pub fn learn(&mut self, key: PartitionKey, outcome: &Outcome) {
         if let Some(partition) = self.get(key) {
             partition.log.learn(outcome);
@@ -485,7 +484,7 @@ impl Partitions {
         }
     }
 
-    /// A read of a search ended.
+    /// Handles a completed read of a search.
     pub fn read(&mut self, node: &mut Node, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
         // An index may be missing, or the segment was deleted meanwhile: the search goes on without it.
         let result = result.or_else(|failure| match failure {
@@ -495,7 +494,6 @@ impl Partitions {
         self.on_search_input(node, token, result.map(SearchInput::Bytes), effects);
     }
 
-    /// A batch was searched.
     pub fn on_record_searched(
         &mut self,
         node: &mut Node,
@@ -599,14 +597,14 @@ impl Partitions {
         }
     }
 
-    /// A write to a log dir succeeded.
+    /// Records that a write to a log dir has succeeded.
     fn record_space(&self, node: &mut Node, dir: u16, effects: &mut Effects) {
         if node.dirs.record_space(dir, true) {
             effects.log(Level::Info, "log dir is writable again", vec![self.dir_field(dir)]);
         }
     }
 
-    /// A log dir that failed here has failed for everybody.
+    /// Takes a log dir offline and notifies all shards.
     fn fail_dir(&mut self, node: &mut Node, dir: u16) {
         if node.dirs.fail(dir) {
             self.on_dir_failed(dir);
@@ -620,14 +618,14 @@ impl Partitions {
         ("dir", self.identity.dirs[usize::from(dir)].path.display().to_string())
     }
 
-    /// Ends a pass: every partition that has something queued writes it.
+    /// Writes the queued batches of every partition at the end of a pass.
     pub fn finish(&mut self, node: &mut Node, effects: &mut Effects) {
         for key in self.dirty.drain(..) {
             let Some(entry) = self.entries.get_mut(&key) else { continue };
             let Some(partition) = entry.open() else { continue };
             partition.dirty = false;
             if let Some(deadline) = partition.next_expiry() {
-                // A retry of what is written waits for replicas as well, and no write follows.
+                // A duplicate of a written batch also waits for replicas, although no write follows.
                 node.timers.insert(deadline, Timer::ProduceTimeout(key));
             }
             if partition.may_write() {
@@ -643,7 +641,7 @@ impl Partitions {
         }
     }
 
-    /// A fetch is over: its watch on a partition goes.
+    /// Removes the requester's watch or subscription from a partition.
     pub fn unwatch(&mut self, requester: Requester, key: PartitionKey) {
         if !self.subscribers.is_empty()
             && let Some(subscribers) = self.subscribers.get_mut(&key)
@@ -661,7 +659,7 @@ impl Partitions {
         if partition.unwatch(requester) {
             return;
         }
-        // Its place is still being looked up: what is found leaves no watch any more.
+        // The fetch position is still being looked up. That search must not leave a watch.
         for (_, operation) in self.operations.values_mut() {
             if let Operation::Search(other, search) = operation
                 && *other == requester
@@ -671,7 +669,7 @@ impl Partitions {
         }
     }
 
-    /// Why a partition is not here: it does not exist, its log is still being opened or closed, or its log dir has failed.
+    /// The error for a partition that does not exist, is being opened or closed, or is in a failed log dir.
     fn missing_error(&self, node: &Node, key: PartitionKey) -> ErrorCode {
         let state = self.entries.get(&key).map(|entry| &entry.state);
         match node.image.partition(key.topic, key.partition) {
@@ -710,7 +708,7 @@ fn unavailable_response(request: &PartitionRequest, error: ErrorCode) -> ShardRe
 }
 
 impl Partition {
-    /// Its leader epoch, for a log line; -1 until it is open and has a role.
+    /// The leader epoch as a log field, or -1 until the partition is open and has a role.
     #[must_use]
     pub fn epoch_field(&self) -> (&'static str, String) {
         let epoch = match self.role {
@@ -721,7 +719,7 @@ impl Partition {
     }
 }
 
-/// The fields of a log line about a hole.
+/// The log fields that describe a hole.
 pub fn hole_fields(partition: &Partition, hole: &Hole) -> Vec<(&'static str, String)> {
     vec![
         ("partition", DirName::current(&partition.topic, partition.key.partition)),
@@ -733,7 +731,7 @@ pub fn hole_fields(partition: &Partition, hole: &Hole) -> Vec<(&'static str, Str
     ]
 }
 
-/// What a log needs of its topic's configs.
+/// Derives a log's config from its topic's configs.
 fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
     let config = &topic.config;
     let is_tiered = config.remote_storage_enable

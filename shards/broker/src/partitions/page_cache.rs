@@ -1,32 +1,33 @@
-//! What of the logs lies in the page cache for sure, by counting all that passes through it on this core.
+//! Estimates which log data is in the page cache by counting the bytes that this shard passes through it.
 //!
-//! The kernel keeps pages that were used once for a while only, and gives up the oldest first. That share of memory is
-//! counted in two ages: what was appended in this age or the one before is still there, however many partitions there are and
-//! however much others read. It is a guess on the safe side: what it takes for cold is read without waiting for it.
+//! The kernel keeps pages that were used once for a limited time, and evicts the oldest first. That share of
+//! memory is divided into two ages. Data appended in the current or the previous age is still cached,
+//! regardless of the partition count and of other readers. The estimate is conservative: data that counts as
+//! cold is read asynchronously.
 
-/// See the module's comment.
 #[derive(Default, Debug)]
 pub struct PageCache {
     age: u64,
     passed: u64,
-    /// How much passes in an age.
+    /// The bytes after which the next age starts.
     age_bytes: u64,
 }
 
-/// Pages used once keep at least one part in this many of memory. The kernel allows the square root of ten times the gigabytes in
-/// active pages for each inactive one (`inactive_ratio` in `mm/vmscan.c`); machines below 25 GB get a margin.
+/// Pages used once keep at least one part in this many of memory. The kernel allows the square root of ten
+/// times the gigabytes in active pages for each inactive one (`inactive_ratio` in `mm/vmscan.c`); machines
+/// below 25 GB get a margin.
 fn parts_count(memory: u64) -> u64 {
     ((10 * (memory >> 30)).isqrt() + 1).max(16)
 }
 
 impl PageCache {
-    /// For one of `shards` cores that have `memory` bytes together.
+    /// All `shards` share `memory` bytes.
     #[must_use]
     pub fn new(memory: u64, shards: u16) -> Self {
         Self { age: 0, passed: 0, age_bytes: memory / parts_count(memory) / 2 / u64::from(shards.max(1)) }
     }
 
-    /// So much is written, or read from a disk.
+    /// Counts bytes that were written, or read from disk.
     pub fn pass(&mut self, bytes: u64) {
         self.passed += bytes;
         if self.passed >= self.age_bytes {

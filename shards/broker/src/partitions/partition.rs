@@ -1,13 +1,13 @@
-//! One partition on its owner: the log, the high watermark, who waits for what.
+//! One partition on its owning shard: the log, the high watermark and the pending requests.
 //!
 //! Knows no connection and no encoding. Invariants:
-//! - `hw <= log.end() <= log.planned_end()`; readers see nothing beyond the high watermark, which waits for a sync that
-//!   `flush.messages` has made due.
-//! - A produce is answered only when the written end has passed its batch, with `flush.messages` due the synced end
-//!   too, and with `acks=all` the high watermark.
-//! - One write is under way at a time, and batches that lie one behind the other leave as one. So nothing is in the files
-//!   behind what is missing, not even in the next segment, wherever the process is killed.
-//! - After a failed write nothing planned behind it is kept or answered with success.
+//! - `hw <= log.end() <= log.planned_end()`; readers see nothing beyond the high watermark, which waits for a
+//!   sync that `flush.messages` has made due.
+//! - A Produce completes only when the written end has passed its batch. The synced end must pass it too if
+//!   `flush.messages` is due, and the high watermark with `acks=all`.
+//! - One write is in flight at a time, and contiguous batches share a write. A crash therefore never leaves
+//!   data after a missing batch, not even in the next segment.
+//! - No batch that was planned after a failed write is kept or acknowledged.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -41,39 +41,38 @@ use super::replication::following::Following;
 use super::replication::isr::Isr;
 use super::replication::leading::Deletion;
 
-/// What this broker is for the partition.
+/// This broker's role for the partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Role {
-    /// It leads in this epoch.
     Leader(LeaderEpoch),
     /// Another broker leads, or none.
     Follower(BrokerId, LeaderEpoch),
-    /// The log dir is out of service, until the node is started again.
+    /// The log dir is offline until the node restarts.
     Offline,
 }
 
 /// A produce that waits for its batch.
 struct Produce {
     requester: Requester,
-    /// The batch is the end of a transaction.
+    /// The batch is a transaction marker.
     is_marker: bool,
     /// Exclusive.
     end: Offset,
     base: Offset,
     log_append_time: Timestamp,
     acks: Acks,
-    /// Until when it waits for replicas.
+    /// When the wait for replicas times out.
     deadline: Mono,
 }
 
 impl Produce {
-    /// The answer where nobody will say any more what becomes of its batch.
+    /// The error response for a batch that this leader can no longer acknowledge.
     fn fail(&self, code: ErrorCode) -> ShardResponse {
         if self.is_marker { ShardResponse::WriteMarker(code) } else { error_response(code, None) }
     }
 }
 
-/// Batches that lie one behind the other in a file, and leave as one write.
+/// Batches that are contiguous in a file and share one write.
 struct Queued {
     file: FileRef,
     position: u64,
@@ -82,7 +81,6 @@ struct Queued {
     buffers: Vec<Bytes>,
 }
 
-/// The write under way.
 struct WriteInFlight {
     token: Token,
     /// Exclusive.
@@ -91,70 +89,63 @@ struct WriteInFlight {
     size: u64,
 }
 
-/// See the module's comment.
 pub struct Partition {
-    /// Which one.
     pub key: PartitionKey,
-    /// Its topic's name.
     pub topic: Arc<str>,
-    /// Where this core counts what is done with the topic.
+    /// The topic's slot in this shard's metrics.
     pub place: TopicSlot,
-    /// The log dir, by its place in `log.dirs`.
+    /// The index in `log.dirs`.
     pub dir: u16,
-    /// The log.
     pub log: Log,
-    /// The topic's configs.
     pub config: Arc<TopicConfig>,
-    /// What this broker is for it.
     pub role: Role,
-    /// Which replicas are in sync, and how far followers have come.
+    /// The ISR and the progress of the followers.
     pub isr: Isr,
     /// Whether replicas are being added or removed.
     pub is_reassigned: bool,
     /// How many of its replicas a reassignment is adding.
     pub adding_count: i32,
-    /// Whether its topic names this replica as throttled, in the role that it has.
+    /// Whether the topic's configs throttle this replica in its current role.
     pub is_throttled: bool,
     /// A write has failed, and no probe of its log dir has succeeded since (`unwritable`).
     pub(super) is_unwritable: bool,
     pub(super) following: Following,
     pub(super) deletions: Vec<Deletion>,
-    /// How many replicas there are to be.
+    /// The number of assigned replicas.
     pub replica_count: i32,
     pub(super) retention: RetentionState,
     pub(super) tiered_retention: TieredRetentionState,
     pub(super) cleaner: CleanerState,
-    /// How many producers it had forgotten, for want of room, when that was last told.
+    /// The count of evicted producers that was last logged.
     pub producers_dropped: u64,
-    /// Transactions that were open when the log was opened, by their producers, each with its first offset. Until a coordinator has said what is to
-    /// become of them, their producers write nothing here.
+    /// The first offset of each transaction that was open when the log was opened. Its producer cannot write
+    /// here until the coordinator has resolved the transaction.
     pub in_doubt: Map<ProducerId, Offset>,
-    /// Whether it is in the list of partitions with something to write at the end of the pass.
+    /// Whether the partition is in `Partitions::dirty`.
     pub dirty: bool,
     pub(super) schedule: ScheduleState,
     pub(super) idle: IdleState,
-    /// When it is looked whether produces have waited for replicas long enough; `NEVER` where no timer runs.
+    /// When pending Produce requests are next checked for timeouts. `NEVER` if no timer is set.
     expiry_timer_at: Mono,
-    /// Who hears of everything that becomes of it.
+    /// These requesters receive every [`PartitionChange`].
     pub subscribers: Vec<Requester>,
-    /// More than one where a segment was rolled between them.
+    /// Has several entries only if a segment was rolled between them.
     queued: VecDeque<Queued>,
     write_in_flight: Option<WriteInFlight>,
-    /// Each by rising ends: those that wait for this log, and those that wait for all replicas in sync. The first do not
-    /// stand behind the second.
+    /// Pending `acks=1` and `acks=all` requests, each ordered by end offset. The queues are separate so that
+    /// `acks=1` never waits for replicas.
     produces: [VecDeque<Produce>; 2],
     pub(super) watches: Vec<Watch>,
-    /// A failed write, or what a follower has given up, is being cut off the file: nothing is planned until that is done.
+    /// A failed write or a follower's divergent tail is being truncated. No batch is planned meanwhile.
     pub(super) is_rolling_back: bool,
-    /// Since when a sync is under way.
+    /// The start time of the sync in flight.
     syncing: Option<Mono>,
 }
 
-/// An answer on its way to whoever asked.
+/// Responses to be delivered to their requesters.
 pub type Responses = Vec<(Requester, ShardResponse)>;
 
 impl Partition {
-    /// A partition whose log is open.
     #[must_use]
     pub fn new(key: PartitionKey, topic: Arc<str>, dir: u16, log: Log, config: Arc<TopicConfig>) -> Self {
         let idle = IdleState::new(log.end());
@@ -193,7 +184,7 @@ impl Partition {
         }
     }
 
-    /// Checks the leader epoch that a client believes in; -1 is no check. Answers the epoch in which this broker leads.
+    /// Validates the client's leader epoch unless it is -1. Returns the epoch in which this broker leads.
     pub fn check_leader(&self, client_epoch: LeaderEpoch) -> Result<LeaderEpoch, ErrorCode> {
         match self.role {
             Role::Offline => Err(ErrorCode::KafkaStorageError),
@@ -211,7 +202,7 @@ impl Partition {
         }
     }
 
-    /// Plans a validated batch. `None` means that the answer comes later.
+    /// Plans a validated batch. Returns `None` if the response comes later.
     pub fn produce(
         &mut self,
         now: Now,
@@ -253,7 +244,7 @@ impl Partition {
             }
             Err(rejection) => {
                 let (error, details) = error::of_append(&rejection);
-                // Kafka throws this one before it has looked at anything.
+                // Kafka rejects an oversized batch without reporting the log start offset.
                 return Some(match rejection {
                     AppendError::LargerThanSegment => error_response(error, details),
                     _ => self.produce_error_response(error, details),
@@ -267,7 +258,7 @@ impl Partition {
         None
     }
 
-    /// Plans a batch of this node's own. Answers where the log ends behind it; what becomes of it is told to the feed.
+    /// Plans an internal batch and returns its end offset. Subscribers are notified of the outcome.
     pub fn append(
         &mut self,
         now: Now,
@@ -283,7 +274,7 @@ impl Partition {
         Ok(placed.1)
     }
 
-    /// Plans the end of a transaction. `None` means that the answer comes when it is committed.
+    /// Plans a transaction marker. Returns `None` if the response waits until the marker is committed.
     pub fn mark(
         &mut self,
         now: Now,
@@ -316,7 +307,7 @@ impl Partition {
         None
     }
 
-    /// Gives a batch of this node's own its place: first offset and end.
+    /// Assigns offsets to an internal batch and queues it. Returns its base and end offsets.
     fn plan_internal(
         &mut self,
         now: Now,
@@ -340,20 +331,19 @@ impl Partition {
         Ok((base, self.enqueue(placement, records.freeze(), spare)))
     }
 
-    /// Until when somebody waits for replicas. The timer may have to be set anew for it.
+    /// When a request stops waiting for replicas. Invalidates the expiry timer if that would fire too late.
     fn deadline(&mut self, now: Now, acks: Acks) -> Mono {
         let deadline = match acks {
             Acks::Leader => Mono::NEVER,
             Acks::All { timeout_ms } => now.mono.after_ms(i64::from(timeout_ms.max(0))),
         };
         if deadline < self.expiry_timer_at {
-            // The timer that runs comes too late for this one.
             self.expiry_timer_at = Mono::NEVER;
         }
         deadline
     }
 
-    /// `min.insync.replicas`; more than there are cannot be asked for.
+    /// `min.insync.replicas`, capped at the replica count.
     pub(super) fn min_isr(&self) -> usize {
         self.config.min_insync_replicas.min(self.replica_count) as usize
     }
@@ -362,7 +352,7 @@ impl Partition {
         self.isr.members.len() < self.min_isr()
     }
 
-    /// A batch that has its place waits to be written. Answers its end.
+    /// Queues a planned batch for writing and returns its end offset.
     pub(super) fn enqueue(
         &mut self,
         placement: Placement,
@@ -389,8 +379,8 @@ impl Partition {
         end
     }
 
-    /// Answers a batch that is in the log already, or makes it wait for the original as the original waits: what is only
-    /// planned may still be taken back, and then both fail.
+    /// Acknowledges a duplicate batch, or makes it wait with the original. An original that is only planned
+    /// may still be rolled back, and then both fail.
     fn await_original(&mut self, produce: Produce) -> Option<ShardResponse> {
         if self.can_acknowledge(&produce) {
             return Some(self.appended_at(&produce));
@@ -405,7 +395,7 @@ impl Partition {
         &mut self.produces[usize::from(acks != Acks::Leader)]
     }
 
-    /// When the first of the produces that wait for replicas has waited long enough, unless a timer runs already.
+    /// The earliest deadline of the Produce requests that wait for replicas, unless a timer is already set.
     pub fn next_expiry(&mut self) -> Option<Mono> {
         if self.expiry_timer_at != Mono::NEVER {
             return None;
@@ -417,11 +407,11 @@ impl Partition {
         Some(self.expiry_timer_at)
     }
 
-    /// Answers the produces that replicas have not got in time. They stay in the log. What waits for a write or a sync of
-    /// this broker is not timed.
+    /// Fails the Produce requests that were not replicated in time. Their batches stay in the log. A request
+    /// that waits for a local write or sync does not time out.
     pub fn expire_produces(&mut self, now: Mono, responses: &mut Responses) {
         if self.expiry_timer_at != Mono::NEVER && now < self.expiry_timer_at {
-            // Another timer has taken the place of this one.
+            // Another timer has superseded this timer.
             return;
         }
         self.expiry_timer_at = Mono::NEVER;
@@ -437,14 +427,14 @@ impl Partition {
         self.produces[1] = produces;
     }
 
-    /// Whether a produce's batch is as safe as its answer says.
+    /// Whether the batch satisfies `acks` and `flush.messages`.
     fn can_acknowledge(&self, produce: &Produce) -> bool {
         produce.end <= self.log.end()
             && (produce.acks == Acks::Leader || produce.end <= self.hw())
             && produce.end.0 - self.log.synced_end().0 < self.log.config().flush_messages
     }
 
-    /// The answer for a batch that is in the log, and not with all who should have it.
+    /// The error response for a batch that is in the log but not sufficiently replicated.
     fn unreplicated(&self, produce: &Produce, code: ErrorCode) -> ShardResponse {
         let mut response = self.appended_at(produce);
         if let ShardResponse::Produce { error, .. } | ShardResponse::WriteMarker(error) = &mut response {
@@ -466,7 +456,7 @@ impl Partition {
         }
     }
 
-    /// The answer to a Produce that stores nothing, by a log that was looked at.
+    /// A Produce error response that includes the log start offset.
     #[must_use]
     pub fn produce_error_response(
         &self,
@@ -482,16 +472,16 @@ impl Partition {
         }
     }
 
-    /// Whether batches wait and no write is under way.
+    /// Whether batches are queued and a write can start.
     #[must_use]
     pub fn may_write(&self) -> bool {
         self.write_in_flight.is_none() && !self.queued.is_empty() && !self.log.is_held()
     }
 
-    /// Ends a pass: what was queued leaves. Of `room`, what the log dir can spare, some may be kept ahead.
+    /// Starts the next queued write. Preallocated space is deducted from the log dir's `spare_bytes`.
     pub fn write(&mut self, token: Token, spare_bytes: &mut u64, effects: &mut Effects) {
         let Some(queued) = self.queued.pop_front() else { return };
-        assert!(self.write_in_flight.is_none(), "one write is under way at a time");
+        assert!(self.write_in_flight.is_none(), "one write is in flight at a time");
         if let Some(ahead) = self.log.preallocation(*spare_bytes) {
             *spare_bytes = spare_bytes.saturating_sub(ahead.len);
             effects.push(Effect::Allocate { file: ahead.file, from: ahead.from, len: ahead.len });
@@ -506,13 +496,13 @@ impl Partition {
         });
     }
 
-    /// Bytes of the write under way.
+    /// The bytes of the write in flight.
     #[must_use]
     pub fn written_size(&self) -> u64 {
         self.write_in_flight.as_ref().map_or(0, |write_in_flight| write_in_flight.size)
     }
 
-    /// A write of this partition ended. Returns what must be mended if it failed.
+    /// Handles a completed write. Returns the rollback to perform if it failed.
     pub fn on_appended(
         &mut self,
         token: Token,
@@ -539,7 +529,7 @@ impl Partition {
         if let Role::Leader(epoch) = self.role
             && self.log.end() < self.isr.epoch_start
         {
-            // The epoch was to begin behind that write.
+            // The leader epoch was to start after the failed write.
             self.isr.epoch_start = self.log.end();
             self.log.assign_epoch(epoch);
         }
@@ -547,7 +537,7 @@ impl Partition {
         Some(back)
     }
 
-    /// The log lies in another directory from now on. What waits is written there.
+    /// Redirects the log and its queued writes to another directory.
     pub fn on_moved(&mut self, dir: std::path::PathBuf) {
         assert!(self.write_in_flight.is_none(), "a write would land in the old file");
         self.log.moved(dir);
@@ -562,12 +552,12 @@ impl Partition {
         !self.queued.is_empty()
     }
 
-    /// The rest of a failed write is off the file.
+    /// Allows appends again after the file was truncated.
     pub fn on_rolled_back(&mut self) {
         self.is_rolling_back = false;
     }
 
-    /// Whether something unsynced gets too old one day (`flush.ms`), or is too much since `flush.messages` was lowered.
+    /// Whether unsynced records will reach `flush.ms`, or exceed a lowered `flush.messages`.
     #[must_use]
     pub fn needs_sync_check(&self) -> bool {
         let (config, unsynced) = (self.log.config(), self.log.end().0 - self.log.synced_end().0);
@@ -579,9 +569,9 @@ impl Partition {
         if self.log.sync_due(now) { self.begin_sync(now) } else { None }
     }
 
-    /// The files to be synced so that everything is durable, unless a sync is under way.
+    /// The files to sync to make the whole log durable, unless a sync is in flight.
     pub fn begin_sync(&mut self, now: Now) -> Option<SyncPlan> {
-        // Where the dir has failed, a sync would fail again, and again.
+        // In a failed log dir every further sync would fail too.
         if self.syncing.is_some() || self.role == Role::Offline || self.log.is_held() {
             return None;
         }
@@ -606,10 +596,12 @@ impl Partition {
         took
     }
 
-    /// An end has moved, of this log or a follower's, or the ISR is another: the high watermark follows, and answers leave.
+    /// Advances the high watermark and completes Produce requests after a log end offset or the ISR has
+    /// changed.
     pub fn advance(&mut self, responses: &mut Responses) {
         match self.role {
-            // The high watermark stands still, so that those who have left the ISR last have all that is committed (KIP-966).
+            // The high watermark does not advance, so the replicas that left the ISR last have all committed
+            // records (KIP-966).
             Role::Leader(_) if self.is_under_min_isr() && !bugs::is_back("KIP-966") => {
                 for produce in std::mem::take(&mut self.produces[1]) {
                     responses.push((
@@ -630,20 +622,22 @@ impl Partition {
         }
         for queue in 0..self.produces.len() {
             while self.produces[queue].front().is_some_and(|produce| self.can_acknowledge(produce)) {
-                let produce = self.produces[queue].pop_front().expect("it was there a line ago");
+                let produce = self.produces[queue].pop_front().expect("the queue is not empty");
                 responses.push((produce.requester, self.appended_at(&produce)));
             }
         }
     }
 
-    /// Up to where nothing waits for a sync that `flush.messages` asks for: what is committed stays when the power fails.
+    /// The end of the records that need no sync for `flush.messages`. Committing no further keeps that
+    /// guarantee through a power failure.
     pub(super) fn safe_end(&self) -> Offset {
         let (end, synced) = (self.log.end(), self.log.synced_end());
         if end.0 - synced.0 < self.log.config().flush_messages { end } else { synced }
     }
 
-    /// This broker begins to lead, goes on leading in another epoch, or stops. Whoever waits for a leader that is no more
-    /// is told so. Only a follower's log is cut or fetched into, so whoever follows the partition hears [`PartitionChange::Resigned`] before that.
+    /// Changes the role or the leader epoch. Pending requests fail if this broker no longer leads. Only a
+    /// follower truncates or replicates, so subscribers receive [`PartitionChange::Resigned`] before either
+    /// happens.
     pub fn become_role(&mut self, role: Role, responses: &mut Responses, fired: &mut Vec<Requester>) {
         if self.role == role || self.role == Role::Offline {
             return;
@@ -672,7 +666,7 @@ impl Partition {
         self.fire_all(fired);
     }
 
-    /// Panics where something does not hold that must between two turns.
+    /// Panics if an invariant does not hold between two turns.
     pub(super) fn check(&self) {
         let (log, key) = (&self.log, self.key);
         let pending_end = self.queued.back().map(|queued| queued.end);
@@ -681,27 +675,27 @@ impl Partition {
         assert_eq!(
             pending_end.unwrap_or(log.end()),
             log.planned_end(),
-            "{key:?}: what is planned is written"
+            "{key:?}: a planned batch is not queued"
         );
         let is_written = self.queued.is_empty() || self.write_in_flight.is_some() || log.is_held();
         assert!(is_written, "{key:?}: batches wait for a write alone");
         for waiting in &self.produces {
             let is_leader = matches!(self.role, Role::Leader(_));
-            assert!(is_leader || waiting.is_empty(), "{key:?}: a Produce waits for who does not lead");
+            assert!(is_leader || waiting.is_empty(), "{key:?}: a Produce is pending on a non-leader");
             assert!(waiting.iter().is_sorted_by_key(|produce| produce.end), "{key:?}: Produces out of order");
-            assert!(waiting.iter().all(|produce| produce.end <= log.planned_end()), "{key:?}: taken back");
+            assert!(waiting.iter().all(|produce| produce.end <= log.planned_end()), "{key:?}: rolled back");
             assert!(
                 !waiting.front().is_some_and(|first| self.can_acknowledge(first)),
-                "{key:?}: an answer is due"
+                "{key:?}: a response is overdue"
             );
         }
         for watch in &self.watches {
             assert!(self.end_for(watch.end) <= watch.seen, "{key:?}: a watch has not fired");
-            assert!(log.log_start() <= watch.from, "{key:?}: somebody waits with what is deleted");
+            assert!(log.log_start() <= watch.from, "{key:?}: a watch is below the log start");
         }
     }
 
-    /// What it is at the moment, for whoever begins to follow it.
+    /// The first notification for a new subscriber.
     #[must_use]
     pub fn current_state(&self) -> PartitionChange {
         match self.role {
@@ -716,14 +710,12 @@ impl Partition {
         );
     }
 
-    /// The high watermark.
     #[must_use]
     pub fn hw(&self) -> Offset {
         self.log.high_watermark()
     }
 }
 
-/// The answer to ListOffsets where there is no such offset.
 #[must_use]
 pub fn list_offsets_error(error: ErrorCode) -> ShardResponse {
     ShardResponse::ListOffset {
@@ -734,19 +726,17 @@ pub fn list_offsets_error(error: ErrorCode) -> ShardResponse {
     }
 }
 
-/// The answer to OffsetForLeaderEpoch where there is no such epoch.
 #[must_use]
 pub fn epoch_end_error(error: ErrorCode) -> ShardResponse {
     ShardResponse::OffsetForLeaderEpoch { error, leader_epoch: LeaderEpoch::NONE, end_offset: Offset::NONE }
 }
 
-/// The answer to DeleteRecords where nothing is deleted.
 #[must_use]
 pub fn delete_records_error(error: ErrorCode) -> ShardResponse {
     ShardResponse::DeleteRecords { error, log_start: Offset::NONE }
 }
 
-/// The answer to a Produce that stores nothing.
+/// A Produce error response without a log start offset.
 #[must_use]
 pub fn error_response(error: ErrorCode, details: Option<Box<ErrorDetails>>) -> ShardResponse {
     ShardResponse::Produce {

@@ -1,7 +1,8 @@
-//! Reading from a partition: what a fetch may read and where it lies, watches for those who want more, leader epochs.
+//! Reads from a partition: the file range for a fetch, watches of waiting fetches, and leader epochs.
 //!
-//! Says ranges of files, never bytes. A watch fires once: when there is more to read, what was found is deleted, or the
-//! partition has another role; a follower's also when there is a high watermark or a log start that it does not know.
+//! Results are file ranges, never bytes. A watch fires once: when more records are readable, the fetch offset
+//! is deleted, or the role changes. A follower's watch also fires on a new high watermark or log start
+//! offset.
 
 use protocol::client::fetch::AbortedTransaction;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
@@ -17,28 +18,27 @@ use crate::messages::partition::{
     Alternative, FetchParams, FetchResult, FetchedBy, ReadEnd, Readiness, ShardResponse,
 };
 
-/// Somebody waits for more to read.
+/// A fetch that waits for more records.
 pub(super) struct Watch {
     pub requester: Requester,
-    /// -1 for who is none.
+    /// -1 for a consumer.
     pub follower: BrokerId,
     pub end: ReadEnd,
-    /// It fires when the high watermark passes this,
+    /// The watch fires when the high watermark passes this offset.
     pub hw: Offset,
-    /// or the log start this.
+    /// The watch fires when the log start offset passes this offset.
     pub from: Offset,
     /// The readable end when the watch was left.
     pub seen: Offset,
 }
 
-/// What a watch takes of its partition's memory.
+/// The memory that a watch uses, in bytes.
 pub const WATCH_SIZE: usize = size_of::<Watch>();
 
-/// What came of a fetch.
 pub enum FetchStep {
-    /// The answer.
     Done(FetchResult),
-    /// Where the first batch begins, or the offset at which the range ends, must be found by reading the file first.
+    /// Where the first batch begins, or the offset at which the range ends, must be found by reading the file
+    /// first.
     Lookup(Box<Lookup>),
 }
 
@@ -46,7 +46,7 @@ pub enum FetchStep {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum UnknownEnd {
     LookUp,
-    /// It has had its look-up. Listing too many aborted transactions is harmless.
+    /// The look-up was already done. Listing too many aborted transactions is harmless.
     Overestimate,
 }
 
@@ -64,7 +64,7 @@ impl Partition {
         }
     }
 
-    /// The row for a fetch that has come to the wrong broker, or whose offset is not of this log.
+    /// Returns the result for a fetch that reached the wrong broker, is out of range, or has diverged.
     #[inline]
     pub(super) fn validate_fetch(&self, params: &FetchParams) -> Option<FetchResult> {
         if let Err(code) = self.check_leader(params.leader_epoch) {
@@ -88,22 +88,23 @@ impl Partition {
                 Err(code) => return Some(FetchResult::error(code)),
             }
         }
-        // A new leader may still be writing what it has fetched, and a follower may know that more is committed than it has.
+        // A new leader may still be writing what it has fetched, and a follower may know that more is
+        // committed than it has.
         let is_beyond = params.offset > self.log.end()
             && params.offset > self.isr.epoch_start.max(self.following.leader_hw);
         is_beyond.then(|| FetchResult::error(ErrorCode::OffsetOutOfRange))
     }
 
-    /// The first offset from this one on that lies in no hole.
+    /// The first offset from `from` on that is not in a hole.
     pub(super) fn skip_holes(&self, from: Offset) -> Offset {
-        // In the order of their offsets.
+        // Holes are sorted by offset.
         self.log
             .holes()
             .iter()
             .fold(from, |from, hole| if (hole.from..hole.end).contains(&from) { hole.end } else { from })
     }
 
-    /// Finds what a fetch may read.
+    /// Locates the records for a fetch.
     pub fn fetch(&mut self, params: &FetchParams, unknown_end: UnknownEnd) -> FetchStep {
         if let Some(result) = self.validate_fetch(params) {
             return FetchStep::Done(result);
@@ -144,13 +145,14 @@ impl Partition {
         }
     }
 
-    /// Whether a fetch that the local log cannot serve belongs to the remote tier. A consumer may also find the records of a hole there.
+    /// Whether a fetch that the local log cannot serve belongs to the remote tier. A consumer may also find
+    /// the records of a hole there.
     fn is_remote(&self, params: &FetchParams, offset: Offset) -> bool {
         offset < self.log.local_start() || params.end() != ReadEnd::LogEnd
     }
 
-    /// The aborted transactions that reach into `range`, which begins at `from` and lies below `limit`; or the look-up that has to
-    /// come first.
+    /// The aborted transactions that reach into `range`, which begins at `from` and lies below `limit`; or
+    /// the look-up that has to come first.
     #[inline(never)]
     fn aborted_in(
         &mut self,
@@ -175,7 +177,7 @@ impl Partition {
             .collect())
     }
 
-    /// A row without records. Whoever reads committed hears of what was aborted, even if that is nothing.
+    /// A result without records. For `read_committed` it has an empty list of aborted transactions.
     pub(super) fn empty_result(&self, committed: bool) -> FetchResult {
         FetchResult {
             error: ErrorCode::None,
@@ -193,7 +195,7 @@ impl Partition {
         }
     }
 
-    /// Where the client's log and this one part ways (KIP-595), if they do.
+    /// The epoch and end offset at which the client's log diverges, if it does (KIP-595).
     fn diverging(&self, params: &FetchParams) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
         let Some((epoch, end)) = self.log.end_offset_for_epoch(params.last_fetched_epoch) else {
             return Err(ErrorCode::OffsetOutOfRange);
@@ -202,7 +204,7 @@ impl Partition {
         Ok((is_unknown || end < params.offset).then_some((epoch, end)))
     }
 
-    /// A row is about to be given to a fetch. One that has not found enough leaves a watch.
+    /// Finalizes a fetch result, and leaves a watch if it has too few bytes.
     pub(super) fn maybe_watch(
         &mut self,
         params: &FetchParams,
@@ -233,19 +235,18 @@ impl Partition {
         }
     }
 
-    /// Drops the watches of a fetch that is over; answers whether there were any.
+    /// Removes the watches of a completed fetch. Returns whether there were any.
     pub fn unwatch(&mut self, requester: Requester) -> bool {
         let before = self.watches.len();
         self.watches.retain(|watch| watch.requester != requester);
         self.watches.len() < before
     }
 
-    /// Hands out all watches.
     pub(super) fn fire_all(&mut self, fired: &mut Vec<Requester>) {
         fired.extend(self.watches.drain(..).map(|watch| watch.requester));
     }
 
-    /// Hands out the watches whose readable end has moved, or that read what is deleted by now.
+    /// Fires the watches whose readable end has advanced or whose fetch offset was deleted.
     pub fn fire(&mut self, fired: &mut Vec<Requester>) {
         if self.watches.is_empty() {
             return;
@@ -272,7 +273,6 @@ impl FetchResult {
         }
     }
 
-    /// A row that is only an error.
     #[must_use]
     pub fn error(error: ErrorCode) -> Self {
         Self {
@@ -299,7 +299,7 @@ impl Partition {
         self.log.epochs().epoch_for(offset).unwrap_or(LeaderEpoch::NONE)
     }
 
-    /// Answers OffsetForLeaderEpoch.
+    /// Handles OffsetForLeaderEpoch.
     #[must_use]
     pub fn epoch_end(&self, current: LeaderEpoch, epoch: LeaderEpoch) -> ShardResponse {
         match self.check_leader(current) {

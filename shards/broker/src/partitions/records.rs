@@ -1,7 +1,7 @@
-//! Finding a record in a batch, which is read and unpacked for that: a job, as a batch can be large and unpack to much more.
+//! Finds a record in a batch. This runs in a job, since a batch can be large and decompress to much more.
 //!
-//! One request may ask for the times of thousands of partitions. So one batch of a core is searched at a time: what else waits
-//! for the compute lane stands behind no more than that, and no more than one is held in memory.
+//! One ListOffsets request may name thousands of partitions. A shard therefore searches one batch at a time,
+//! which bounds both its memory and the delay for other compute jobs.
 
 use std::io;
 
@@ -11,25 +11,21 @@ use storage::file::read_full;
 use storage::search::find_record;
 use storage::{Disk, ReadRange};
 
-/// Which record is looked for.
 #[derive(Clone, Copy, Debug)]
 pub enum RecordQuery {
-    /// The first one from this offset on that is not older.
+    /// The first record with at least this offset and this timestamp.
     From(Offset, Timestamp),
-    /// The first one of this time.
+    /// The first record with exactly this timestamp.
     Of(Timestamp),
 }
 
 /// A batch to be searched.
 pub struct Find {
-    /// Where it lies.
     pub range: ReadRange,
-    /// For what.
     pub sought: RecordQuery,
 }
 
 impl Find {
-    /// Searches it.
     pub fn run(self, disk: &dyn Disk) -> io::Result<FoundRecord> {
         let Self { range, sought } = self;
         let mut bytes = vec![0; range.len as usize];

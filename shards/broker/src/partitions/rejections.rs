@@ -1,8 +1,8 @@
 //! Batches of idempotent producers that were rejected with a retriable error, and have not been retried yet.
 //!
-//! The batches in flight after such a batch get the same error. OUT_OF_ORDER_SEQUENCE_NUMBER would make librdkafka
-//! bump its epoch and resend the unacknowledged records of all its partitions, which duplicates them. And a log
-//! that does not know the producer would accept them ahead of the rejected batch.
+//! The batches in flight after such a batch get the same error. OUT_OF_ORDER_SEQUENCE_NUMBER would make
+//! librdkafka bump its epoch and resend the unacknowledged records of all its partitions, which duplicates
+//! them. And a log that does not know the producer would accept them ahead of the rejected batch.
 //!
 //! Invariant: the batch that the log expects next is never rejected here, nor is a duplicate.
 

@@ -1,4 +1,4 @@
-//! How the partitions of this core stand, for whoever looks at the node.
+//! Reports the state of this shard's partitions for monitoring.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::messages::ids::PartitionKey;
 use crate::report::{CleanerReport, PartitionReport, SLICE_COUNT};
 
 impl Partitions {
-    /// Those of these that are open, or cannot be; the first [`SLICE_COUNT`] are looked at.
+    /// Reports the open and offline partitions among the first [`SLICE_COUNT`] keys.
     #[must_use]
     pub fn report(&self, keys: &[PartitionKey]) -> Vec<PartitionReport> {
         let entries = keys.iter().take(SLICE_COUNT).filter_map(|key| Some((key, self.entries.get(key)?)));
@@ -25,7 +25,7 @@ impl Partitions {
         }
     }
 
-    /// What was compacted here.
+    /// The log cleaner's statistics for this shard.
     #[must_use]
     pub fn cleaner(&self) -> CleanerReport {
         self.cleaner.report

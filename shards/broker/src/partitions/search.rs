@@ -1,8 +1,7 @@
-//! Finding something in a partition's file when memory does not know where it lies: a walk of reads, each step decided
-//! here, each read done by the edge. Batches are searched by jobs (`records`).
+//! Searches a partition's files for a position that is not cached. This file decides each step, and the I/O
+//! layer performs the reads. Jobs search within batches (`records`).
 //!
-//! Where the walk meets damage, that is measured first; the log knows the hole from then on, and the question is asked
-//! again.
+//! If a search finds corruption, a scan measures it, the log records the hole, and the request is retried.
 
 use bytes::Bytes;
 use protocol::{ErrorCode, LeaderEpoch, Offset, Timestamp};
@@ -16,26 +15,25 @@ use crate::partitions::partition::{Partition, Role};
 use crate::partitions::reads::{FetchStep, UnknownEnd};
 use crate::partitions::records::{Find, RecordQuery};
 
-/// A search under way.
 pub struct Search {
     goal: Goal,
     step: Reading,
     scans_count: u8,
 }
 
-/// A question that waits until damage in its way is measured.
+/// A request that waits for a corruption scan.
 pub struct BlockedRequest {
     goal: Goal,
     scans_count: u8,
 }
 
-/// Holes that one question may find before it is refused.
+/// A request fails after it has found this many holes.
 const SCANS_MAX: u8 = 8;
 
 #[derive(Clone, Copy)]
 enum Goal {
     Fetch(FetchParams, UnknownEnd),
-    /// The first record at or after the log start that is not older.
+    /// The first record from the log start offset on with at least this timestamp.
     Time(Timestamp, ReadEnd),
     /// The record with this timestamp in a batch that is known to hold it.
     Max(Timestamp, ReadEnd),
@@ -47,36 +45,32 @@ enum Reading {
     Batch(Option<(Box<Lookup>, BatchLocation)>, ReadRange),
 }
 
-/// What a search wanted.
+/// The result of the I/O that a search has requested.
 pub enum SearchInput {
-    /// Bytes of a file.
     Bytes(Bytes),
-    /// A record of a batch, if there is such a one.
+    /// The matching record of a batch, if any.
     Record(FoundRecord),
-    /// The file of the batch is there no more.
+    /// The batch's file no longer exists.
     Gone,
 }
 
-/// Where a search has got to.
+/// The next step of a search.
 pub enum Step {
-    /// It has ended.
     Done(ShardResponse),
-    /// It wants these bytes.
     Read(Box<Search>, ReadRequest),
-    /// It wants a record found in a batch.
     Find(Box<Search>, Find),
-    /// It wants damage measured: [`Log::mark_hole`](storage::Log::mark_hole), then [`BlockedRequest::again`].
+    /// The caller scans the corruption, and then calls [`Log::mark_hole`](storage::Log::mark_hole) and
+    /// [`BlockedRequest::retry`].
     CorruptionScan(BlockedRequest, CorruptionScan),
 }
 
 impl BlockedRequest {
-    /// A fetch whose bytes were no sound batch where the answer to it said.
+    /// A fetch that found no valid batch at the position in its result.
     #[must_use]
     pub fn fetch(params: FetchParams) -> Self {
         Self { goal: Goal::Fetch(params, UnknownEnd::LookUp), scans_count: 1 }
     }
 
-    /// Asks again.
     #[must_use]
     pub fn retry(self, partition: &mut Partition) -> Step {
         let Self { goal, scans_count } = self;
@@ -93,7 +87,8 @@ impl BlockedRequest {
         }
     }
 
-    /// A segment could not be read. That is no fault where retention or compaction has taken it meanwhile.
+    /// Handles an unreadable segment. The request is retried if retention or compaction has removed the
+    /// segment.
     fn unread(self, partition: &mut Partition, segment: SegmentId) -> Step {
         if partition.log.has_file(segment) || self.scans_count >= SCANS_MAX {
             return Step::Done(self.fail(ErrorCode::KafkaStorageError));
@@ -101,7 +96,6 @@ impl BlockedRequest {
         Self { scans_count: self.scans_count + 1, ..self }.retry(partition)
     }
 
-    /// The answer where it cannot go on.
     #[must_use]
     pub fn fail(&self, error: ErrorCode) -> ShardResponse {
         self.goal.fail(error)
@@ -119,15 +113,15 @@ impl Goal {
 
 /// The special timestamps of ListOffsets.
 pub mod special {
-    /// The high watermark, or the last stable offset for who reads committed.
+    /// The high watermark, or the last stable offset for `read_committed`.
     pub const LATEST: i64 = -1;
     /// The log start offset.
     pub const EARLIEST: i64 = -2;
     /// The record with the largest timestamp (KIP-734).
     pub const MAX_TIMESTAMP: i64 = -3;
-    /// The start of what lies on this broker (KIP-405).
+    /// The local log start offset (KIP-405).
     pub const EARLIEST_LOCAL: i64 = -4;
-    /// The end of what lies in remote storage (KIP-1005).
+    /// The highest offset in remote storage (KIP-1005).
     pub const LATEST_TIERED: i64 = -5;
     /// The first offset that remote storage lacks (KIP-1023).
     pub const EARLIEST_PENDING_UPLOAD: i64 = -6;
@@ -145,7 +139,7 @@ impl Search {
         Step::Read(Box::new(Self { goal, step: Reading::Lookup(lookup), scans_count }), wanted)
     }
 
-    /// Serves ListOffsets from the local log, at once where memory knows.
+    /// Serves ListOffsets from the local log, without I/O where possible.
     pub fn offset(partition: &mut Partition, query: &OffsetQuery) -> Step {
         let &OffsetQuery { timestamp, end, .. } = query;
         let epoch = match partition.validate_list_offsets(query) {
@@ -191,7 +185,7 @@ impl Search {
         }
     }
 
-    /// What it was asked, if it is a fetch's.
+    /// `None` for a ListOffsets search.
     #[must_use]
     pub fn fetch_params(&self) -> Option<FetchParams> {
         match self.goal {
@@ -200,20 +194,19 @@ impl Search {
         }
     }
 
-    /// Nobody waits for what it finds any more.
+    /// Called when the fetch has completed without waiting for this search.
     pub fn leave_no_watch(&mut self) {
         if let Goal::Fetch(params, _) = &mut self.goal {
             params.watch_below = 0;
         }
     }
 
-    /// The answer where it cannot go on.
     #[must_use]
     pub fn fail(&self, error: ErrorCode) -> ShardResponse {
         self.goal.fail(error)
     }
 
-    /// Takes what it wanted.
+    /// Continues the search with the result of its I/O.
     pub fn step(mut self: Box<Self>, partition: &mut Partition, input: &SearchInput) -> Step {
         match (self.step, input) {
             (Reading::Lookup(mut lookup), SearchInput::Bytes(bytes)) => {
@@ -249,7 +242,7 @@ impl Search {
                             self.step = Reading::Batch(Some((lookup, spot)), range);
                             self.find(partition)
                         }
-                        // Another file has taken the place of the one that was looked through: that of a move, or of a compaction.
+                        // A move or a compaction has replaced the file that was searched.
                         None if self.scans_count < SCANS_MAX => {
                             BlockedRequest { goal: self.goal, scans_count: self.scans_count + 1 }
                                 .retry(partition)
@@ -280,7 +273,7 @@ impl Search {
                 {
                     unseen(partition, end)
                 }
-                // The log start has passed it meanwhile.
+                // The log start offset has passed the record meanwhile.
                 (Some((offset, _)), Goal::Time(..)) if offset < partition.log.log_start() => {
                     self.step = Reading::Batch(looked_up, range);
                     self.find(partition)
@@ -303,7 +296,7 @@ impl Search {
         }
     }
 
-    /// Has the batch searched that was found.
+    /// Requests a search for the record within the located batch.
     fn find(self: Box<Self>, partition: &Partition) -> Step {
         let sought = match self.goal {
             Goal::Time(oldest, _) => RecordQuery::From(partition.log.log_start(), oldest),
@@ -348,12 +341,12 @@ pub(super) fn if_visible(
     }
 }
 
-/// Whether a consumer may have seen more under the leader before than it would now (KIP-207).
+/// Whether a consumer may have seen a higher offset under the previous leader (KIP-207).
 fn is_behind(partition: &Partition, end: ReadEnd) -> bool {
     end != ReadEnd::LogEnd && partition.hw() < partition.isr.epoch_start
 }
 
-/// The answer where nothing is found that may be seen.
+/// The response if no visible offset matches.
 fn unseen(partition: &Partition, end: ReadEnd) -> Step {
     Step::Done(invisible(partition, end))
 }

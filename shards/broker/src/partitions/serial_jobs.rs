@@ -1,5 +1,5 @@
-//! Jobs of a core that run one after the other, however many there are: whoever else waits for their lane stands behind one of them
-//! and no more.
+//! Runs a shard's jobs of one kind one at a time, so other jobs in the same queue wait for at most one of
+//! them.
 
 use std::collections::VecDeque;
 
@@ -9,7 +9,6 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::Token;
 use crate::messages::job::{Job, JobQueue, JobResult};
 
-/// See the module's comment.
 pub struct SerialJobs {
     queue: JobQueue,
     waiting: VecDeque<(Token, Job)>,
@@ -17,12 +16,11 @@ pub struct SerialJobs {
 }
 
 impl SerialJobs {
-    /// None yet, for this lane.
     pub fn of(queue: JobQueue) -> Self {
         Self { queue, waiting: VecDeque::new(), at: None }
     }
 
-    /// Runs a job in its turn. What it brings back carries the token.
+    /// Queues a job. Its result must carry `token`.
     pub fn add(
         &mut self,
         token: Token,
@@ -35,14 +33,14 @@ impl SerialJobs {
         }
     }
 
-    /// A job has ended. If it was one of these, the next one runs.
+    /// Starts the next job if `token` belongs to the running job.
     pub fn on_completed(&mut self, token: Token, effects: &mut Effects) {
         if self.at == Some(token) {
             self.next(effects);
         }
     }
 
-    /// Those that have not begun never will. Answers which.
+    /// Cancels the jobs that have not started, and returns their tokens.
     pub fn cancel(&mut self) -> Vec<Token> {
         self.waiting.drain(..).map(|(token, _)| token).collect()
     }

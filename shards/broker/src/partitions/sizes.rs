@@ -1,4 +1,4 @@
-//! What the logs of this core take in their log dirs.
+//! The sizes of this shard's logs, for DescribeLogDirs.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::messages::ids::PartitionKey;
 use crate::messages::partition::LogSize;
 
 impl Partitions {
-    /// Those of some partitions, or of all that are open. For 10,000 of all it takes a third of a millisecond.
+    /// The sizes of the given partitions, or of all open ones. Listing 10,000 takes a third of a millisecond.
     pub fn sizes(&mut self, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
         let mut sizes: Vec<LogSize> = match wanted {
             Some(keys) => keys.iter().filter_map(|key| self.get(*key).map(|open| of(open))).collect(),

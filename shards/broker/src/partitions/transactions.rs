@@ -1,8 +1,8 @@
 //! Batches of transactions, and the markers that end them.
 //!
-//! Where a producer has its transaction open in a partition, its batches are written like others. The first one of a transaction waits until the
-//! coordinator has said that the partition belongs to it, or has added it (KIP-890); so does what comes behind it meanwhile. Without that a batch
-//! that was late on its way would begin a transaction that nobody ends, and committed readers would see nothing behind it.
+//! Batches of a transaction that is open in the partition are appended like any others. The first batch, and
+//! those that arrive meanwhile, wait until the coordinator has verified or added the partition (KIP-890).
+//! Otherwise a delayed batch would start a hanging transaction, which blocks `read_committed` consumers.
 
 use std::sync::Arc;
 
@@ -58,13 +58,13 @@ impl Partition {
         known.is_some_and(|entry| info.producer_epoch < entry.epoch)
     }
 
-    /// What is open by now may be known to nobody else.
+    /// Marks all open transactions as in doubt, since their coordinators may not know them.
     pub fn mark_in_doubt(&mut self) {
         let ongoing = self.log.producers().ongoing();
         self.in_doubt = ongoing.map(|transaction| (transaction.producer_id, transaction.first)).collect();
     }
 
-    /// Whether nobody has said yet what is to become of a producer's transaction.
+    /// Whether the producer's open transaction still waits for its coordinator's decision.
     #[must_use]
     pub fn is_in_doubt(&self, producer: ProducerId) -> bool {
         let first = self.in_doubt.get(&producer);
@@ -73,7 +73,7 @@ impl Partition {
         })
     }
 
-    /// What DescribeProducers says.
+    /// The producer states for DescribeProducers.
     #[must_use]
     pub fn producers(&self) -> Vec<ProducerState> {
         let of = |(id, entry): (ProducerId, &ProducerEntry)| ProducerState {
@@ -94,7 +94,7 @@ impl Partitions {
         self.get(key).is_some_and(|partition| partition.log.producers().has_ongoing(producer, epoch))
     }
 
-    /// Everything that is open in any partition is in doubt: another coordinator has taken the place of the one that knew of it.
+    /// Marks the open transactions of every partition as in doubt after a change of coordinator.
     pub fn mark_all_in_doubt(&mut self) {
         for partition in self.entries.values_mut().filter_map(Entry::open) {
             partition.mark_in_doubt();
@@ -116,7 +116,7 @@ impl Partitions {
                 topic: Arc::clone(&partition.topic),
                 partition: key.partition.0,
             };
-            // With the epoch of its batches, as that of an older version.
+            // The marker keeps the epoch of the batches, as before transaction version 2.
             let marker = Marker {
                 producer_id: *producer_id,
                 producer_epoch: entry.epoch,
@@ -129,19 +129,18 @@ impl Partitions {
         partition.in_doubt.iter().filter_map(doubt).collect()
     }
 
-    /// Whether that is still so of a producer's transaction.
     pub fn is_in_doubt(&mut self, key: PartitionKey, producer: ProducerId) -> bool {
         self.get(key).is_some_and(|partition| partition.is_in_doubt(producer))
     }
 
-    /// A producer's transaction goes on, or has ended.
+    /// Records that the producer's transaction is no longer in doubt: it continues or has ended.
     pub fn trust(&mut self, key: PartitionKey, producer: ProducerId) {
         if let Some(partition) = self.get(key) {
             partition.in_doubt.remove(&producer);
         }
     }
 
-    /// Why the log would not take a batch of a coordinator, as far as its producer goes.
+    /// The error with which the producer state would reject a coordinator's batch.
     pub fn validation_error(&mut self, key: PartitionKey, kind: Kind) -> Option<ErrorCode> {
         let of = |(producer_id, producer_epoch): (ProducerId, ProducerEpoch), is_marker| BatchInfo {
             last_offset_delta: 0,
@@ -171,7 +170,8 @@ impl Partitions {
         Some(error::of_append(&rejection.into()).0)
     }
 
-    /// A batch comes whose transaction is not open in the partition. Its answer, if it is refused at once.
+    /// Handles a batch whose transaction is not open in the partition. Returns the response if it is rejected
+    /// immediately.
     pub(super) fn start_verification(
         &mut self,
         now: Now,
@@ -236,7 +236,7 @@ impl Partitions {
         self.verifications.push(token, request, produce);
     }
 
-    /// The coordinator of a transaction has answered.
+    /// Handles the coordinator's AddPartitionsToTxn response.
     pub fn on_verification_response(
         &mut self,
         now: Now,
@@ -262,14 +262,14 @@ impl Partitions {
         }
     }
 
-    /// Coordinators that were ending the transaction before may be done with it.
+    /// Retries verifications for which the coordinator was still completing the previous transaction.
     pub(super) fn retry_verifications(&mut self, now: Now, node: &mut Node) {
         while let Some((producer_partition, request)) = self.verifier.due(now.mono) {
             self.send_verification(now, node, producer_partition, request);
         }
     }
 
-    /// Writes what was let in, and answers what was not.
+    /// Appends the verified batches and rejects the others.
     fn decide(&mut self, now: Now, key: PartitionKey, decided: Decided<Batch>) {
         for (batch, code) in decided {
             let requester = batch.requester;
@@ -283,7 +283,7 @@ impl Partitions {
 
     fn reject(&mut self, now: Now, key: PartitionKey, batch: &Batch, code: ErrorCode) -> ShardResponse {
         match self.entries.get_mut(&key).and_then(Entry::open) {
-            // Kafka meets this one in the log.
+            // Kafka detects this error during the append, so the response has the log start offset.
             Some(partition) if code == ErrorCode::OutOfOrderSequenceNumber => {
                 let pending = self.rejections.check(now.mono, key, &batch.info, partition);
                 pending.map_or_else(
@@ -328,7 +328,7 @@ impl Partitions {
         response
     }
 
-    /// Ends a transaction in a partition. What waits to become part of it comes too late.
+    /// Writes a transaction marker, and rejects the batches that still wait to join that transaction.
     pub(super) fn mark(
         &mut self,
         now: Now,
@@ -361,7 +361,7 @@ impl Partitions {
         None
     }
 
-    /// A partition is led elsewhere, or in another epoch: whoever waits for it is told so.
+    /// Fails the batches that wait for verification, after the leader or its epoch has changed.
     pub(super) fn fail_unverified(&mut self, key: PartitionKey, code: ErrorCode) {
         if self.verifier.is_empty() {
             return;

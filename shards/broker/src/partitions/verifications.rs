@@ -1,9 +1,11 @@
-//! Merges the partitions that wait for a transaction coordinator into one AddPartitionsToTxn request per transaction and pass.
+//! Merges the partitions that wait for a transaction coordinator into one AddPartitionsToTxn request per
+//! transaction and pass.
 //!
-//! The coordinator writes a transaction's whole partition list each time it grows, so n single requests would write n² bytes. The
-//! batches of one Produce reach their shards over several passes, one by one if jobs validate them. A shard's first request for a Produce
-//! therefore names all of its partitions that this broker leads, and adds them with one record. Later requests name only the partitions
-//! that wait, or they would cost n² CPU time instead.
+//! The coordinator writes a transaction's whole partition list each time it grows, so n single requests would
+//! write n² bytes. The batches of one Produce reach their shards over several passes, one by one if jobs
+//! validate them. A shard's first request for a Produce therefore names all of its partitions that this
+//! broker leads, and adds them with one record. Later requests name only the partitions that wait, or they
+//! would cost n² CPU time instead.
 //!
 //! Invariant: every partition's token gets exactly one error code.
 
@@ -26,7 +28,8 @@ pub struct Verifications {
     unsent: BTreeMap<(String, i64, i16, bool), Unsent>,
     /// By the token of the merged request.
     in_flight: Map<Token, InFlight>,
-    /// The Produce requests whose partitions a request has named, by address. The `Weak` keeps the address from being reused.
+    /// The Produce requests whose partitions a request has named, by address. The `Weak` keeps the address
+    /// from being reused.
     named: Map<usize, Weak<Transactional>>,
     /// Finished Produce requests are dropped from `named` when it grows beyond this.
     named_count_max: usize,

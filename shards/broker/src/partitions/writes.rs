@@ -1,6 +1,6 @@
-//! Writes, syncs and the file work of logs: what follows when one has ended, and what is tried again.
+//! Completion and retries of writes, syncs and the file work of logs.
 //!
-//! Invariant: what a failed write has left on a file is cut off before anything is planned again.
+//! Invariant: a failed write is rolled back before another batch is planned.
 
 use bytes::Bytes;
 use protocol::{ErrorCode, Now};
@@ -26,11 +26,10 @@ use crate::partitions::maintenance::idle::Idle;
 
 /// Spare lists of write buffers that are kept.
 const SPARE_MAX: usize = 256;
-/// How long work that found no room waits.
+/// The backoff for file work that failed for lack of a resource.
 const RETRY_BACKOFF_MS: i64 = 250;
 
 impl Partitions {
-    /// A write ended.
     pub fn on_appended(
         &mut self,
         now: Now,
@@ -78,7 +77,7 @@ impl Partitions {
         self.after_write(now, node, key, effects);
     }
 
-    /// Syncs and file work that a write or a sync has made due, and whatever has waited for its end.
+    /// Starts the syncs, file work and lifecycle steps that are due after a write or a sync.
     pub(super) fn after_write(
         &mut self,
         now: Now,
@@ -106,7 +105,7 @@ impl Partitions {
         self.step(node, key, effects);
     }
 
-    /// Sees to it that what waits for replicas is answered in time.
+    /// Sets the timer for Produce requests that wait for replicas.
     fn watch_produces(&mut self, node: &mut Node, key: PartitionKey) {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
             && let Some(deadline) = partition.next_expiry()
@@ -115,7 +114,6 @@ impl Partitions {
         }
     }
 
-    /// The time of some produces may be up.
     pub(super) fn expire_produces(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
             let before = self.responses.len();
@@ -136,7 +134,6 @@ impl Partitions {
         });
     }
 
-    /// A sync ended.
     pub fn on_synced(
         &mut self,
         now: Now,
@@ -164,7 +161,7 @@ impl Partitions {
                 if partition.safe_end() < partition.log.end() {
                     self.on_unwritable(now, node, key, 0, failure, effects);
                 }
-                // It has not begun, and counts as under way until it has ended.
+                // The sync has not started, but counts as in flight until its retry completes.
                 self.retry_later(now, node, key, Retry::Sync(plan));
                 return self.step(node, key, effects);
             }
@@ -211,7 +208,7 @@ impl Partitions {
         match (work, result) {
             (Work::Finish(finish), Ok(())) => {
                 partition.log.finished(&finish);
-                // Somebody may have waited for a sync of what lies there.
+                // A Produce may have waited for the sync of this segment.
                 partition.advance(&mut self.responses);
                 partition.fire(&mut self.fired);
             }
@@ -262,7 +259,7 @@ impl Partitions {
             Ok(()) => partition.on_rolled_back(),
             Err(failure) => {
                 self.on_io_failure(node, dir, failure, effects);
-                // The next start cuts off what is left on a disk that has failed.
+                // In a failed log dir, recovery truncates the file at the next start.
                 if !node.dirs.is_failed(dir) {
                     self.retry_later(now, node, key, Retry::Rollback(back));
                     self.on_unwritable(now, node, key, 0, failure, effects);
@@ -280,14 +277,14 @@ impl Partitions {
         }
     }
 
-    /// Tries again what found no room.
+    /// Retries all file work that failed for lack of a resource.
     pub(super) fn retry_all(&mut self, node: &mut Node, effects: &mut Effects) {
         self.retry_at = None;
         for (key, what) in std::mem::take(&mut self.retries) {
             match what {
-                // Something newer may have gone out meanwhile.
+                // Newer work may have superseded this work.
                 Retry::Work(work) => match self.get(key) {
-                    // Its files are about to lie elsewhere. Tried again when it is released.
+                    // The log is about to move. The work is retried when the log is released.
                     Some(partition) if partition.log.is_held() => self.retries.push((key, Retry::Work(work))),
                     Some(partition) if partition.log.is_pending(&work) => {
                         self.work_on(node, key, *work, effects);
@@ -318,18 +315,18 @@ impl Partitions {
         }
     }
 
-    /// Gives up trying again, because the log is about to be closed. False if something is left undone by that: the log
-    /// must be recovered at the next start.
+    /// Cancels the retries of a log that is about to close. Returns false if the log then needs recovery at
+    /// the next start.
     pub(super) fn abandon(&mut self, node: &mut Node, key: PartitionKey) -> bool {
         let is_whole = !self.cancel_retries(node, key);
         if !is_whole && let Some(partition) = self.get(key) {
-            // Closing cuts the file to its written end all the same.
+            // Closing truncates the file to its written end anyway.
             partition.on_rolled_back();
         }
         is_whole
     }
 
-    /// Nothing of a partition is tried again any more. Whether that leaves something undone.
+    /// Cancels a partition's retries. Returns whether that leaves work undone.
     pub(super) fn cancel_retries(&mut self, node: &mut Node, key: PartitionKey) -> bool {
         let of_it = self.retries.extract_if(.., |(other, _)| *other == key);
         let of_it: Vec<Retry> = of_it.map(|(_, what)| what).collect();
@@ -339,7 +336,7 @@ impl Partitions {
         if of_it.iter().any(|what| matches!(what, Retry::Sync(_))) {
             self.idle.forget_sync(key);
         }
-        // Whoever closes a log syncs it.
+        // Shutdown syncs the log anyway.
         !of_it.iter().all(|what| matches!(what, Retry::Sync(_)))
     }
 }

@@ -1,7 +1,7 @@
-//! AlterPartition: the ISRs that leaders of this core propose, many in one request and one request at a time.
+//! Sends the ISR changes of this shard's leaders in batched AlterPartition requests, one request at a time.
 //!
-//! A proposal is sent until the controller has said something of it, or its partition has forgotten it. Every one says that the leader
-//! has recovered (KIP-704): after an unclean election there is nothing to be done for that, here as in Kafka.
+//! A proposal is retried until the controller decides it or its partition drops it. The leader recovery state
+//! is always RECOVERED (KIP-704): as in Kafka, an unclean election needs no recovery work.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,6 @@ use crate::turn::Turn;
 /// Partitions in one request: the controller writes their records at once.
 const PARTITIONS_MAX: usize = 2_000;
 
-/// See the module's comment.
 #[derive(Default)]
 pub(super) struct AlterPartitionSender {
     pub unsent: BTreeSet<PartitionKey>,
@@ -31,7 +30,7 @@ pub(super) struct AlterPartitionSender {
 }
 
 impl AlterPartitionSender {
-    /// Sends what waits, or says when it will.
+    /// Sends the unsent proposals, or returns the end of the backoff.
     pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
         if self.in_flight.is_some() || self.unsent.is_empty() {
             return None;
@@ -69,7 +68,7 @@ impl AlterPartitionSender {
         None
     }
 
-    /// The controller has answered, or nobody did.
+    /// `body` is `None` if the request failed.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, body: Option<&[u8]>) {
         let Some((_, proposals)) = self.in_flight.take_if(|(sent, _)| *sent == token) else { return };
         let response = body.and_then(|body| peers::read::<AlterPartitionRequest>(body).ok());

@@ -1,11 +1,12 @@
-//! Fetches from one leader for all partitions of this core that it leads, one request at a time.
+//! The replica fetcher for one leader on one shard. It has one request in flight at a time.
 //!
-//! The next fetch leaves when what the last one brought is written, since it acknowledges that. A partition that cannot go on (an error, a
-//! truncation, a throttle, a slow disk) leaves the session until it can, and holds up no other. Where the leader says that an offset is
-//! out of range, it is asked between two fetches where its log begins, and then where it ends. After OFFSET_MOVED_TO_TIERED_STORAGE
-//! the fetcher requests the leader's local log start offset, and then the leader epoch of the record before it.
+//! The next fetch acknowledges the previous records, so it waits until they are written. A blocked partition
+//! (an error, a truncation, a throttle, a slow disk) leaves the session meanwhile and delays no other. After
+//! OFFSET_OUT_OF_RANGE the fetcher requests the leader's log start offset, and then its log end offset,
+//! between two fetches. After OFFSET_MOVED_TO_TIERED_STORAGE it requests the leader's local log start offset,
+//! and then the leader epoch of the record before it.
 //!
-//! A round costs what has changed in it; only a new session names every partition.
+//! The cost of a fetch depends on the changed partitions. Only a new session lists them all.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,23 +30,23 @@ use crate::partitions::search::special;
 use crate::peers;
 use crate::turn::Turn;
 
-/// How long a fetch waits for writes before it goes without their partitions, and how long it may be parked while any is left out.
+/// How long a fetch waits for writes before it goes without their partitions, and how long it may be parked
+/// while any is left out.
 const APPEND_WAIT_MS_MAX: i64 = 50;
-/// A throttled partition is looked at again after so long at most: the rate may be another by then.
+/// A throttled partition is checked at least this often, since the rate may change.
 const THROTTLED_MS_MAX: i64 = 1_000;
 
-/// See the module's comment.
 pub(super) struct Fetcher {
     leader: BrokerId,
     partitions: Map<PartitionKey, PartitionState>,
     session: Session,
-    /// To be looked at before the next fetch; those that have left too.
+    /// Partitions to check before the next fetch, including removed ones.
     dirty: BTreeSet<PartitionKey>,
-    /// Left out until they stir.
+    /// Partitions that are not fetched until they are marked dirty.
     paused: BTreeSet<PartitionKey>,
-    /// Left out until then.
+    /// Partitions that are not fetched until the given time.
     backing_off: BTreeSet<(Mono, PartitionKey)>,
-    /// The next fetch waits for these, until `patient_until`.
+    /// The next fetch waits for the writes of these partitions, until `append_deadline`.
     writing: BTreeSet<PartitionKey>,
     append_deadline: Mono,
     /// For the next ListOffsets.
@@ -59,9 +60,9 @@ pub(super) struct Fetcher {
 #[derive(Default)]
 struct PartitionState {
     backoff: Backoff,
-    /// What it last asked with. A backoff ends with that leader epoch.
+    /// The position of the last fetch. A new leader epoch ends the backoff.
     sent: Option<Position>,
-    /// Records have come for that.
+    /// The last fetch returned records.
     was_served: bool,
 }
 
@@ -98,10 +99,10 @@ impl Fetcher {
         }
     }
 
-    /// A partition is new here, or something has happened to it.
+    /// Adds a partition, or notes that its state has changed.
     pub fn mark_dirty(&mut self, key: PartitionKey) {
         self.partitions.entry(key).or_insert_with(|| {
-            // Who is given partitions is alive.
+            // A broker that has just become a leader is alive.
             self.backoff = Backoff::default();
             PartitionState::default()
         });
@@ -121,7 +122,8 @@ impl Fetcher {
         self.in_flight.as_ref().is_some_and(|(sent, _)| *sent == token)
     }
 
-    /// Sends the next request if it can. Says when to come again, unless something will happen by itself.
+    /// Sends the next request if possible. Returns when to call again, or `None` if an event will trigger
+    /// that.
     pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
         let now = turn.now.mono;
         if self.in_flight.is_some() {
@@ -163,7 +165,7 @@ impl Fetcher {
         None
     }
 
-    /// The leader has answered, or nobody did.
+    /// `body` is `None` if the request failed.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) {
         let result = match self.in_flight.take() {
             Some((_, SentRequest::Offsets(sent))) => return self.on_offsets(turn, sent, body),
@@ -181,7 +183,7 @@ impl Fetcher {
         }
     }
 
-    /// From where a partition is fetched next, if it is.
+    /// `None` if the partition is left out of the next fetch.
     fn next_position(&mut self, turn: &mut Turn<'_>, key: PartitionKey) -> Option<Position> {
         let now = turn.now.mono;
         let was_paused = self.paused.remove(&key);
@@ -196,7 +198,7 @@ impl Fetcher {
                 {
                     state.backoff = Backoff::default();
                 } else if was_served && sent.is_some_and(|it| it.offset == position.offset) {
-                    // They could not be written, as on a full disk.
+                    // The fetched records could not be written, for example on a full disk.
                     state.backoff.fail(turn);
                 }
                 if state.backoff.until <= now {
@@ -403,7 +405,8 @@ impl Fetcher {
         }
     }
 
-    /// Restarts a partition from the remote tier. It backs off in any case, since that may still fail; a new offset ends the backoff.
+    /// Restarts a partition from the remote tier. It backs off in any case, since that may still fail; a new
+    /// offset ends the backoff.
     fn restore(&mut self, turn: &mut Turn<'_>, key: PartitionKey, sent: &Position, boundary: TierBoundary) {
         let error = match turn.partitions.on_tier_boundary(turn.node, key, sent, boundary, turn.effects) {
             Ok(()) => ErrorCode::None,
@@ -412,7 +415,7 @@ impl Fetcher {
         self.back_off(turn, key, error);
     }
 
-    /// A partition is left out for a while.
+    /// Delays a partition's next fetch, and logs a lasting error.
     fn back_off(&mut self, turn: &mut Turn<'_>, key: PartitionKey, error: ErrorCode) {
         let is_lasting = self.partitions.get_mut(&key).is_some_and(|state| state.backoff.fail(turn));
         if let Some(topic) = turn.node.topic(key.topic).filter(|_| is_lasting && error != ErrorCode::None) {

@@ -1,12 +1,13 @@
-//! What the partitions of a core ask of other nodes: records of their leaders (`fetcher`, `session`), and other ISRs of the controller
-//! (`alter`).
+//! A shard's replication requests: Fetch to leaders (`fetcher`, `session`) and AlterPartition to the
+//! controller (`alter`).
 //!
-//! Decides when to ask and when to ask again; what a response means for a log is decided in `partitions`. Looks only at partitions
-//! that have said that something has changed, at the end of a pass, so that all of one pass leave in one request.
+//! This module decides when to send and retry, and `partitions` applies the responses. Only dirty partitions
+//! are visited, at the end of a pass, so that the changes of one pass share a request.
 //!
 //! Invariants:
 //! - A partition belongs to one fetcher at most.
-//! - Nothing is asked before the metadata shows this run's registration: until then it may show ISRs that the broker has left.
+//! - No request is sent before the metadata shows this run's registration. Until then it may show ISRs that
+//!   the broker has left.
 
 mod alter;
 mod fetcher;
@@ -24,25 +25,23 @@ use crate::turn::Turn;
 use alter::AlterPartitionSender;
 use fetcher::Fetcher;
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct Replicas {
     fetchers: BTreeMap<BrokerId, Fetcher>,
     leaders: Map<PartitionKey, BrokerId>,
     alterations: AlterPartitionSender,
-    /// Something has happened since all were last looked at.
+    /// The fetchers and proposals must be checked at the end of the pass.
     is_dirty: bool,
     deadline: Option<Mono>,
 }
 
 impl Replicas {
-    /// When a pass is due although nothing happens.
+    /// When a pass is due even without an event.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.deadline.unwrap_or(Mono::NEVER)
     }
 
-    /// A peer has answered, or nobody did.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, result: &Result<Bytes, PeerError>) {
         if turn.partitions.are_closing() {
             return;
@@ -54,7 +53,7 @@ impl Replicas {
         }
     }
 
-    /// Ends a pass: what can be asked is.
+    /// Sends the requests that are ready at the end of a pass.
     #[inline]
     pub fn finish(&mut self, turn: &mut Turn<'_>) {
         let has_changes =
@@ -95,8 +94,8 @@ impl Replicas {
     }
 }
 
-/// Waits that double from one failure to the next, up to `replica.fetch.backoff.ms`. The first are short: most failures only mean that
-/// one of two brokers has the newest metadata a moment before the other.
+/// Waits that double from one failure to the next, up to `replica.fetch.backoff.ms`. The first are short:
+/// most failures only mean that one of two brokers has the newest metadata a moment before the other.
 #[derive(Clone, Copy, Default)]
 struct Backoff {
     failures: u8,
@@ -105,10 +104,10 @@ struct Backoff {
 
 impl Backoff {
     const FIRST_MS: i64 = 5;
-    /// So many failures in a row are worth a line in the log.
+    /// A warning is logged after this many consecutive failures.
     const LASTING_COUNT: u8 = 10;
 
-    /// Whether the trouble has just turned out to last.
+    /// Records a failure. Returns true when the count reaches `LASTING_COUNT`.
     fn fail(&mut self, turn: &Turn<'_>) -> bool {
         let most = i64::from(turn.node.identity.config.fixed.replica_fetch_backoff_ms).max(1);
         self.until = turn.now.mono.after_ms((Self::FIRST_MS << self.failures.min(32)).min(most));
@@ -117,7 +116,7 @@ impl Backoff {
     }
 }
 
-/// Rows of partitions as a request has them: neighbours of one topic together.
+/// Groups adjacent partitions by topic for a request.
 fn by_topic<R, P>(
     entries: &[(PartitionKey, R)],
     entry: impl Fn(i32, &R) -> P,

@@ -1,7 +1,8 @@
-//! A follower's side of an incremental fetch session (KIP-227): what the leader has been told, so that a request names only what has
-//! changed.
+//! A follower's side of an incremental fetch session (KIP-227). It tracks the positions sent to the leader,
+//! so that a request lists only changes.
 //!
-//! Invariant: while a fetch is in flight nothing here changes, so every row of its response answers what `position` says.
+//! Invariant: the session does not change while a fetch is in flight, so `position` matches each partition of
+//! the response.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,22 +13,22 @@ use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 use crate::partitions::replication::following::Position;
 
-/// See the module's comment.
 #[derive(Default)]
 pub(super) struct Session {
-    /// 0 where the leader keeps none.
+    /// 0 if the leader keeps no session.
     id: i32,
-    /// Of the next request; 0 names everything, and asks for a new session.
+    /// The epoch of the next request. 0 is a full fetch, which creates a session.
     epoch: i32,
     positions: BTreeMap<PartitionKey, Position>,
-    /// Changed or gone since the last request.
+    /// Partitions that were changed or removed since the last request.
     unsent: BTreeSet<PartitionKey>,
-    /// The last partition that got records. A full request begins behind it, so that none starves without a session.
+    /// The last partition that got records. A full fetch starts after it, so that no partition starves
+    /// without a session.
     pub last_served: Option<PartitionKey>,
 }
 
 impl Session {
-    /// A partition is fetched from there, or not at all.
+    /// Sets a partition's fetch position. `None` removes it from the session.
     pub fn set(&mut self, key: PartitionKey, position: Option<Position>) {
         let before = match position {
             Some(position) => self.positions.insert(key, position),
@@ -38,7 +39,6 @@ impl Session {
         }
     }
 
-    /// What was asked of a partition.
     pub fn position(&self, key: PartitionKey) -> Option<Position> {
         self.positions.get(&key).copied()
     }
@@ -95,13 +95,13 @@ impl Session {
         })
     }
 
-    /// The leader has answered, and names this session.
+    /// `id` is the session id in the leader's response.
     pub fn on_response(&mut self, id: i32) {
         self.epoch = if id == 0 { 0 } else { self.epoch.checked_add(1).unwrap_or(1) };
         self.id = id;
     }
 
-    /// It is not known what the leader remembers.
+    /// Forces a full fetch, because the leader's session state is unknown.
     pub fn reset(&mut self) {
         self.epoch = 0;
     }

@@ -1,9 +1,12 @@
-//! Reads the partitions of `__remote_log_metadata` that this shard's tiered partitions map to, into their indexes.
+//! Reads the partitions of `__remote_log_metadata` that this shard's tiered partitions map to, into their
+//! indexes.
 //!
-//! A shard has one Fetch in flight to each other broker, for all the partitions that it leads. The next is sent when a job has decoded
-//! the response and its records are applied. A partition that this broker leads is read from its files.
+//! A shard has one Fetch in flight to each other broker, for all the partitions that it leads. The next is
+//! sent when a job has decoded the response and its records are applied. A partition that this broker leads
+//! is read from its files.
 //!
-//! Invariant: a shard holds at most [`FETCH_BYTES_MAX`], or one batch, for each other broker and each partition led here.
+//! Invariant: a shard holds at most [`FETCH_BYTES_MAX`], or one batch, for each other broker and each
+//! partition led here.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +39,8 @@ use crate::turn::Turn;
 /// About a thousand records, which one turn applies.
 const FETCH_BYTES_MAX: i32 = 64 << 10;
 const FETCH_WAIT_MS: i32 = 500;
-/// Nothing can be added to a parked fetch, so it waits less while a partition of that leader lists its offsets.
+/// Nothing can be added to a parked fetch, so it waits less while a partition of that leader lists its
+/// offsets.
 const SHORT_FETCH_WAIT_MS: i32 = 10;
 const BACKOFF_MS_MIN: i64 = 20;
 const BACKOFF_MS_MAX: i64 = 2_000;

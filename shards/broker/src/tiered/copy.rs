@@ -1,6 +1,8 @@
-//! A leader copies its closed segments to the remote store, oldest first: COPY_SEGMENT_STARTED, the objects, COPY_SEGMENT_FINISHED.
+//! A leader copies its closed segments to the remote store, oldest first: COPY_SEGMENT_STARTED, the objects,
+//! COPY_SEGMENT_FINISHED.
 //!
-//! What to copy next is derived from the index and the log each time, so nothing here goes stale with a new leader or log dir.
+//! What to copy next is derived from the index and the log each time, so nothing here goes stale with a new
+//! leader or log dir.
 //!
 //! Invariants:
 //! - No object is written before its segment is in the metadata, so each can be found and deleted.
@@ -30,7 +32,8 @@ use crate::report::Backlog;
 pub const ABANDONED_COUNT_MAX: usize = 256;
 /// After so many failed uploads in a row, the copier probes the store before it starts another copy.
 const FAILED_UPLOADS_COUNT_MAX: u32 = 3;
-/// If every replica's segment is corrupt, the leadership returns to this broker. It does not resign again within this time.
+/// If every replica's segment is corrupt, the leadership returns to this broker. It does not resign again
+/// within this time.
 const RESIGN_INTERVAL_MS: i64 = 600_000;
 
 #[derive(Default)]
@@ -61,9 +64,9 @@ enum State {
     Preparing(RemoteSegment),
     Starting(Box<SegmentCopy>),
     Uploading(Box<SegmentCopy>),
-    /// A failed copy is uploaded again until the store accepts it, so an outage writes no metadata records and
-    /// leaves their reserved space intact. It is then abandoned, because a late request of an earlier attempt
-    /// could overwrite its objects. The task stays in this state between two attempts.
+    /// A failed copy is uploaded again until the store accepts it, so an outage writes no metadata records
+    /// and leaves their reserved space intact. It is then abandoned, because a late request of an earlier
+    /// attempt could overwrite its objects. The task stays in this state between two attempts.
     Probing(Box<SegmentCopy>),
     /// The other replicas are asked for the batches at `holes`.
     Comparing {
@@ -230,8 +233,9 @@ impl Copier {
         }
     }
 
-    /// Later segments wait for this one, and local disks fill up meanwhile. So the leader resigns in favour of an in-sync replica.
-    /// If the leadership has returned, it finds out whether any replica has the batches.
+    /// Later segments wait for this one, and local disks fill up meanwhile. So the leader resigns in favour
+    /// of an in-sync replica. If the leadership has returned, it finds out whether any replica has the
+    /// batches.
     fn on_corrupt_segment(
         &mut self,
         cx: &mut Context<'_, '_>,
@@ -392,8 +396,8 @@ pub fn first_uncopied(log: &Log, remote: &RemoteLog) -> Offset {
     next
 }
 
-/// If tiering was disabled for a moment, earlier segments may have been deleted since the copy at `base` was planned. They are
-/// copied first.
+/// If tiering was disabled for a moment, earlier segments may have been deleted since the copy at `base` was
+/// planned. They are copied first.
 fn leaves_no_gap(cx: &mut Context<'_, '_>, base: Offset) -> bool {
     let turn = &mut *cx.turn;
     turn.partitions.tiered(turn.node, cx.key, turn.effects).is_ok_and(|(partition, remote)| {
@@ -401,7 +405,8 @@ fn leaves_no_gap(cx: &mut Context<'_, '_>, base: Offset) -> bool {
     })
 }
 
-/// A repeated id would overwrite a finished copy, so it depends on this run's id as well as on the shard's generator.
+/// A repeated id would overwrite a finished copy, so it depends on this run's id as well as on the shard's
+/// generator.
 fn segment_id(node: &mut Node) -> Uuid {
     let run = u128::from_be_bytes(node.identity.incarnation.0);
     Uuid::random(&mut Rng::new(node.rng.next_u64() ^ run as u64 ^ (run >> 64) as u64))

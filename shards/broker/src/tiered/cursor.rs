@@ -1,14 +1,15 @@
-//! A shard's position in one partition of `__remote_log_metadata`, and the tiered partitions whose records it applies.
+//! A shard's position in one partition of `__remote_log_metadata`, and the tiered partitions whose records it
+//! applies.
 //!
 //! The *head* reads the partition once and then follows it. A tiered partition that is new here joins at the
-//! head if no record of it has been read. Otherwise a *replay* reads from its first record up to the head. The
-//! replay takes turns with the head, so loaded partitions keep copying. Partitions that arrive during a replay
-//! wait for the next one, so each replay finishes.
+//! head if no record of it has been read. Otherwise a *replay* reads from its first record up to the head.
+//! The replay takes turns with the head, so loaded partitions keep copying. Partitions that arrive during a
+//! replay wait for the next one, so each replay finishes.
 //!
 //! Invariants:
 //! - Each record is applied to an index once, in order.
-//! - An index is loaded only at an end offset that ListOffsets gave after it was created. A fetch's high watermark would not do:
-//!   a new leader's may be behind.
+//! - An index is loaded only at an end offset that ListOffsets gave after it was created. A fetch's high
+//!   watermark would not do: a new leader's may be behind.
 
 use protocol::{Map, Mono, Offset, Set};
 use storage::remote::RemoteLog;

@@ -1,13 +1,14 @@
 //! Deleting remote segments, a batch at a time: DELETE_SEGMENT_STARTED, the objects, DELETE_SEGMENT_FINISHED.
 //!
-//! The leader deletes what retention has passed, and everything once `remote.storage.enable` is false. After a topic's deletion
-//! the broker that `members` has chosen does. Any broker deletes the copies that it has abandoned itself.
+//! The leader deletes what retention has passed, and everything once `remote.storage.enable` is false. After
+//! a topic's deletion the broker that `members` has chosen does. Any broker deletes the copies that it has
+//! abandoned itself.
 //!
 //! Invariants:
 //! - It runs only on a loaded index.
 //! - The log start is durably beyond a finished segment of the log before that segment's deletion starts.
-//! - A broker deletes all segments only while its cluster metadata is current. One that is cut off from the controller might have
-//!   missed that the topic was undeleted, or tiered again.
+//! - A broker deletes all segments only while its cluster metadata is current. One that is cut off from the
+//!   controller might have missed that the topic was undeleted, or tiered again.
 
 use protocol::{ErrorCode, Mono, Offset, Timestamp};
 use storage::Log;
@@ -161,7 +162,8 @@ impl Expirer {
         self.delete(cx, Vec::new())
     }
 
-    /// Newest first: if the topic is tiered again meanwhile, the copier continues after the remaining segments and leaves no gap.
+    /// Newest first: if the topic is tiered again meanwhile, the copier continues after the remaining
+    /// segments and leaves no gap.
     fn delete_all(&mut self, cx: &mut Context<'_, '_>) -> Step {
         let all = || cx.index().segments().rev();
         self.lag = all().take(SLICE_COUNT).map(|segment| segment.size_bytes).collect();
@@ -208,7 +210,8 @@ impl Expirer {
         let deleted: Vec<_> =
             batch.into_iter().zip(&results).filter(|(_, it)| it.is_ok()).map(|(it, _)| it).collect();
         cx.counts().failed_remote_deletes += (results.len() - deleted.len()) as u64;
-        // A copy that was abandoned since may have written its objects after this deletion, and is deleted once more.
+        // A copy that was abandoned since may have written its objects after this deletion, and is deleted
+        // once more.
         let later = cx.abandoned.split_off(self.abandoned_count);
         cx.abandoned.retain(|segment| !deleted.contains(segment));
         cx.abandoned.extend(later);
@@ -235,7 +238,8 @@ fn lineage_of(log: &Log) -> Lineage<'_> {
     }
 }
 
-/// The records that take these segments to `state`. Kafka replaces a segment's custom metadata with each record's.
+/// The records that take these segments to `state`. Kafka replaces a segment's custom metadata with each
+/// record's.
 fn changes(index: &RemoteLog, segments: &[StoredSegment], state: SegmentState) -> Vec<Change> {
     let pending =
         segments.iter().filter(|segment| index.get(segment.id).is_some_and(|known| known.state < state));

@@ -1,12 +1,13 @@
-//! Which tiered partitions a shard keeps an index of, and who deletes the remote segments of a deleted topic.
+//! Decides which tiered partitions a shard indexes, and which broker deletes a deleted topic's remote
+//! segments.
 //!
 //! That is its leader, once the controller has confirmed that the topic can no longer be undeleted. In case
 //! the leader dies, the other live replicas follow one after the other, and where there is at most one of
 //! them, a broker without a replica does too. A broker that restarts takes up the topics whose `-delete`
 //! directories it finds, and keeps those directories, emptied, until their remote segments are deleted.
 //!
-//! Invariant: a topic counts as deleted only on the evidence of its deletion, never because the metadata lacks it. Metadata may be
-//! behind, or restored from a backup.
+//! Invariant: a topic counts as deleted only on the evidence of its deletion, never because the metadata
+//! lacks it. Metadata may be behind, or restored from a backup.
 
 use std::sync::Arc;
 
@@ -57,8 +58,9 @@ pub(super) enum PartitionState {
     Replica,
     /// The replica has moved away, or the topic has nothing remote any more.
     Departed,
-    /// The topic is deleted. From `query_from` on this broker asks the controller whether that is final, since
-    /// each node has its own `log.segment.delete.delay.ms`. `rank` brokers delete the segments before this one.
+    /// The topic is deleted. From `query_from` on this broker asks the controller whether that is final,
+    /// since each node has its own `log.segment.delete.delay.ms`. `rank` brokers delete the segments before
+    /// this one.
     Restorable { query_from: Mono, rank: usize },
     /// This broker deletes the segments that remain at that time.
     Deleted { from: Mono },
@@ -215,13 +217,15 @@ impl Tiered {
     }
 }
 
-/// Whether the topic may have remote segments, which after `remote.log.delete.on.disable` are still to be deleted.
+/// Whether the topic may have remote segments, which after `remote.log.delete.on.disable` are still to be
+/// deleted.
 fn is_tiered(node: &Node, key: PartitionKey) -> bool {
     node.topic(key.topic)
         .is_some_and(|it| it.config.remote_storage_enable || it.config.remote_log_delete_on_disable)
 }
 
-/// A controller with the same settings undeletes a topic until this margin before its directories are removed.
+/// A controller with the same settings undeletes a topic until this margin before its directories are
+/// removed.
 fn deleted(node: &Node, now: Mono, rank: usize) -> PartitionState {
     let delay_ms: i64 = node.layers.settings.read("log.segment.delete.delay.ms");
     let margin_ms = i64::from(node.identity.config.fixed.broker_session_timeout_ms).min(delay_ms / 2);

@@ -1,12 +1,15 @@
-//! Tiered storage (KIP-405) on one shard: keeps the indexes of its tiered partitions, and runs their copier and expirer.
+//! Tiered storage (KIP-405) on one shard: keeps the indexes of its tiered partitions, and runs their copier
+//! and expirer.
 //!
-//! `members` says which partitions those are. `consumer`, `cursor` and `decode` read `__remote_log_metadata`, and `topic` writes it.
-//! `copy` and `expiry` decide what happens to segments, as `task`s whose steps this file performs. Reading remote segments and local
-//! retention are in `partitions`, which only looks at the indexes. The copier uses `corrupt` for a segment
-//! with holes, and `recovery` for a copy whose last record was lost.
+//! `members` says which partitions those are. `consumer`, `cursor` and `decode` read `__remote_log_metadata`,
+//! and `topic` writes it. `copy` and `expiry` decide what happens to segments, as `task`s whose steps this
+//! file performs. Reading remote segments and local retention are in `partitions`, which only looks at the
+//! indexes. The copier uses `corrupt` for a segment with holes, and `recovery` for a copy whose last record
+//! was lost.
 //!
 //! Invariants:
-//! - An index changes only by records that were read from the topic, so all brokers see the same history, this one's writes included.
+//! - An index changes only by records that were read from the topic, so all brokers see the same history,
+//!   this one's writes included.
 //! - A task is either queued or running. At most `remote.log.manager.copier.thread.pool.size` copiers and
 //!   `remote.log.manager.expiration.thread.pool.size` expirers run on a shard.
 //! - No task starts before its index is loaded.

@@ -20,8 +20,8 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    /// On a leader, the latest unfinished copy of offsets that the copier has passed and no finished copy has.
-    /// `incomplete` are the copies that lack an object.
+    /// On a leader, the latest unfinished copy of offsets that the copier has passed and no finished copy
+    /// has. `incomplete` are the copies that lack an object.
     pub fn plan(cx: &mut Context<'_, '_>, incomplete: &mut Vec<Uuid>) -> Option<Self> {
         let turn = &mut *cx.turn;
         let (partition, remote) = turn.partitions.tiered(turn.node, cx.key, turn.effects).ok()?;

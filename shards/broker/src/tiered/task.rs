@@ -1,5 +1,6 @@
-//! What the two tasks of a tiered partition, its copier and its expirer, have in common: each is a state machine that returns its
-//! next step and receives the outcome. `Tiered` performs the steps, and schedules the tasks.
+//! What the two tasks of a tiered partition, its copier and its expirer, have in common: each is a state
+//! machine that returns its next step and receives the outcome. `Tiered` performs the steps, and schedules
+//! the tasks.
 
 use std::sync::Arc;
 
@@ -71,7 +72,8 @@ impl Context<'_, '_> {
         self.turn.node.metrics.topics.of(place)
     }
 
-    /// Logs with the partition as the first field. Rate-limited, since many partitions may log the same message.
+    /// Logs with the partition as the first field. Rate-limited, since many partitions may log the same
+    /// message.
     #[track_caller]
     pub fn log(&mut self, level: Level, message: &'static str, fields: &[(&'static str, String)]) {
         let partition = ("partition", DirName::current(self.topic, self.key.partition));

@@ -1,7 +1,8 @@
-//! The topic `__remote_log_metadata`: where a tiered partition's records go, who leads that partition, and producing to it.
+//! The topic `__remote_log_metadata`: where a tiered partition's records go, who leads that partition, and
+//! producing to it.
 //!
-//! A request to a partition that this broker leads goes to its shard, any other through `peers`. The producer is not idempotent:
-//! a repeated or late record changes nothing in the index, here or in Kafka.
+//! A request to a partition that this broker leads goes to its shard, any other through `peers`. The producer
+//! is not idempotent: a repeated or late record changes nothing in the index, here or in Kafka.
 
 use std::borrow::Cow;
 

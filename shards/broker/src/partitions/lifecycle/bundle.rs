@@ -1,6 +1,6 @@
-//! Partitions whose files one job works on: making, opening and closing are handed over many at a time.
+//! Bundles many partitions into one job that creates, opens or closes their logs.
 //!
-//! Each hand-over costs two wake-ups and an event, which is more than most of these files take.
+//! Each job costs two wake-ups and an event, which is more than the file work of most partitions.
 
 use storage::Disk;
 
@@ -9,12 +9,12 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::Token;
 use crate::messages::job::{JobQueue, JobResult};
 
-/// Partitions in one bundle. What follows from it is done in one event, which must be short.
+/// Bounds a bundle, because its results are handled in one event, which must be short.
 const PARTITIONS_MAX: usize = 128;
-/// Bundles of one core that are under way: the second waits while the first is being done.
+/// Bundles in flight per shard. The second is queued while the first runs.
 const IN_FLIGHT_MAX: usize = 2;
 
-/// See the module's comment. Each partition comes with the token of its operation and what the job has to know.
+/// The operation token and the job's input for each partition.
 pub(super) struct Bundle<T>(Vec<(Token, T)>);
 
 impl<T> Default for Bundle<T> {
@@ -32,7 +32,7 @@ impl<T: Send + 'static> Bundle<T> {
         self.0.len() >= PARTITIONS_MAX
     }
 
-    /// Has a job do it, and leaves the bundle empty. The job says of each partition what came of it.
+    /// Drains the bundle into a job. `work` returns one result per partition.
     pub fn submit<R: 'static>(
         &mut self,
         queue: &mut Queue,
@@ -51,7 +51,6 @@ impl<T: Send + 'static> Bundle<T> {
 }
 
 impl Queue {
-    /// Whether another bundle may be handed over.
     pub fn has_capacity(&self) -> bool {
         self.in_flight < IN_FLIGHT_MAX
     }

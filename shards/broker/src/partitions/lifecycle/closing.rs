@@ -1,5 +1,5 @@
-//! A clean stop: every log is closed, many at a time. Nothing is synced here: the owner of a log dir makes durable what lies in
-//! it once all are closed (`checkpoints`).
+//! Closes all logs in bundles for a clean shutdown. Nothing is synced here: the shard that owns a log dir
+//! syncs it once all logs are closed (`checkpoints`).
 
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Now};
 use storage::Disk;
@@ -23,7 +23,7 @@ use crate::partitions::partition::Role;
 use crate::partitions::{Operation, Partitions};
 
 impl Partitions {
-    /// Closes everything, for a clean stop.
+    /// Starts to close all logs for a clean shutdown.
     pub fn close_all(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if self.lifecycle.queue.stage >= Stage::Closing {
             return;
@@ -32,7 +32,7 @@ impl Partitions {
         self.reject_all_early();
         Cleaner::forget_cleaning(self, node, None, effects);
         Moves::stop_moves(self, now, node, effects);
-        // There may be room by now.
+        // Space may have been freed since the last attempt.
         self.retry_all(node, effects);
         let mut keys: Vec<PartitionKey> = self.entries.keys().copied().collect();
         keys.sort_unstable();
@@ -40,7 +40,7 @@ impl Partitions {
         self.close_next(node, effects);
     }
 
-    /// Closes the next partitions. One that is being worked on comes back to the queue with the end of that.
+    /// Closes the next partitions. A busy partition is queued again when its operations complete.
     pub(super) fn close_next(&mut self, node: &mut Node, effects: &mut Effects) {
         let close = |disk: &dyn Disk, logs: Vec<Finish>| -> Vec<IoResult<()>> {
             logs.iter().map(|finish| io_result(perform::close(disk, finish))).collect()
@@ -69,12 +69,12 @@ impl Partitions {
                 return None;
             }
             ReplicaState::Truncating(_) => {
-                // It may have found no room, and is tried once more.
+                // The truncation may have failed for lack of space, and is retried once more.
                 self.replication.pending_truncations.push(key);
                 return None;
             }
             ReplicaState::Leaving(_) => {
-                // Something was in its way, and may be no more.
+                // The rename was blocked, and may succeed now.
                 self.lifecycle.leaving.push(key);
                 return None;
             }
@@ -94,7 +94,8 @@ impl Partitions {
         Some((self.begin(node, key, Operation::Close { is_whole }), finish))
     }
 
-    /// The node stops, and a log was not opened. It is as the last run has left it: after a kill it has to be recovered still.
+    /// Drops a log that was not opened before shutdown. If the previous run crashed, the log still needs
+    /// recovery.
     fn drop_unopened(&mut self, node: &mut Node, key: PartitionKey) {
         let found = self.entries.remove(&key).and_then(|entry| entry.found);
         if let Some(copy) = found.filter(|copy| !self.identity.dirs[usize::from(copy.dir)].clean) {
@@ -104,7 +105,6 @@ impl Partitions {
         }
     }
 
-    /// Logs are closed, or cannot be.
     pub fn on_logs_closed(
         &mut self,
         node: &mut Node,
@@ -152,7 +152,7 @@ impl Partitions {
         self.close_next(node, effects);
     }
 
-    /// Says once that nothing of any partition is open.
+    /// Notifies all shards, once, that this shard's logs are closed.
     pub(super) fn maybe_closed(&mut self, node: &mut Node) {
         if self.lifecycle.queue.stage == Stage::Closing
             && self.entries.is_empty()

@@ -1,4 +1,4 @@
-//! Partitions that begin: in which log dir, and their directories.
+//! Creates new partitions: chooses a log dir and creates the directory.
 
 use protocol::Now;
 use storage::jobs::create::{NewPartition, create_partitions, is_there};
@@ -15,16 +15,16 @@ use crate::node::log_dirs::Condition;
 use crate::node::{Node, TopicEntry};
 use crate::partitions::{Operation, Partitions, log_config};
 
-/// Partitions to be made: a bundle for each log dir, which is synced once for all of them.
+/// Partitions to create, in one bundle per log dir, so that they share its sync.
 #[derive(Default)]
 pub(super) struct Creations {
     bundles: Vec<Bundle<(NewPartition, LogConfig)>>,
-    /// Partitions in each log dir, counted when it is first asked.
+    /// The partitions in each log dir, counted on first use.
     counts: Vec<usize>,
 }
 
 impl Partitions {
-    /// Has a partition made that is nowhere yet, together with others.
+    /// Adds a partition without a directory to the bundle of its log dir.
     pub(super) fn create_log(
         &mut self,
         now: Now,
@@ -55,7 +55,7 @@ impl Partitions {
         }
     }
 
-    /// Has the partitions made that are still to be.
+    /// Submits the bundles that are not full.
     pub(super) fn submit_remaining(&mut self, now: Now, mut new: Creations, effects: &mut Effects) {
         for dir_index in 0..new.bundles.len() as u16 {
             self.submit_creations(now, dir_index, &mut new, effects);
@@ -84,8 +84,8 @@ impl Partitions {
         );
     }
 
-    /// The log dir of a new partition: the one the metadata names, or else, as where that has failed since, the one in which this
-    /// core has the fewest. A cordoned or full one only where there is no other.
+    /// Chooses the log dir that the metadata assigns, unless it has failed, and otherwise the dir with the
+    /// fewest of this shard's partitions. A cordoned or full dir is the last resort.
     fn choose_dir(&self, node: &Node, key: PartitionKey, counts: &mut Vec<usize>) -> u16 {
         let dirs = &self.identity.dirs;
         let named = self.named_dir(node, key);
@@ -108,7 +108,7 @@ impl Partitions {
             });
             open.chain(opening).for_each(|dir_index| counts[usize::from(dir_index)] += 1);
         }
-        // Cores begin at different dirs, so that the first partitions of all of them do not end in one.
+        // Shards start at different dirs, so that their first partitions are spread out.
         let first = usize::from(self.core.0) % dirs.len();
         let best = (0..dirs.len())
             .map(|at| (first + at) % dirs.len())

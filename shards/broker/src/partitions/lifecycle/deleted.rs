@@ -1,7 +1,9 @@
-//! Directories that bear their `-delete` name and still lie there. Where the metadata places the same partition of the same topic id here
-//! and there is no other log of it, one is taken back: the topic was undeleted, or a move between log dirs could be neither ended nor undone.
+//! Tracks `-delete` directories that still exist. Such a directory is restored if the metadata assigns the
+//! same topic id and partition to this broker and no other log exists. That happens after an undelete, or
+//! after a move between log dirs that could be neither completed nor rolled back.
 //!
-//! Invariant: a directory that may be taken back is removed by the core that would take it back, and never while its partition waits for a log.
+//! Invariant: only the shard that would restore a directory removes it, and never while its partition waits
+//! for a log.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,16 +17,15 @@ use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::maintenance::retention::{Removal, Retention};
 
-/// What is left of a partition.
 #[derive(Default)]
 pub(super) struct Deleted {
-    /// None until it has got its name.
+    /// `None` until the directory is renamed.
     pub path: Option<PathBuf>,
-    /// None where its log was not open in this run.
+    /// `None` if the log was not open in this run.
     pub known: Option<CheckpointState>,
 }
 
-/// What the checkpoint files say of a log, and forget when it is deleted.
+/// A deleted log's state, which the checkpoint files no longer have.
 #[derive(Clone, Copy)]
 pub(super) struct CheckpointState {
     pub log_start: Offset,
@@ -42,7 +43,7 @@ impl Deleted {
 }
 
 impl Partitions {
-    /// Takes over those of this core that the last run has left.
+    /// Schedules the removal of this shard's `-delete` directories from the previous run.
     pub(super) fn find_deleted(&mut self, now: Now, node: &mut Node) {
         let identity = Arc::clone(&self.identity);
         for (key, path) in identity.dirs.iter().flat_map(|dir| &dir.leftovers) {
@@ -58,16 +59,16 @@ impl Partitions {
         }
     }
 
-    /// A partition's directory has got its name; it is removed when its time is over.
+    /// Records a renamed directory and schedules its removal.
     pub(super) fn keep_deleted(&mut self, now: Now, node: &mut Node, key: PartitionKey, path: PathBuf) {
         self.lifecycle.deleted.entry(key).or_default().path = Some(path.clone());
         self.retention.remove_later(now, node, delay_ms(node), Removal::Deleted(key, path));
     }
 
-    /// The log dir and the name of the directory to be taken back for a partition that has no other. Not where the metadata has it in a
-    /// log dir that is left out: this is an older copy then.
+    /// The log dir and name of the directory to restore for a partition without a log. `None` if the metadata
+    /// assigns a log dir that is not configured, since this copy is then stale.
     pub(super) fn deleted_dir(&self, node: &Node, key: PartitionKey) -> Option<(u16, String)> {
-        // A replica that is to catch up begins anew: what lies here may be half removed.
+        // A replica that has to catch up starts empty, since the directory may be partly removed.
         if !is_electable(node, key) {
             return None;
         }
@@ -81,7 +82,8 @@ impl Partitions {
         Some((self.dir_of(path)?, path.file_name()?.to_str()?.to_owned()))
     }
 
-    /// The time of a directory is over. Answers whether it may go; if so, nobody takes it back any more.
+    /// Returns whether a directory whose delay has passed may be removed. If so, it can no longer be
+    /// restored.
     pub(in crate::partitions) fn release_deleted(
         &mut self,
         node: &Node,

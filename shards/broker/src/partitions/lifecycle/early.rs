@@ -1,10 +1,11 @@
-//! Produces that come before the log of their new partition is open: a client hears of a new topic before its directories are durable,
-//! which takes seconds on a disk with much to do, and not every client asks again for so long.
+//! Holds Produce requests that arrive before the log of a new partition is open. Clients see a new topic
+//! before its directories are durable. That takes seconds on a busy disk, and not every client retries for so
+//! long.
 //!
 //! Invariants:
-//! - they are asked again in the order in which they came, before any that come later;
-//! - none waits that follows one of its producer's which was refused. A log that knows nothing of a producer takes any of its batches
-//!   for the first, and then no earlier one.
+//! - The requests are replayed in arrival order, before any later request.
+//! - A batch never waits if an earlier batch of its producer was rejected. A log without state for a producer
+//!   accepts any sequence first, and then rejects earlier ones.
 
 use protocol::{ErrorCode, Map, Mono, Now};
 
@@ -17,10 +18,9 @@ use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::partition::error_response;
 
-/// How long one waits, and no longer than half of what its client gives it.
+/// The longest wait. A request also waits at most half of its own timeout.
 const WAIT_MS_MAX: i64 = 10_000;
 
-/// See the module's comment.
 #[derive(Default)]
 pub(super) struct Early {
     produces: Map<PartitionKey, Vec<Waiting>>,
@@ -33,7 +33,7 @@ struct Waiting {
 }
 
 impl Partitions {
-    /// Has a Produce wait whose partition is not open. Gives back what is not to wait.
+    /// Holds a Produce whose log is being created. Returns the request if it must not wait.
     pub(in crate::partitions) fn wait_for_log(
         &mut self,
         now: Now,
@@ -45,8 +45,8 @@ impl Partitions {
         let PartitionRequest::Produce { timeout_ms, info, .. } = &request else { return Some(request) };
         let (timeout_ms, producer) = (i64::from(*timeout_ms), info.producer_id);
         let is_first = info.base_sequence <= 0;
-        // A log that lies on the disk may have to be recovered. That can take minutes, and what waits takes room from other requests.
-        // Nor does one wait again where there was no room.
+        // An existing log may need recovery, which can take minutes while the request holds memory. Nor do
+        // requests wait after the creation has failed for lack of space.
         let is_made = |entry: &Entry| {
             let is_new = entry.found.is_none() && entry.tries_count == 0;
             is_new && matches!(entry.state, ReplicaState::Waiting | ReplicaState::Opening)
@@ -68,7 +68,7 @@ impl Partitions {
         None
     }
 
-    /// The log is open: whoever has waited for that is asked for again.
+    /// Replays the requests that waited for the log to open.
     pub(super) fn replay_early(
         &mut self,
         now: Now,
@@ -84,7 +84,7 @@ impl Partitions {
         }
     }
 
-    /// The log will not be open soon, or not here.
+    /// Rejects the waiting requests, because the log will not open soon on this broker.
     pub(super) fn reject_early(&mut self, key: PartitionKey, code: ErrorCode) {
         for Waiting { until, requester, request } in
             self.lifecycle.early.produces.remove(&key).unwrap_or_default()
@@ -96,14 +96,14 @@ impl Partitions {
         }
     }
 
-    /// The node stops.
+    /// Called at shutdown.
     pub(super) fn reject_all_early(&mut self) {
         for key in self.lifecycle.early.produces.keys().copied().collect::<Vec<_>>() {
             self.reject_early(key, ErrorCode::NotLeaderOrFollower);
         }
     }
 
-    /// The time of some may be up. The others are refused with them: they may follow one of those.
+    /// If any request has timed out, rejects all of them, since the others may follow it in sequence.
     pub(in crate::partitions) fn expire_early(&mut self, now: Now, key: PartitionKey) {
         let waiting = self.lifecycle.early.produces.get(&key);
         if waiting.is_some_and(|waiting| waiting.iter().any(|waiting| waiting.until <= now.mono)) {

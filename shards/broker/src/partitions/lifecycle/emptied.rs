@@ -1,13 +1,16 @@
 //! A replica whose log is gone at the start: its disk was replaced or emptied, or its directory removed.
 //!
-//! The controller may still count it as the last in-sync replica, as eligible or as the last known leader. If it were elected, the other
-//! replicas would truncate to its empty log. So it is reported as `LOST` (see `unwritable`), and its log is created only once another
-//! replica leads.
+//! The controller may still count it as the last in-sync replica, as eligible or as the last known leader. If
+//! it were elected, the other replicas would truncate to its empty log. So it is reported as `LOST` (see
+//! `unwritable`), and its log is created only once another replica leads.
 //!
 //! Invariants:
-//! - The broker stays fenced until the metadata shows `LOST`, and no directory exists before that: a restart finds the same state.
-//! - Nor is any other log created before that if a whole log dir was emptied, since only its blankness shows the loss.
-//! - It leads only if every replica was emptied, or `unclean.leader.election.enable` is set and no other replica is online.
+//! - The broker stays fenced until the metadata shows `LOST`, and no directory exists before that: a restart
+//!   finds the same state.
+//! - Nor is any other log created before that if a whole log dir was emptied, since only its blankness shows
+//!   the loss.
+//! - It leads only if every replica was emptied, or `unclean.leader.election.enable` is set and no other
+//!   replica is online.
 
 use metadata::topics::{self, directory};
 use protocol::{Now, Offset};
@@ -80,7 +83,8 @@ impl Partitions {
             && node.topic(key.topic).is_some_and(|topic| !topic.config.unclean_leader_election_enable)
     }
 
-    /// Whether a replica that has no directory at the start had one before. It may also have been assigned while the broker was down.
+    /// Whether a replica that has no directory at the start had one before. It may also have been assigned
+    /// while the broker was down.
     pub(super) fn was_emptied(&self, node: &Node, key: PartitionKey, topic: &str) -> bool {
         let image = node.image.partition(key.topic, key.partition);
         if !node.image.metadata_version().has_directory_assignment()
@@ -138,7 +142,8 @@ impl Partitions {
         true
     }
 
-    /// Whether an emptied replica that is catching up has to stay `LOST`: it was eligible when its broker stopped, and still is.
+    /// Whether an emptied replica that is catching up has to stay `LOST`: it was eligible when its broker
+    /// stopped, and still is.
     pub(super) fn must_stay_lost(&mut self, node: &Node, key: PartitionKey) -> bool {
         let Some(entry) = self.entries.get_mut(&key) else { return false };
         let image = node.image.partition(key.topic, key.partition);

@@ -1,17 +1,17 @@
-//! How partitions come, go and change their leader: what is here is compared with what the metadata wants, and the next step
-//! towards it is taken.
+//! The lifecycle and role changes of replicas. Each step compares the local state with the metadata and moves
+//! towards it.
 //!
 //! ```text
-//! Waiting -> Opening -> Open -> Leaving -> (gone)      the topic is deleted, or the replica lies elsewhere
+//! Waiting -> Opening -> Open -> Leaving -> (gone)      the topic is deleted, or the replica reassigned
 //!    ^          |         `---> Closing -> (gone)      a clean stop
-//!    `----------'  no room yet, or the name is still another topic's
+//!    `----------'  no space yet, or the name is still another topic's
 //! ```
 //!
 //! Invariants:
-//! - A partition serves nobody before its log is open.
-//! - An entry stays until every operation started for it has ended. So nothing of an earlier life of a partition reaches a
-//!   later one.
-//! - Logs are opened in the order in which the metadata named them, but those that must be read whole behind all others.
+//! - A partition serves no request before its log is open.
+//! - An entry stays until all its operations have completed, so no result reaches a later incarnation of the
+//!   partition.
+//! - Logs open in metadata order, except that logs which need a full scan go last.
 
 mod bundle;
 mod closing;
@@ -61,46 +61,43 @@ pub(super) struct Lifecycle {
     strays_in_flight: u32,
 }
 
-/// What is here of a partition, from the metadata that names it to the end of the last operation on it.
+/// A local replica, from its assignment until its last operation has completed.
 pub struct Entry {
-    /// Its topic's name: it is needed when the topic is no more.
+    /// The name is still needed after the topic is deleted.
     pub topic: Arc<str>,
-    /// Where it stands.
     pub state: ReplicaState,
     /// Operations that have not ended.
     pub in_flight: u32,
-    /// The node is not ready before it is open, or known not to open.
+    /// The node is not ready until this log has opened or failed to open.
     pub is_awaited: bool,
-    /// The directory that an earlier run has left under its name.
+    /// The directory with this partition's name that was found at startup.
     pub found: Option<FoundDir>,
-    /// A look at it was not enough to open its log.
+    /// The quick open has failed, so the log needs a closer check.
     pub is_suspect: bool,
     /// Its log was gone at the start, and the controller may still elect it (`emptied`).
     pub is_emptied: bool,
-    /// How often in a row there was no room for its directory, or something in its way.
+    /// Consecutive attempts that failed for lack of space or because the directory was blocked.
     pub tries_count: u8,
 }
 
-/// See the module's comment.
 pub enum ReplicaState {
-    /// Its log is to be opened.
+    /// The log is queued for opening.
     Waiting,
-    /// A job looks at its directory, recovers what is there or makes it.
+    /// A job recovers or creates the log.
     Opening,
-    /// It serves.
     Open(Box<Partition>),
-    /// Its log is being cut (`truncation`); it is open again behind that.
+    /// The log is being truncated (`truncation`), and reopens afterwards.
     Truncating(Box<Partition>),
-    /// Its log could not be opened, and its log dir is out of service.
+    /// The log could not be opened, and its log dir is offline.
     Offline,
-    /// The node stops: its log is being closed.
+    /// The log is being closed for shutdown.
     Closing(Box<Partition>),
-    /// It is wanted here no more: its directory gets another name as soon as nothing works on it.
+    /// The replica is no longer assigned here. Its directory is renamed once no operation is in flight.
     Leaving(PathBuf),
 }
 
 impl Entry {
-    /// The partition, if it serves. While its log is being closed nothing may be begun on it.
+    /// The partition, if it serves requests. No operation may start on a log that is closing.
     pub fn open(&mut self) -> Option<&mut Partition> {
         match &mut self.state {
             ReplicaState::Open(partition) => Some(partition),
@@ -117,12 +114,12 @@ impl Entry {
     }
 }
 
-/// What opens and closes logs.
+/// The queue of logs to open or close.
 #[derive(Default)]
 pub(super) struct Queue {
-    /// To be opened, or while the node stops to be closed; an entry that stands elsewhere by then is passed over.
+    /// Logs to open, or to close during shutdown. An entry whose state has changed since is skipped.
     pub waiting: VecDeque<PartitionKey>,
-    /// Bundles.
+    /// The number of bundles in flight.
     pub in_flight: usize,
     /// Partitions of the first metadata that are still awaited.
     awaited: u32,
@@ -130,13 +127,13 @@ pub(super) struct Queue {
     pub stage: Stage,
 }
 
-/// How far a core's partitions are.
+/// The lifecycle stage of a shard's partitions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(super) enum Stage {
     /// No metadata has come.
     #[default]
     Blank,
-    /// Those of the first metadata are being opened.
+    /// The logs of the first metadata image are being opened.
     Starting,
     Running,
     Closing,
@@ -144,7 +141,7 @@ pub(super) enum Stage {
 }
 
 impl Partitions {
-    /// Takes newer metadata in.
+    /// Applies a metadata update.
     pub fn publish(&mut self, now: Now, node: &mut Node, published: &MetadataUpdate, effects: &mut Effects) {
         let layers = Arc::clone(&node.layers);
         let before = Arc::clone(&node.image);
@@ -165,7 +162,7 @@ impl Partitions {
                     partition.log.set_config(super::log_config(&entry, node));
                     let is_switched = was_tiered != partition.log.config().tiering.is_some();
                     if partition.replica_count > 1 && is_wanted(node, key) {
-                        // `min.insync.replicas` may be another, or who is throttled.
+                        // `min.insync.replicas` or the throttled replicas may have changed.
                         self.apply_role(now, node, key, effects);
                     }
                     if is_switched {
@@ -184,11 +181,11 @@ impl Partitions {
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
                 if self.identity.owners.assigned(key).is_none() && !is_wanted(node, key) {
-                    // It has never been on this broker. Its owner is chosen if it comes.
+                    // The partition has never been on this broker. Its shard is chosen when it is assigned.
                     continue;
                 }
                 if self.identity.owner(key) != self.core {
-                    // Whoever owns it has it begin where it was wanted.
+                    // Only the owning shard needs the preferred log dir.
                     self.moves.take_preferred(&topic.topic.name, key);
                     continue;
                 }
@@ -238,7 +235,7 @@ impl Partitions {
         }
         let is_awaited = self.lifecycle.queue.stage == Stage::Blank;
         self.lifecycle.queue.awaited += u32::from(is_awaited);
-        // A directory that was there at the start is one of the topics that were; what is made later begins anew.
+        // Directories found at startup belong to the topics of the first image. Later partitions start empty.
         let found = &self.identity.found;
         let found = if is_awaited { found.dir_of(&topic, key.partition, key.topic) } else { None };
         let entry = Entry {
@@ -255,7 +252,7 @@ impl Partitions {
         self.lifecycle.queue.waiting.push_back(key);
     }
 
-    /// The node waits for this partition no longer.
+    /// Stops counting this partition against the node's readiness.
     pub(super) fn settle(&mut self, key: PartitionKey) {
         if let Some(entry) = self.entries.get_mut(&key)
             && std::mem::take(&mut entry.is_awaited)
@@ -264,7 +261,7 @@ impl Partitions {
         }
     }
 
-    /// Says once that everything the first metadata named is open.
+    /// Notifies shard 0, once, that all logs of the first metadata image are open.
     pub(super) fn maybe_report_opened(&mut self, node: &mut Node) {
         if self.lifecycle.queue.stage == Stage::Starting && self.lifecycle.queue.awaited == 0 {
             self.lifecycle.queue.stage = Stage::Running;
@@ -321,7 +318,7 @@ impl Partitions {
         if !partition.isr.followers.is_empty() {
             Schedule::begin_lag_checks(self, now, node);
         }
-        // The replica that was waited for may be in sync no more.
+        // A follower that requests waited for may have left the ISR.
         self.settle_leader(now, node, key);
         if !is_same {
             self.fail_unverified(key, ErrorCode::NotLeaderOrFollower);
@@ -329,7 +326,7 @@ impl Partitions {
         self.check_writable(now, node, key, effects);
     }
 
-    /// A partition is wanted here no more.
+    /// Starts to remove a replica that is no longer assigned to this broker.
     pub(super) fn leave(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         self.replication.dirty.push(key);
         self.settle(key);
@@ -351,10 +348,11 @@ impl Partitions {
                 partition.log.dir().to_path_buf()
             }
             ReplicaState::Waiting | ReplicaState::Offline => {
-                // What an earlier run has left of it goes; this one has not begun it.
+                // This run has not opened the log, so only a directory from an earlier run needs removal.
                 let own = entry.found.filter(|copy| copy.may_be_of(key.topic) && !copy.is_blank);
                 let Some(dir_index) = own.map(|copy| copy.dir) else {
-                    // It was to give way when the log is opened, and would keep the name from the next topic.
+                    // Opening would have renamed this stray directory. It must not block the next topic of
+                    // that name.
                     if let Some(Entry { topic, found: Some(copy), state: ReplicaState::Waiting, .. }) =
                         self.entries.remove(&key)
                     {
@@ -366,7 +364,7 @@ impl Partitions {
                     .path
                     .join(DirName::current(&entry.topic, key.partition))
             }
-            // Looked at again when its job has ended.
+            // The assignment is checked again when the job completes.
             ReplicaState::Opening
             | ReplicaState::Truncating(_)
             | ReplicaState::Closing(_)
@@ -377,7 +375,7 @@ impl Partitions {
         self.step(node, key, effects);
     }
 
-    /// An operation has ended, or what is wanted has changed: whatever can be done now is begun.
+    /// Takes the partition's next step after an operation has completed or its assignment has changed.
     pub(super) fn step(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         Moves::settle_held(self, node, key, effects);
         let Some(entry) = self.entries.get_mut(&key) else { return };
@@ -410,7 +408,7 @@ impl Partitions {
         }
     }
 
-    /// A log dir is out of service: nothing from it is acknowledged any more.
+    /// Takes the partitions of a failed log dir offline, so that they acknowledge nothing more.
     pub fn on_dir_failed(&mut self, dir: u16) {
         let mut keys = Vec::new();
         for partition in self.entries.values_mut().filter_map(Entry::open).filter(|open| open.dir == dir) {
@@ -421,7 +419,7 @@ impl Partitions {
         keys.into_iter().for_each(|key| self.fail_unverified(key, ErrorCode::KafkaStorageError));
     }
 
-    /// Somebody wants to hear what becomes of a partition.
+    /// Subscribes to a partition's changes, and returns its current state.
     pub(super) fn subscribe(
         &mut self,
         requester: crate::messages::ids::Requester,
@@ -446,7 +444,8 @@ pub(super) fn is_wanted(node: &Node, key: PartitionKey) -> bool {
     partition.is_some_and(|partition| partition.replicas.contains(&node.identity.id))
 }
 
-/// Whether the controller may elect this broker's replica without an unclean election. Any other replica can be fetched from the leader.
+/// Whether the controller may elect this broker's replica without an unclean election. Any other replica can
+/// be fetched from the leader.
 pub(super) fn is_electable(node: &Node, key: PartitionKey) -> bool {
     let partition = node.image.partition(key.topic, key.partition);
     partition.is_some_and(|it| {
@@ -454,8 +453,9 @@ pub(super) fn is_electable(node: &Node, key: PartitionKey) -> bool {
     })
 }
 
-/// Whether a partition may lack a leader only because this broker's replica was `LOST`. Kafka's controller elects by the directories
-/// before a change, so it has to be told a second time. An image may skip the `LOST` state.
+/// Whether a partition may lack a leader only because this broker's replica was `LOST`. Kafka's controller
+/// elects by the directories before a change, so it has to be told a second time. An image may skip the
+/// `LOST` state.
 fn needs_election(
     node: &Node,
     key: PartitionKey,

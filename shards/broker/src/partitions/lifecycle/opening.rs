@@ -1,5 +1,5 @@
-//! Opening the logs of a core's partitions, at the start and as topics are made: which log dir, what is found there, and what
-//! became of it.
+//! Opens a shard's logs at startup and when topics are created: finds the directory, recovers the log and
+//! handles the result.
 
 use std::ffi::OsStr;
 use std::io::{self, ErrorKind};
@@ -42,30 +42,29 @@ struct Opening {
     directory: Directory,
 }
 
-/// What is known of a log's directory.
 enum Directory {
-    /// It was found at the start, says that it is of the topic, and was closed cleanly.
+    /// The directory was found at startup, has the topic's id, and was closed cleanly.
     Own,
     Unknown(Unknown),
 }
 
 struct Unknown {
     topic_id: Uuid,
-    /// Whether a directory of that name was there at the start. Nobody of this run has worked on it then.
+    /// Whether a directory of that name existed at startup. If so, this run has not used it.
     was_found: bool,
-    /// Whether a directory without a topic id is taken for this topic's. It may be that of a deleted topic of the same name, so not
-    /// where the records can be fetched from a leader.
+    /// Whether a directory without a topic id is taken for this topic's. It may be that of a deleted topic of
+    /// the same name, so not where the records can be fetched from a leader.
     may_adopt: bool,
     /// The name of a directory that was set aside although it holds this partition.
     own_stray: Option<String>,
-    /// What another topic's directory is called from now on.
+    /// The new name for the directory if it belongs to another topic.
     stray: String,
-    /// A hole that begins here or later is a torn write, whatever lies behind it.
+    /// A hole from this offset on is a torn write, even if valid batches follow it.
     torn_from: Option<Offset>,
 }
 
 impl Partitions {
-    /// Opens logs that wait and makes those that are to begin, many at a time. One that may take long is opened by itself.
+    /// Opens or creates the queued logs in bundles. A log that may need recovery gets its own job.
     pub(in crate::partitions) fn open_next(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         let (mut clean_logs, mut new) = (Bundle::default(), Creations::default());
         while self.lifecycle.queue.has_capacity() && self.lifecycle.queue.stage < Stage::Closing {
@@ -75,7 +74,7 @@ impl Partitions {
                 continue;
             }
             let Some(topic) = node.topic(key.topic).map(Arc::clone) else {
-                // Deleted while its directory was found to be another topic's still.
+                // The topic was deleted while another topic's directory still had the name.
                 self.entries.remove(&key);
                 continue;
             };
@@ -91,21 +90,23 @@ impl Partitions {
             }
             let future = self.abandoned_future(node, key, found);
             let known = self.lifecycle.deleted.get(&key).and_then(|deleted| deleted.known);
-            // What was found at the start is out of date where the log has been open since.
+            // The startup scan is stale if the log has been open since.
             let future = future.filter(|_| known.is_none());
             let was_emptied = is_awaited
                 && own.is_none_or(|copy| copy.is_blank)
                 && self.was_emptied(node, key, &topic.name);
-            // `LOST` no longer says in which log dir the replica was. A deleted directory may be the copy that a move left behind.
+            // `LOST` no longer says in which log dir the replica was. A deleted directory may be the copy
+            // that a move left behind.
             let is_reported = self.entries[&key].is_emptied
                 || (was_emptied && self.named_dir(node, key) == Some(directory::LOST));
             let deleted = self.deleted_dir(node, key).filter(|_| own.is_none() && !is_reported);
-            // A stray may lack deletions that the leader has long compacted away. It is used only if the metadata counts on its records.
+            // A stray may lack deletions that the leader has long compacted away. It is used only if the
+            // metadata counts on its records.
             let stray = self.identity.found.stray_of(&topic.name, key.partition, key.topic);
             let is_replaced = self.entries[&key].is_emptied || (was_emptied && found.is_none());
             let stray = stray.filter(|_| is_electable(node, key) && !is_replaced);
             let aside = deleted.or_else(|| stray.filter(|_| known.is_none()).cloned());
-            // What the checkpoints say under this name is not said of a directory that was set aside.
+            // The checkpoint entries under this name do not describe a stray or deleted directory.
             let has_checkpoints = future.is_some() || aside.is_none();
             let own_stray = future.or(aside);
             if own_stray.is_none() {
@@ -178,19 +179,20 @@ impl Partitions {
         self.submit_remaining(now, new, effects);
     }
 
-    /// Whether damage among a log's last records is taken for a write that nobody was promised. With `flush.messages=1` a loss of
-    /// power tears only such writes, but may spare a later one. To keep that would stop consumers at a hole, and refuse the producer
-    /// who sends the torn batch again.
+    /// Whether corruption in a log's tail counts as a torn, unacknowledged write. With `flush.messages=1` a
+    /// power failure tears only such writes, but may spare a later write. Keeping that would stop consumers
+    /// at a hole, and reject the producer's retry of the torn batch.
     ///
-    /// A start that is cut short forgets the loss of power. So only a log that has no other replica asks for that proof.
+    /// An interrupted startup loses the evidence of the power failure, so only an unreplicated log requires
+    /// it.
     fn may_be_torn(&self, rules: &OpenRules) -> bool {
         !rules.clean
             && rules.config.flush_messages == 1
             && (self.identity.metadata_restarted.is_some() || rules.is_replicated)
     }
 
-    /// The copy that was to take the place of a partition's log, where that has lost its name and the copy has not got it yet. The
-    /// metadata says that it is whole: it is told so before.
+    /// The future replica of a move that was interrupted between its two renames. The assignment in the
+    /// metadata proves that it is complete, since the controller is notified before the renames.
     fn abandoned_future(
         &self,
         node: &Node,
@@ -199,7 +201,7 @@ impl Partitions {
     ) -> Option<(u16, String)> {
         let copy = self.identity.found.future_of(key.topic, key.partition)?;
         let is_there = found.is_some_and(|found| found.may_be_of(key.topic));
-        // Older levels do not say where a replica lies: then nothing else is left of the log.
+        // Older metadata versions assign no log dir. The future replica is then the only copy left.
         let is_placed = !node.image.metadata_version().has_directory_assignment()
             || self.named_dir(node, key) == Some(self.identity.dirs[usize::from(copy.0)].id);
         (!is_there && is_placed).then(|| copy.clone())
@@ -212,13 +214,13 @@ impl Partitions {
         partition.directories.get(at).copied()
     }
 
-    /// The same, if this node does not have it.
+    /// The assigned log dir, if this node does not have it.
     pub(super) fn absent_dir(&self, node: &Node, key: PartitionKey) -> Option<Uuid> {
         let is_absent = |id: &Uuid| self.identity.dirs.iter().all(|dir| dir.id != *id);
         self.named_dir(node, key).filter(|id| !directory::is_reserved(*id) && is_absent(id))
     }
 
-    /// Whether a partition's log may lie in a log dir that could not be used at the start. It must not begin anew then.
+    /// Whether the log may be in a log dir that was offline at startup. It must not be re-created then.
     fn may_be_lost(&self, node: &Node, key: PartitionKey, own: Option<FoundDir>) -> bool {
         let (dirs, named) = (&self.identity.dirs, self.named_dir(node, key));
         match own {
@@ -230,7 +232,7 @@ impl Partitions {
         }
     }
 
-    /// Has the controller told where a partition lies, if it has it elsewhere.
+    /// Reports the replica's log dir to the controller if the metadata assigns another.
     pub(in crate::partitions) fn report_dir(&mut self, node: &mut Node, key: PartitionKey, dir_index: u16) {
         if self.must_stay_lost(node, key) {
             return;
@@ -241,7 +243,7 @@ impl Partitions {
         }
     }
 
-    /// Says that a log began anew although the metadata has it in a log dir that this node does not have.
+    /// Warns if an empty log was created because the assigned log dir is not configured.
     fn warn_of_absent_dir(
         &self,
         node: &Node,
@@ -255,7 +257,6 @@ impl Partitions {
         }
     }
 
-    /// Logs are open or made, or could not be.
     pub fn on_logs_opened(
         &mut self,
         now: Now,
@@ -273,7 +274,7 @@ impl Partitions {
         self.maybe_report_opened(node);
     }
 
-    /// A bundle has come back, so there is room for the next one.
+    /// Submits the next bundle after one has completed.
     pub(super) fn next_bundle(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if self.lifecycle.queue.stage == Stage::Closing {
             self.close_next(node, effects);
@@ -325,7 +326,7 @@ impl Partitions {
                 let known = self.lifecycle.deleted.remove(&key).and_then(|deleted| deleted.known);
                 config.has_gaps |= !is_new && known.is_some_and(|known| known.has_gaps);
                 let mut log = Log::new(loaded, config, now, Rng::new(self.rng.next_u64()));
-                // Its row is all that tells the next start of gaps in a topic that is compacted no more.
+                // Only the cleaner checkpoint shows the next startup that a formerly compacted log has gaps.
                 let cleaned = log_dir.cleaned(&topic.name, key.partition).filter(|_| !is_resolved);
                 if let Some(cleaned) = known.and_then(|known| known.cleaned).or(cleaned).filter(|_| !is_new) {
                     log.restore_cleaned(cleaned);
@@ -338,7 +339,7 @@ impl Partitions {
                 partition.mark_in_doubt();
                 partition.place = topic.place;
                 if is_resolved || is_start_repaired || (is_new && entry.found.is_some()) {
-                    // The checkpoints still speak of the directory that bore the name before, or are damaged.
+                    // The checkpoints describe the previous directory of this name, or are corrupt.
                     let mut entries = CheckpointEntries::of(dir_index);
                     entries.open(&partition);
                     node.send(self.identity.dir_owner(dir_index), Mesh::CheckpointRequest(Box::new(entries)));
@@ -350,7 +351,7 @@ impl Partitions {
                 (entry.found, entry.tries_count) = (None, 0);
                 Schedule::mark_changed(self, key);
                 self.apply_role(now, node, key, effects);
-                // Only with its role does it know its epoch.
+                // The leader epoch for the log message is known only after `apply_role`.
                 if let Some(ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) =
                     self.entries.get(&key).map(|entry| &entry.state)
                 {
@@ -369,7 +370,7 @@ impl Partitions {
             }
             Err(IoFailure::Full(lack)) => {
                 node.metrics.faults.without_room += 1;
-                // Said of the first one: on a full disk there may be thousands.
+                // Only the first failure is logged: on a full disk there may be thousands.
                 if node.dirs.record_space(dir_index, false) {
                     effects.log(
                         Level::Warn,
@@ -394,7 +395,7 @@ impl Partitions {
                 effects.log(Level::Error, message, vec![field, self.dir_field(dir_index), failure.field()]);
                 self.reject_early(key, ErrorCode::KafkaStorageError);
                 self.fail_dir(node, dir_index);
-                // The controller takes only those replicas out of service that it knows to lie there.
+                // The controller takes only those replicas offline that are assigned to the failed dir.
                 self.report_dir(node, key, dir_index);
             }
             Ok(OpenedLog::Busy | OpenedLog::Suspect) => {}
@@ -413,7 +414,7 @@ impl Opening {
             Directory::Own => match open::try_open_log_quickly(disk, &self.path, &self.rules) {
                 Ok(Some((loaded, report))) => Ok(OpenedLog::Log(loaded, Some(report), None)),
                 Ok(None) => Ok(OpenedLog::Suspect),
-                // Somebody took it away since it was found.
+                // The directory was removed after the startup scan.
                 Err(error) if error.kind() == ErrorKind::NotFound => Ok(OpenedLog::Suspect),
                 Err(error) => Err(error),
             },
@@ -455,7 +456,7 @@ impl Unknown {
         }
         let mut set_aside = None;
         if is_there && self.was_found {
-            // Of a topic of that name that is no more; nobody of this run works on it.
+            // The directory belongs to a deleted topic of the same name, and this run does not use it.
             dir::rename_partition(disk, &path, &self.stray)?;
             set_aside = Some(DirResolution::SetAside(self.stray));
         } else if is_there {
@@ -490,18 +491,18 @@ fn exists(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
     match disk.list(dir) {
         Ok(_) => Ok(true),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
-        // Whatever else is wrong, nothing may be begun where something may be.
+        // After any other error a log may exist, so none must be created.
         Err(error) => Err(error),
     }
 }
 
-/// Whether an id is another one of which some letters are damaged: otherwise about half of all bits differ.
+/// Whether `id` is `of` with a few corrupt characters. Unrelated ids differ in about half of their bits.
 fn is_corrupted(id: Uuid, of: Uuid) -> bool {
     let bits: u32 = id.0.iter().zip(of.0).map(|(one, other)| (one ^ other).count_ones()).sum();
     (1..=12).contains(&bits)
 }
 
-/// Says what was done to a log that was there before, and to its directory.
+/// Logs the repairs made to an existing log and its directory.
 fn log_recovery(
     field: &(&'static str, String),
     epoch: i32,

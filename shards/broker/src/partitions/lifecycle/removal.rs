@@ -1,5 +1,5 @@
-//! Partitions that are wanted here no more: their directories get other names, many at a time, so that their own are free
-//! again, and are removed later.
+//! Removes replicas that are no longer assigned here. Their directories are renamed in bundles, which frees
+//! the names, and are deleted later.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -23,12 +23,12 @@ use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::maintenance::retention::Retention;
 use crate::partitions::{Operation, Partitions};
 
-/// How long to wait before something that is in a directory's way is looked at again: longer each time, up to a second.
+/// The first backoff for a blocked directory. It doubles up to a second.
 const FIRST_RETRY_MS: i64 = 10;
-/// After so many times it is said.
+/// A warning is logged after this many attempts.
 const SILENT_COUNT: u8 = 7;
 
-/// A directory on its way out.
+/// A directory to rename for deletion.
 struct Leaving {
     path: PathBuf,
     to: String,
@@ -36,8 +36,9 @@ struct Leaving {
 }
 
 impl Partitions {
-    /// Has the checkpoint files say nothing more of a partition. They know it by its name: whoever bears that next must not be
-    /// met by what they said of this one, so the name is free only behind that. A node that stops writes them at its end.
+    /// Removes a partition from the checkpoint files. They are keyed by name, so the name is freed only
+    /// afterwards, or a new topic would inherit the offsets. During shutdown the files are written at the
+    /// end.
     pub(super) fn forget(&mut self, node: &mut Node, key: PartitionKey, dir_index: u16, topic: &Arc<str>) {
         let mut entries = CheckpointEntries::of(dir_index);
         entries.remove(topic, key.partition);
@@ -50,7 +51,7 @@ impl Partitions {
         node.send(self.identity.dir_owner(dir_index), Mesh::CheckpointRequest(Box::new(entries)));
     }
 
-    /// The checkpoint files say what they were to say of a partition, or cannot be written.
+    /// Continues the operation that waited for a checkpoint write, which may have failed.
     pub fn on_checkpointed(
         &mut self,
         now: Now,
@@ -84,7 +85,7 @@ impl Partitions {
         }
     }
 
-    /// Ends a pass: nothing works on the logs of these partitions any more.
+    /// At the end of a pass, renames the directories of removed replicas that have no operation in flight.
     pub(in crate::partitions) fn rename_leaving(&mut self, node: &mut Node, effects: &mut Effects) {
         let mut bundles: Vec<Bundle<Leaving>> = Vec::new();
         for key in std::mem::take(&mut self.lifecycle.leaving) {
@@ -109,17 +110,17 @@ impl Partitions {
         let root = self.identity.dirs[dir_index].path.clone();
         let rename = move |disk: &dyn storage::Disk, leaving: Vec<Leaving>| {
             let rename = |Leaving { path, to, topic }: Leaving| {
-                // Whatever else bears the name is not this partition's.
+                // A directory with another topic id is not this partition's.
                 if !dir::is_of(disk, &path, topic)? {
                     return Ok(());
                 }
-                // Only to spare Kafka an error in its log. A full disk must not keep a topic from going.
+                // This only spares Kafka an error message. A full disk must not block a topic's deletion.
                 let _ = dir::create_missing_indexes(disk, &path);
                 perform::rename_with_reserve(disk, &path, &root.join(to))
             };
             let renamed: Vec<IoResult<()>> = leaving.into_iter().map(|one| io_result(rename(one))).collect();
             let synced = match io_result(disk.sync_dir(&root)) {
-                // They bear their new names all the same.
+                // The renames have taken effect anyway.
                 Err(IoFailure::Full(_)) => Ok(()),
                 synced => synced,
             };
@@ -128,7 +129,6 @@ impl Partitions {
         bundle.submit(&mut self.lifecycle.queue, effects, rename, JobResult::DirsRenamed);
     }
 
-    /// Directories have their other names, so that their own are free again, or could not get them.
     pub fn on_dirs_renamed(
         &mut self,
         now: Now,
@@ -160,7 +160,7 @@ impl Partitions {
         self.next_bundle(now, node, effects);
     }
 
-    /// Something is in the way of a partition's directory.
+    /// Schedules a retry of blocked work on a partition's directory, and logs `what` if the failure persists.
     pub(in crate::partitions) fn retry_with_backoff(
         &mut self,
         now: Now,
@@ -181,7 +181,7 @@ impl Partitions {
         node.timers.insert(now.mono.after_ms(wait_ms), Timer::RetryOpen(key));
     }
 
-    /// The log dir in which a partition's directory lies.
+    /// The log dir that contains a partition directory.
     pub(in crate::partitions) fn dir_of(&self, path: &std::path::Path) -> Option<u16> {
         self.identity
             .dirs

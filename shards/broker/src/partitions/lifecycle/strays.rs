@@ -1,4 +1,5 @@
-//! Stray directories: found at the start, and not assigned to this broker by the metadata. They are renamed, never deleted.
+//! Stray directories: found at the start, and not assigned to this broker by the metadata. They are renamed,
+//! never deleted.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use crate::node::found::FoundDir;
 use crate::partitions::Partitions;
 
 impl Partitions {
-    /// Directories of partitions that the metadata does not place here are set aside under their stray name.
+    /// Renames as stray the directories of partitions that are not assigned to this broker.
     pub(super) fn clear_strays(&mut self, node: &mut Node, effects: &mut Effects) {
         let identity = Arc::clone(&self.identity);
         let mut found: Vec<_> = identity.found.iter().collect();
@@ -29,7 +30,7 @@ impl Partitions {
                 let partition = topic.partitions.get(&index);
                 partition.is_some_and(|partition| partition.replicas.contains(&identity.id))
             });
-            // The directory that is looked at when the log is opened is opened, or gives way then.
+            // Opening the log either uses this directory or renames it.
             let is_opened =
                 |placed: &Arc<Topic>| identity.found.dir_of(topic, index, placed.id) == Some(copy);
             if placed.is_some_and(is_opened) || topic == names::METADATA_TOPIC {
@@ -52,7 +53,7 @@ impl Partitions {
         }
     }
 
-    /// Sets a directory aside that was there at the start.
+    /// Renames as stray a directory that was found at startup.
     pub(super) fn clear_stray(
         &mut self,
         node: &mut Node,
@@ -68,7 +69,7 @@ impl Partitions {
         let stray = DirName::marked(topic, index, self.random(), DirKind::Stray);
         self.lifecycle.strays_in_flight += 1;
         let set_aside = move |disk: &dyn Disk| match dir::topic_of(disk, &path) {
-            // It has given way already, and a newer topic has the name.
+            // The directory was already renamed, and a newer topic has the name.
             Ok(stored_id) if copy.topic.is_some() && stored_id != copy.topic => Ok(()),
             _ => dir::rename_partition(disk, &path, &stray).map(drop),
         };
@@ -78,7 +79,7 @@ impl Partitions {
         node.send(self.identity.dir_owner(copy.dir), Mesh::CheckpointRequest(Box::new(entries)));
     }
 
-    /// A directory without metadata has its stray name.
+    /// Handles the completed rename of a stray directory.
     pub fn set_aside(&mut self, node: &mut Node) {
         self.lifecycle.strays_in_flight -= 1;
         self.maybe_closed(node);

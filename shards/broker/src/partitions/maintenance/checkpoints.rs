@@ -1,9 +1,9 @@
-//! The checkpoint files of the log dirs that a core owns: entries merged as they come, written whole.
+//! The checkpoint files of the log dirs that a shard owns. Entries are merged as they arrive, and files are
+//! rewritten in full.
 //!
-//! A file is written with temp, sync, rename, sync of the directory, by a job. The job has the table for that time, so that a
-//! core spends on it what has changed and no more; entries that come meanwhile wait for the next one. The clean marker is the
-//! last thing a clean stop writes in a log dir. Of partitions whose log is not open yet the files go on saying what they said
-//! when the node started.
+//! A job writes a temporary file, syncs it, renames it and syncs the directory. The job owns the table
+//! meanwhile, so the shard pays only for changed entries, and new entries wait for the next write. The clean
+//! shutdown marker is written last. Partitions that are not open yet keep their entries from startup.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -33,13 +33,12 @@ use crate::partitions::partition::{Partition, delete_records_error};
 const NUMBERS_BYTES_MAX: u64 = 32;
 
 impl CheckpointEntries {
-    /// No entries yet.
     #[must_use]
     pub fn of(dir: u16) -> Self {
         Self { dir, rows: Vec::new(), unclean: false, is_unsynced: false, waiters: Vec::new() }
     }
 
-    /// A partition that goes on.
+    /// Adds the offsets of an open partition.
     pub fn open(&mut self, partition: &Partition) {
         self.push(partition, partition.log.recovery_point());
     }
@@ -56,17 +55,18 @@ impl CheckpointEntries {
         self.open(partition);
     }
 
-    /// A log that an earlier run has not closed was not opened in this one either: its dir must not be marked clean.
+    /// A log that an earlier run has not closed was not opened in this one either: its dir must not be marked
+    /// clean.
     pub fn unrecovered(&mut self) {
         self.unclean = true;
     }
 
-    /// Somebody is answered once these entries are durable.
+    /// Sends the response once these entries are durable.
     pub fn respond_when_durable(&mut self, requester: Requester, response: ShardResponse) {
         self.waiters.push(CheckpointWaiter::Requester(requester, response));
     }
 
-    /// A partition of `core` hears of it once these entries are durable.
+    /// Notifies the partition on `core` once these entries are durable.
     pub fn notify_partition_when_durable(&mut self, core: CoreId, token: Token) {
         self.waiters.push(CheckpointWaiter::Partition(core, token));
     }
@@ -82,7 +82,8 @@ impl CheckpointEntries {
         let is_tiered = partition.log.config().tiering.is_some();
         let offsets = CheckpointOffsets {
             recovery_point: Some(recovery_point),
-            // As long as the files before it are there, a start would find them. The files do not tell a tiered log's start.
+            // A restart would find the segments below the log start offset while they exist. The files do not
+            // show a tiered log's start.
             log_start: (start > first || partition.log.has_pending_deletions() || is_tiered).then_some(start),
             hw: Some(partition.hw()),
             cleaned: partition.log.cleaned(),
@@ -96,7 +97,7 @@ impl CheckpointEntries {
 }
 
 impl CheckpointTable {
-    /// Takes entries in. Whether anything is other than before.
+    /// Returns whether any entry has changed.
     fn merge(&mut self, rows: Vec<CheckpointEntry>) -> bool {
         let mut is_changed = false;
         for CheckpointEntry { topic, partition, offsets } in rows {
@@ -134,27 +135,27 @@ impl CheckpointTable {
 struct Files {
     /// Empty while a job has it.
     table: CheckpointTable,
-    /// What came meanwhile.
+    /// Entries that arrived during a write.
     waiting: Vec<CheckpointEntry>,
     dirty: bool,
     writing: bool,
-    /// The last write failed; said once.
+    /// The last write failed. Only the first failure is logged.
     failing: bool,
-    /// Something in the dir was not closed: it is recovered at the next start.
+    /// A log was not closed, so the dir is recovered at the next start.
     unclean: bool,
-    /// Logs were closed whose files are not durable. Nothing is written of them before everything here is synced, once.
+    /// Closed logs are not durable yet. The whole dir is synced once before their entries are written.
     unsynced: bool,
-    /// Whether it is done with, marked or not.
+    /// Shutdown has finished with this dir, with or without the marker.
     closed: bool,
-    /// Out of service: nothing is written there any more, the clean marker least of all.
+    /// The dir is offline. Nothing is written to it, especially not the clean shutdown marker.
     failed: bool,
-    /// Answers that leave with the next write, and with the one under way.
+    /// Notified when the next write completes.
     waiters: Vec<CheckpointWaiter>,
     waiters_in_flight: Vec<CheckpointWaiter>,
 }
 
 impl Files {
-    /// What the files of a dir say of the partitions that lie in it.
+    /// Loads the checkpoint entries of the partitions found in a log dir.
     fn found(identity: &Identity, dir: u16) -> Self {
         let log_dir = &identity.dirs[usize::from(dir)];
         let here = identity.found.iter().filter(|(_, _, copy)| copy.dir == dir);
@@ -171,15 +172,15 @@ impl Files {
     }
 }
 
-/// See the module's comment.
+/// The checkpoint state of a shard's log dirs.
 pub struct Dirs {
     identity: Arc<Identity>,
     files: BTreeMap<u16, Files>,
-    /// Cores whose partitions are closed: nothing more comes from them.
+    /// The number of shards that have closed their logs and send no more entries.
     closed_cores: u16,
-    /// The broker epoch to mark the dirs with, once every core has closed.
+    /// The broker epoch for the clean shutdown marker, until every shard has closed its logs.
     requested_epoch: Option<BrokerEpoch>,
-    /// The clean marker is owed: the broker epoch.
+    /// The broker epoch, once the clean shutdown marker is due.
     closing: Option<BrokerEpoch>,
     has_reported_closed: bool,
 }
@@ -202,7 +203,6 @@ impl Dirs {
         }
     }
 
-    /// Takes entries in.
     pub fn merge(&mut self, node: &mut Node, entries: CheckpointEntries, effects: &mut Effects) {
         let Some(files) = self.files.get_mut(&entries.dir) else { return };
         files.unclean |= entries.unclean;
@@ -226,7 +226,7 @@ impl Dirs {
         let marker = self.closing.filter(|_| !files.dirty && !files.writing);
         let is_early = files.unsynced && self.closing.is_none();
         if is_early {
-            // Some who wait are waited for by the stop, and it is only at its end that the files are written.
+            // Shutdown waits for some of these waiters, but writes the files only at its end.
             notify_waiters(node, std::mem::take(&mut files.waiters), false);
         }
         if files.failed || files.writing || files.closed || is_early || (!files.dirty && marker.is_none()) {
@@ -262,7 +262,7 @@ impl Dirs {
         });
     }
 
-    /// The files of a dir are written, with the clean marker or without, or cannot be.
+    /// Handles a completed write. `Ok(true)` means that the clean shutdown marker was written.
     pub fn written(
         &mut self,
         node: &mut Node,
@@ -290,7 +290,7 @@ impl Dirs {
                 let path = ("dir", self.identity.dirs[usize::from(dir)].path.display().to_string());
                 let errno = match failure {
                     IoFailure::Broken(errno) => Some(errno),
-                    // Somebody took it away.
+                    // The log dir was removed.
                     IoFailure::NotFound => Some(2),
                     _ => None,
                 };
@@ -309,7 +309,8 @@ impl Dirs {
                     let fields = vec![path, failure.field()];
                     effects.log(Level::Warn, "failed to write checkpoint files; retrying", fields);
                 }
-                // Written with the next entries that come; without its marker the dir is recovered at the next start.
+                // The next entries trigger a retry. Without its marker the dir is recovered at the next
+                // start.
                 files.dirty = true;
                 files.closed = self.closing.is_some();
             }
@@ -327,8 +328,8 @@ impl Dirs {
         self.maybe_mark(node, effects);
     }
 
-    /// A core has closed its partitions. Its entries have come before this; the word of the core that asks for the marker
-    /// may come before those of others.
+    /// Counts a shard that has closed its logs and sent all its entries. The request for the marker may
+    /// overtake the entries of other shards.
     pub fn on_logs_closed(&mut self, node: &mut Node, effects: &mut Effects) {
         self.closed_cores += 1;
         self.maybe_mark(node, effects);
@@ -348,7 +349,7 @@ impl Dirs {
         self.maybe_report_closed(node);
     }
 
-    /// A log dir is out of service.
+    /// Stops writing to a failed log dir.
     pub fn failed(&mut self, node: &mut Node, dir: u16) {
         if let Some(files) = self.files.get_mut(&dir) {
             files.failed = true;
@@ -357,7 +358,7 @@ impl Dirs {
         }
     }
 
-    /// Says once that all dirs are done with.
+    /// Notifies shard 0, once, that all dirs are closed.
     fn maybe_report_closed(&mut self, node: &mut Node) {
         let is_done = self.closing.is_some() && self.files.values().all(|files| files.failed || files.closed);
         if is_done && !std::mem::replace(&mut self.has_reported_closed, true) {
@@ -366,7 +367,6 @@ impl Dirs {
     }
 }
 
-/// Answers whoever waits for entries, which are durable or cannot be.
 fn notify_waiters(node: &mut Node, waiters: Vec<CheckpointWaiter>, is_durable: bool) {
     for waiters in waiters {
         match waiters {

@@ -1,12 +1,13 @@
-//! The log cleaner of one shard: which logs are compacted next, and what follows from each step of a compaction. The work itself
-//! is a job (`storage::jobs::clean`), which the caller starts; this knows no record.
+//! The log cleaner of one shard: which logs are compacted next, and what follows from each step of a
+//! compaction. The work itself is a job (`storage::jobs::clean`), which the caller starts; this knows no
+//! record.
 //!
 //! A node compacts up to `log.cleaner.threads` logs at once. As in Kafka each gets an equal part of
-//! `log.cleaner.dedupe.buffer.size`, and all share `log.cleaner.io.max.bytes.per.second`. A log that cannot be read is set aside
-//! until the next start; the others go on.
+//! `log.cleaner.dedupe.buffer.size`, and all share `log.cleaner.io.max.bytes.per.second`. A log that cannot
+//! be read is set aside until the next start; the others go on.
 //!
 //! Invariants:
-//! - a compaction belongs to one life of its partition, and a partition has at most one;
+//! - a compaction belongs to one incarnation of its partition, and a partition has at most one;
 //! - a compaction holds a permit until [`Cleaner::end`], when nothing of it is in flight any more.
 
 use std::cmp::Reverse;
@@ -67,7 +68,7 @@ pub(in crate::partitions) struct Replacing {
     pub(super) work: Replace,
 }
 
-/// What follows a step.
+/// The action after a compaction step.
 pub(super) enum Next {
     Continue(Box<Cleaning>),
     Replace(Box<Replacing>),
@@ -80,10 +81,10 @@ pub(super) enum Next {
 /// The log cleaner's state for one partition.
 #[derive(Default)]
 pub(in crate::partitions) struct CleanerState {
-    /// The cleaner has met records that it cannot read, and leaves the log alone until the next start: so many bytes were for it when they
-    /// were last counted.
+    /// Set when the cleaner finds unreadable records and skips the log until restart. Holds the dirty bytes
+    /// at the last count.
     uncleanable_bytes: Option<u64>,
-    /// How often cleaning it has come to nothing since it last did not: such logs go last.
+    /// Consecutive failed compactions. Logs with failures are compacted last.
     clean_failures: u32,
 }
 
@@ -103,7 +104,8 @@ impl Cleaner {
         self.report.looked_at = Some(now.wall);
     }
 
-    /// The round has come to a partition. Returns whether its active segment was rolled for `max.compaction.lag.ms`.
+    /// Considers a partition for compaction. Returns whether its active segment was rolled for
+    /// `max.compaction.lag.ms`.
     pub(super) fn evaluate(&mut self, now: Now, node: &Node, partition: &mut Partition) -> bool {
         let serves = matches!(partition.role, Role::Leader(_)) || partition.followed().is_some();
         if !serves || !is_cleanable(partition) {
@@ -162,7 +164,8 @@ impl Cleaner {
         None
     }
 
-    /// Uses a permit to plan a compaction. Releases it if the partition is gone or has nothing to compact any more.
+    /// Uses a permit to plan a compaction. Releases it if the partition is gone or has nothing to compact any
+    /// more.
     pub(super) fn start(
         &mut self,
         now: Now,
@@ -254,7 +257,8 @@ impl Cleaner {
         }
     }
 
-    /// Counts what a compaction has read and written. Returns it if it may continue at once, or else keeps it until [`Timer::Clean`].
+    /// Counts what a compaction has read and written. Returns it if it may continue at once, or else keeps it
+    /// until [`Timer::Clean`].
     pub(super) fn throttle(
         &mut self,
         now: Now,

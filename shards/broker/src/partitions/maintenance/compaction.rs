@@ -1,4 +1,5 @@
-//! Routes events to the [`cleaner`](super::cleaner), and runs its jobs as operations of their partitions, so that a partition outlives them.
+//! Routes events to the [`cleaner`](super::cleaner), and runs its jobs as operations of their partitions, so
+//! that a partition outlives them.
 
 use protocol::{Now, Rng};
 use storage::jobs::clean::Cleaning;
@@ -18,7 +19,7 @@ use crate::partitions::maintenance::Schedule;
 use crate::partitions::{Operation, Partitions, Retry};
 
 impl Cleaner {
-    /// The cleaner's round has come to a partition.
+    /// Evaluates a partition in the cleaner's round, unless it is moving.
     pub(super) fn visit(
         partitions: &mut Partitions,
         now: Now,
@@ -80,7 +81,7 @@ impl Cleaner {
         });
     }
 
-    /// A copy has taken the place of some segments, or cannot.
+    /// Handles the result of replacing segments with their compacted copy.
     pub(in crate::partitions) fn on_replaced(
         partitions: &mut Partitions,
         now: Now,
@@ -170,7 +171,8 @@ impl Cleaner {
         });
     }
 
-    /// Removes what a compaction has begun to write, and then ends it. What stays behind is removed when the log is opened next.
+    /// Removes what a compaction has begun to write, and then ends it. What stays behind is removed when the
+    /// log is opened next.
     fn discard_cleaning(
         partitions: &mut Partitions,
         node: &mut Node,

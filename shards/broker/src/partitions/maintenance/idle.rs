@@ -1,11 +1,11 @@
-//! Logs that nobody writes to any more: what is not durable of them is synced, and then their files are closed.
+//! Syncs idle logs and then closes their files.
 //!
-//! That the kernel could not write something is told to who has the file open, and may be forgotten with the last descriptor.
-//! Then the next sync would succeed without it.
+//! The kernel reports a writeback error to open descriptors, and may forget it when the last is closed. A
+//! later sync would then succeed despite the lost data.
 //!
 //! Invariants:
 //! - a file that was appended to is closed once everything in it is durable, or its log dir has failed;
-//! - a core syncs one idle log at a time, since nobody waits for it.
+//! - a shard syncs one idle log at a time, since no request waits for it.
 
 use protocol::{Mono, Now, Offset};
 use storage::FileRef;
@@ -18,16 +18,15 @@ use crate::partitions::Partitions;
 use crate::partitions::lifecycle::{Entry, Stage};
 use crate::partitions::partition::Role;
 
-/// So long nobody has written to an idle log. Whoever comes sooner finds its file open, and by then the kernel has written most of it
-/// by itself, so that the sync holds up nobody.
+/// A log is idle after this long without appends. By then the kernel has written back most of it, so the sync
+/// delays no other I/O.
 const IDLE_MS: i64 = 60_000;
 
-/// See the module's comment.
 #[derive(Default)]
 pub(in crate::partitions) struct Idle {
     /// Idle logs that are to be synced.
     unsynced: Vec<PartitionKey>,
-    /// The one that is.
+    /// The idle log whose sync is in flight.
     syncing: Option<PartitionKey>,
     /// Files to be closed.
     closed: Vec<FileRef>,
@@ -35,7 +34,7 @@ pub(in crate::partitions) struct Idle {
 
 /// Tracks how long a partition has had no appends.
 pub(in crate::partitions) struct IdleState {
-    /// Where its log ended when its checkpoints were last written, and since when: files that nobody writes to any more are closed.
+    /// The log end offset at the last checkpoint. It has not changed since `idle_since`.
     checkpointed_end: Offset,
     idle_since: Mono,
 }
@@ -56,7 +55,7 @@ impl Idle {
         self.syncing.take_if(|syncing| *syncing == key);
     }
 
-    /// The checkpoints have come to a partition. Whether the next ones are to come to it again.
+    /// Called for each partition of a checkpoint round. Returns whether the next round must visit it again.
     pub(super) fn check_idle(partitions: &mut Partitions, now: Now, key: PartitionKey) -> bool {
         let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) else { return false };
         let end = partition.log.planned_end();
@@ -69,13 +68,14 @@ impl Idle {
         }
         partitions.idle.closed.extend(partition.log.close_files(is_lost));
         if !is_lost && partition.log.synced_end() < end {
-            // The checkpoints come again when that is done.
+            // The completed sync adds the partition to the next checkpoint round.
             partitions.idle.unsynced.push(key);
         }
         false
     }
 
-    /// Syncs the next idle log, and closes files. The filesystem may have to do something for each, so a job does it.
+    /// Syncs the next idle log, and closes files. The filesystem may have to do something for each, so a job
+    /// does it.
     pub(super) fn settle_idle(partitions: &mut Partitions, now: Now, node: &mut Node, effects: &mut Effects) {
         while partitions.idle.syncing.is_none()
             && partitions.lifecycle.queue.stage < Stage::Closing
@@ -95,7 +95,6 @@ impl Idle {
         }
     }
 
-    /// A sync of a partition has ended.
     pub(in crate::partitions) fn on_synced(
         partitions: &mut Partitions,
         now: Now,

@@ -1,8 +1,9 @@
-//! Background work on a shard's logs. This file schedules the periodic tasks: checkpoints, `flush.ms`, retention, compaction, producer
-//! and ISR expiration. The cleaner, log-dir moves and retention keep their own state.
+//! Background work on a shard's logs. This file schedules the periodic tasks: checkpoints, `flush.ms`,
+//! retention, compaction, producer and ISR expiration. The cleaner, log-dir moves and retention keep their
+//! own state.
 //!
-//! A task walks partitions in slices, a millisecond apart, and where it can only those that have changed: ten thousand of them must not
-//! hold a shard, and cost nothing while nothing happens.
+//! A task walks partitions in slices, a millisecond apart, and where it can only those that have changed: ten
+//! thousand of them must not hold a shard, and cost nothing while nothing happens.
 
 pub mod checkpoints;
 pub(super) mod cleaner;
@@ -34,19 +35,19 @@ use crate::partitions::maintenance::retention::Retention;
 use crate::partitions::partition::{Partition, Role};
 use crate::partitions::remote::RemoteReads;
 
-/// How often it is looked whether a log has to be synced for its age, at least.
+/// The longest interval between `flush.ms` checks.
 const SYNC_CHECK_MS: i64 = 5_000;
-/// Of what is free where a log dir lies, this part may be kept ahead of the tails of all its logs.
+/// A log dir's free space divided by this may be preallocated for all its logs together.
 const PREALLOCATION_DIVISOR: u64 = 100;
-/// How often it is looked for something to be compacted at most.
+/// The shortest interval between cleaner rounds.
 const CLEAN_CHECK_MS_MIN: i64 = 100;
-/// Partitions that are gone over at once, and how long the next ones wait.
+/// The partitions in one slice, and the pause between slices.
 const SLICE_COUNT: usize = 128;
 const SLICE_MS: i64 = 1;
 
 pub(super) struct Schedule {
     intervals: Intervals,
-    /// Rounds under way, each with the partitions that are still to come.
+    /// The rounds in progress, each with its remaining partitions.
     rounds: Vec<(MaintenanceTask, Vec<PartitionKey>)>,
     /// Partitions that differ from their log dir's checkpoint files.
     changed: Vec<PartitionKey>,
@@ -58,25 +59,22 @@ pub(super) struct Schedule {
     has_followers: bool,
 }
 
-/// How often things are done, by the settings of the node.
+/// The task intervals from the broker config.
 struct Intervals {
-    /// All checkpoints go along with the one that is wanted most often.
+    /// All checkpoint files are written at the shortest of their intervals.
     checkpoint_ms: i64,
     sync_check_ms: i64,
     retention_check_ms: i64,
     expiry_ms: i64,
-    /// What the first retention waits for.
+    /// The delay before the first retention check.
     initial_ms: i64,
 }
 
 /// Records which lists of the [`Schedule`] contain a partition.
 #[derive(Default)]
 pub(in crate::partitions) struct ScheduleState {
-    /// Whether it is in the list of partitions that are other than their checkpoints say.
     is_changed: bool,
-    /// Whether it is in the list of partitions that may have to be synced for the age of their records.
     is_unsynced: bool,
-    /// Whether it is in the list of partitions that keep room ahead of their logs' tails.
     is_preallocating: bool,
 }
 
@@ -126,7 +124,7 @@ impl Schedule {
         }
     }
 
-    /// The first metadata is in: the clock begins to ask.
+    /// Starts the periodic tasks after the first metadata image.
     pub(super) fn begin_maintenance(
         partitions: &mut Partitions,
         now: Now,
@@ -150,7 +148,7 @@ impl Schedule {
         }
     }
 
-    /// A partition has followers.
+    /// Starts ISR expiration when the first partition gets followers.
     pub(super) fn begin_lag_checks(partitions: &mut Partitions, now: Now, node: &mut Node) {
         if !std::mem::replace(&mut partitions.schedule.has_followers, true) {
             node.timers.insert(
@@ -160,7 +158,7 @@ impl Schedule {
         }
     }
 
-    /// Brokers have come or gone: nothing is to wait for one that is fenced.
+    /// Checks all followers after a broker change, so that no request waits for a fenced broker.
     pub(super) fn restart_lag_checks(
         partitions: &mut Partitions,
         now: Now,
@@ -205,7 +203,7 @@ impl Schedule {
             }
         }
         if !keys.is_empty() {
-            // From the end, so that the first come first.
+            // Slices are taken from the end, so the lowest keys go first.
             keys.sort_unstable_by(|a, b| b.cmp(a));
             partitions.schedule.rounds.push((round, keys));
             Self::slice(partitions, now, node, effects);
@@ -251,7 +249,7 @@ impl Schedule {
         }
     }
 
-    /// Checkpoint files that could not be written are tried again, whether anything has changed since or not.
+    /// Retries failed checkpoint writes, even if no entry has changed.
     fn touch_checkpoints(partitions: &Partitions, node: &mut Node) {
         for dir in (0..partitions.identity.dirs.len() as u16)
             .filter(|dir| partitions.identity.dir_owner(*dir) == partitions.core)
@@ -260,7 +258,7 @@ impl Schedule {
         }
     }
 
-    /// The next checkpoints are to look at a partition.
+    /// Adds a partition to the next checkpoint round.
     pub(super) fn mark_changed(partitions: &mut Partitions, key: PartitionKey) {
         if let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open)
             && !std::mem::replace(&mut partition.schedule.is_changed, true)
@@ -269,7 +267,7 @@ impl Schedule {
         }
     }
 
-    /// Sends what the checkpoint files should say of partitions that have changed.
+    /// Sends the checkpoint entries of changed partitions to the owners of their log dirs.
     fn checkpoint(
         partitions: &mut Partitions,
         now: Now,
@@ -317,7 +315,7 @@ impl Schedule {
         Self::mark_unsynced(partitions, key);
     }
 
-    /// Looks at a partition again with the next syncs for age, if it has reason to.
+    /// Adds a partition to the next `flush.ms` round if it needs one.
     pub(super) fn mark_unsynced(partitions: &mut Partitions, key: PartitionKey) {
         if let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open)
             && partition.needs_sync_check()
@@ -329,7 +327,7 @@ impl Schedule {
 
     fn measure_free_space(partitions: &Partitions, node: &mut Node, effects: &mut Effects) {
         for dir in 0..partitions.identity.dirs.len() as u16 {
-            // The question may hang there.
+            // The system call may hang on a failed disk.
             if node.dirs.is_failed(dir) {
                 node.quotas.on_free_space(dir, None);
                 continue;
@@ -344,7 +342,7 @@ impl Schedule {
 }
 
 impl Partitions {
-    /// Something of this room is due.
+    /// Dispatches the timers of this module.
     pub fn on_due(&mut self, now: Now, node: &mut Node, due: Timer, effects: &mut Effects) {
         if self.lifecycle.queue.stage >= Stage::Closing && !matches!(due, Timer::RemoteRead(_)) {
             return;
@@ -371,7 +369,7 @@ impl Partitions {
                 self.open_next(now, node, effects);
                 self.step(node, key, effects);
             }
-            // Not of a partition.
+            // Other modules own these timers.
             Timer::Request(_)
             | Timer::Unmute(_)
             | Timer::ConnectionMove
@@ -384,15 +382,16 @@ impl Partitions {
         }
     }
 
-    /// It is known how much is free where a log dir lies. What this core's logs keep ahead of their tails already counts.
+    /// Updates a log dir's preallocation budget. Space that this shard has already preallocated counts
+    /// against it.
     pub fn on_free_space(&mut self, node: &mut Node, dir: u16, space: IoResult<DiskSpace>) {
-        // Nobody has to keep room free in a log dir that is out of service.
+        // An offline log dir does not count for the free-space limit.
         let Some(space) = space.ok().filter(|_| !node.dirs.is_failed(dir)) else {
             return node.quotas.on_free_space(dir, None);
         };
         node.quotas.on_free_space(dir, Some(space));
         let mut kept = 0;
-        // One that went and came again may be there twice.
+        // A partition that was removed and assigned again may be listed twice.
         self.schedule.preallocating.sort_unstable();
         self.schedule.preallocating.dedup();
         self.schedule.preallocating.retain(|key| {

@@ -1,16 +1,19 @@
-//! The moves of this shard's replicas to another log dir (KIP-113): the state of each, and its next step. `moving` performs the steps.
+//! The moves of this shard's replicas to another log dir (KIP-113): the state of each, and its next step.
+//! `moving` performs the steps.
 //!
 //! ```text
 //! requested -> directory created -> copied in steps -> held -> settled -> reported -> promoted
-//!                                        `----------------<-----'  only a move that is still copying can be cancelled
+//!                                        `----------------<-----'  cancelled, only while still copying
 //! ```
 //!
-//! The log is served from its old directory until the end. For that its writes are held: they wait in memory while the rest is
-//! copied and synced, the new log dir's checkpoints are written, and the controller has recorded the new log dir. Only then are the
-//! directories renamed, so that at every moment one log dir has all records, and the metadata says so if it is the new one.
+//! The log is served from its old directory until the end. For that its writes are held: they wait in memory
+//! while the rest is copied and synced, the new log dir's checkpoints are written, and the controller has
+//! recorded the new log dir. Only then are the directories renamed, so that at every moment one log dir has
+//! all records, and the metadata says so if it is the new one.
 //!
-//! A shard copies one partition at a time, and creates directories one after the other, so the end of a move, for which writes wait, is
-//! not queued behind thousands of beginnings. A future replica that a stop or a crash has left is resumed at the next start.
+//! A shard copies one partition at a time, and creates directories one after the other, so the end of a move,
+//! for which writes wait, is not queued behind thousands of beginnings. A future replica that a stop or a
+//! crash has left is resumed at the next start.
 //!
 //! Invariants:
 //! - a log is held only while its move is beyond copying;
@@ -37,12 +40,13 @@ pub(super) const RETRY_MS: i64 = 1_000;
 const REPORT_MS: i64 = 2_000;
 /// After that the copy starts again, with a backoff that doubles up to this.
 const BACKOFF_MS_MAX: i64 = 300_000;
-/// Bounds the log dirs that are remembered for partitions that do not exist here yet, of all requests and of one.
+/// Bounds the log dirs that are remembered for partitions that do not exist here yet, of all requests and of
+/// one.
 pub const PREFERRED_MAX: usize = 10_000;
 
 pub(in crate::partitions) struct Moves {
     moves: BTreeMap<PartitionKey, Move>,
-    /// The one that is being copied.
+    /// The partition that is being copied.
     current: Option<PartitionKey>,
     /// Where partitions that do not exist here yet are to be created, by topic and index.
     preferred: Map<(Arc<str>, i32), u16>,
@@ -64,7 +68,8 @@ struct Move {
     size_bytes: u64,
     end: Option<Offset>,
     has_warned: bool,
-    /// The log dir whose checkpoints list the partition, and that was reported to the controller, before the log is there.
+    /// The log dir whose checkpoints list the partition, and that was reported to the controller, before the
+    /// log is there.
     reported: Option<u16>,
     /// The pause before copying. Zero unless the controller did not record the previous attempt.
     backoff_ms: i64,
@@ -100,7 +105,8 @@ pub(super) struct Situation {
 pub(super) enum Step {
     Wait,
     End(ErrorCode),
-    /// Deletes the future replica in this log dir. `has_timed_out` the first time that the controller has not recorded it.
+    /// Deletes the future replica in this log dir. `has_timed_out` the first time that the controller has not
+    /// recorded it.
     Abandon {
         dir: u16,
         replica: Box<FutureReplica>,
@@ -140,7 +146,8 @@ impl Moves {
         self.moves.contains_key(&key)
     }
 
-    /// Whether the controller was told of a move's new log dir. Nothing else is reported for that partition until the move has ended.
+    /// Whether the controller was told of a move's new log dir. Nothing else is reported for that partition
+    /// until the move has ended.
     pub fn is_reported(&self, key: PartitionKey) -> bool {
         self.moves.get(&key).is_some_and(|one| one.reported.is_some())
     }
@@ -232,7 +239,8 @@ impl Moves {
         if (is_late || is_cancelled)
             && let Some((dir, replica)) = one.replica.take()
         {
-            // What is written from here on is not in the future replica, which the controller may still record.
+            // What is written from here on is not in the future replica, which the controller may still
+            // record.
             one.stage = Stage::Working;
             let backoff_ms = (2 * one.backoff_ms).clamp(RETRY_MS, BACKOFF_MS_MAX);
             let has_timed_out =
@@ -299,8 +307,9 @@ impl Moves {
         }
     }
 
-    /// A step has copied part of a log that now has these parts. Returns the bytes copied, and whether the log is to be held for the
-    /// rest. A log that `is_busy` with slow work is not held, since writes would wait for that.
+    /// A step has copied part of a log that now has these parts. Returns the bytes copied, and whether the
+    /// log is to be held for the rest. A log that `is_busy` with slow work is not held, since writes would
+    /// wait for that.
     pub(super) fn on_copied(
         &mut self,
         now: Mono,
@@ -350,7 +359,8 @@ impl Moves {
         }
     }
 
-    /// A job has failed. Returns whether that is the move's first failure, or `None` if there is no future replica to retry with.
+    /// A job has failed. Returns whether that is the move's first failure, or `None` if there is no future
+    /// replica to retry with.
     pub(super) fn on_failed(&mut self, now: Mono, node: &mut Node, key: PartitionKey) -> Option<bool> {
         let one = self.moves.get_mut(&key).filter(|one| one.replica.is_some())?;
         let is_first = !std::mem::replace(&mut one.has_warned, true);
@@ -363,7 +373,8 @@ impl Moves {
         self.moves.get_mut(&key)?.reported.take()
     }
 
-    /// Ends a move and completes its requests. Returns the future replica and its log dir, unless a job has it.
+    /// Ends a move and completes its requests. Returns the future replica and its log dir, unless a job has
+    /// it.
     pub(super) fn remove(
         &mut self,
         key: PartitionKey,

@@ -1,5 +1,5 @@
-//! Performs the steps of log-dir moves that [`Moves`](super::moves::Moves) decides: jobs on the future replica, holding and releasing the
-//! log, checkpoints, and reports to the controller.
+//! Performs the steps of log-dir moves that [`Moves`](super::moves::Moves) decides: jobs on the future
+//! replica, holding and releasing the log, checkpoints, and reports to the controller.
 
 use std::io;
 use std::path::PathBuf;
@@ -28,7 +28,8 @@ use crate::partitions::partition::{Role, delete_records_error};
 use crate::partitions::replication::throttle::Side;
 use crate::partitions::{Operation, Partitions, Retry};
 
-/// How often it is checked whether the metadata still assigns the log dir in which a future replica is to be created.
+/// How often it is checked whether the metadata still assigns the log dir in which a future replica is to be
+/// created.
 const ASSIGNED_CHECK_MS: i64 = 100;
 
 impl Moves {
@@ -54,7 +55,7 @@ impl Moves {
         None
     }
 
-    /// A partition is open of which an earlier run has left a copy in another log dir.
+    /// Resumes the move of an opened partition if an earlier run has left a future replica.
     pub(in crate::partitions) fn resume_move(
         partitions: &mut Partitions,
         node: &mut Node,
@@ -76,7 +77,8 @@ impl Moves {
         let is_named = Self::assigned_dir(partitions, node, key) == Some(to);
         let token = partitions.begin(node, key, Operation::Move);
         if is_named {
-            // Kafka would take it for the log, as the metadata does, and it is not whole.
+            // The future replica is incomplete, but Kafka would promote it because the metadata assigns its
+            // log dir.
             effects.job(JobQueue::File, move |disk| {
                 let result = dir::rename_partition(disk, &path, &removed).map(MoveProgress::Abandoned);
                 let result = result.map_err(CopyError::from);
@@ -84,7 +86,7 @@ impl Moves {
             });
             return;
         }
-        // What was copied is removed first.
+        // The data copied so far is removed first.
         let take_over = move |disk: &dyn Disk| {
             let replica = FutureReplica::take_over(disk, path, key.topic);
             done(token, to, replica, |_| MoveProgress::Started)
@@ -155,7 +157,7 @@ impl Moves {
         vec![("partition", DirName::current(topic, key.partition)), partitions.dir_field(dir)]
     }
 
-    /// Newer metadata is in: it may say what a move waits for.
+    /// Checks whether new metadata has the assignment that the current move waits for.
     pub(in crate::partitions) fn on_metadata(
         partitions: &mut Partitions,
         now: Now,
@@ -199,7 +201,6 @@ impl Moves {
         partitions.moves.creations.add(token, begin, effects);
     }
 
-    /// The next bytes are copied.
     fn copy_log(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let Some(partition) = partitions.get(key) else { return };
         let (from, parts) = (partition.log.dir().to_path_buf(), partition.log.parts());
@@ -208,7 +209,7 @@ impl Moves {
         });
     }
 
-    /// An operation on a partition has ended: if its log is held for that, the rest is copied.
+    /// Called when an operation completes. Copies the rest of a log that is held for its move.
     pub(in crate::partitions) fn settle_held(
         partitions: &mut Partitions,
         node: &mut Node,
@@ -220,7 +221,7 @@ impl Moves {
         }
     }
 
-    /// The log is held: once nothing works on its files, the rest is copied.
+    /// Copies the rest of a held log once no operation changes its files.
     fn settle_copy(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let is_at_work = partitions.operations.values().any(|(other, operation)| {
             *other == key && !matches!(operation, Operation::Search(..) | Operation::CorruptionScan(..))
@@ -256,7 +257,7 @@ impl Moves {
         });
     }
 
-    /// The copy takes the place of the log.
+    /// Replaces the log with its future replica.
     fn promote_copy(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let id = partitions.random();
         let Some(partition) = partitions.get(key) else { return };
@@ -270,7 +271,7 @@ impl Moves {
         });
     }
 
-    /// The copy is not wanted: it is removed as a deleted partition is.
+    /// The future replica is removed in the same way as a deleted partition.
     fn delete_future_replica(
         partitions: &mut Partitions,
         node: &mut Node,
@@ -289,7 +290,7 @@ impl Moves {
         });
     }
 
-    /// Nothing more is done for a move. What there is of a copy stays.
+    /// Ends a move, and leaves any future replica on disk.
     fn end_move(
         partitions: &mut Partitions,
         now: Now,
@@ -306,7 +307,7 @@ impl Moves {
         }
     }
 
-    /// The partition stays where it is, whatever the other log dir's checkpoints and the controller were told.
+    /// Rolls back the destination's checkpoint entries and the assignment reported to the controller.
     fn withdraw_assignment(partitions: &mut Partitions, node: &mut Node, key: PartitionKey) {
         let reported = partitions.moves.take_reported(key);
         let dir_index = partitions.get(key).map(|partition| partition.dir);
@@ -318,7 +319,7 @@ impl Moves {
         }
     }
 
-    /// Writes of a log go on that were held back.
+    /// Resumes the writes of a held log.
     fn release(
         partitions: &mut Partitions,
         now: Now,
@@ -341,7 +342,7 @@ impl Moves {
         partitions.after_write(now, node, key, effects);
     }
 
-    /// A partition is wanted here no more, and so is its copy.
+    /// Cancels the move of a removed replica and deletes its future replica.
     pub(in crate::partitions) fn forget_move(
         partitions: &mut Partitions,
         node: &mut Node,
@@ -365,7 +366,7 @@ impl Moves {
         }
     }
 
-    /// A log dir's checkpoints say nothing of a partition that does not lie there after all.
+    /// Removes a partition from the checkpoints of a log dir that does not have its log.
     fn remove_checkpoint_entries(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, dir: u16) {
         let Some(topic) = partitions.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
         let mut entries = CheckpointEntries::of(dir);
@@ -373,7 +374,7 @@ impl Moves {
         node.send(partitions.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
     }
 
-    /// The node stops: what is beyond copying comes to its end, the rest waits for the next run.
+    /// At shutdown, moves that are past copying complete. The others resume in the next run.
     pub(in crate::partitions) fn stop_moves(
         partitions: &mut Partitions,
         now: Now,
@@ -390,7 +391,6 @@ impl Moves {
         }
     }
 
-    /// The partition is leaving by now.
     fn on_moved_after_removal(
         partitions: &mut Partitions,
         node: &mut Node,
@@ -405,7 +405,7 @@ impl Moves {
                 if let Some(from) = partitions.dir_of(&removed) {
                     Self::remove_checkpoint_entries(partitions, node, key, from);
                 }
-                // Its directory is another one than the one that was to go.
+                // The promoted directory is now the one to remove.
                 if let Some(entry) = partitions.entries.get_mut(&key)
                     && let ReplicaState::Leaving(path) = &mut entry.state
                 {
@@ -417,7 +417,8 @@ impl Moves {
         }
     }
 
-    /// The next bytes are copied at once or, where a rate is set, later. For the last ones the log is held.
+    /// Counts copied bytes against the throttle, and holds the log if the future replica has nearly caught
+    /// up.
     fn pace_copy(partitions: &mut Partitions, now: Now, node: &mut Node, key: PartitionKey) {
         // More may have been written during the step than it has copied.
         let Some(parts) = partitions.get(key).map(|partition| partition.log.parts()) else { return };
@@ -430,7 +431,8 @@ impl Moves {
         }
     }
 
-    /// All is copied: the new log dir's checkpoints are written, and the controller hears where the replica lies from now on.
+    /// Writes the destination's checkpoints and reports the new log dir to the controller, once all is
+    /// copied.
     fn report_move(partitions: &mut Partitions, now: Now, node: &mut Node, key: PartitionKey, to: u16) {
         partitions.moves.on_settled(now.mono, node, key, to);
         let token = partitions.begin(node, key, Operation::CheckpointMove);
@@ -445,7 +447,7 @@ impl Moves {
         }
     }
 
-    /// The new log dir's checkpoints speak of a partition that is about to lie there.
+    /// Continues a move after the destination's checkpoints were written.
     pub(in crate::partitions) fn on_move_checkpointed(
         partitions: &mut Partitions,
         now: Now,
@@ -457,7 +459,7 @@ impl Moves {
         Self::step_move(partitions, now, node, key, effects);
     }
 
-    /// The copy has taken the place of the log.
+    /// Switches the partition to its promoted future replica.
     fn take_over(
         partitions: &mut Partitions,
         now: Now,

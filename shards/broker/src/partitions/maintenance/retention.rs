@@ -1,7 +1,8 @@
-//! Retention of this shard's logs, and the delayed removal of the files that it, the cleaner, moves and topic deletion have renamed.
+//! Retention of this shard's logs, and the delayed removal of the files that it, the cleaner, moves and topic
+//! deletion have renamed.
 //!
-//! Which segments are due is decided by `storage::Log`. In a tiered partition this is local retention, on every replica; it waits until the
-//! remote metadata is loaded. Remote segments are deleted by `tiered/`.
+//! Which segments are due is decided by `storage::Log`. In a tiered partition this is local retention, on
+//! every replica; it waits until the remote metadata is loaded. Remote segments are deleted by `tiered/`.
 
 use std::path::{Path, PathBuf};
 
@@ -48,7 +49,8 @@ pub(in crate::partitions) enum Removal {
     Deleted(PartitionKey, PathBuf),
     /// The records and indexes in that directory.
     Contents(PathBuf),
-    /// What is left of it then. It stays as long as the partition has remote segments, so that a restart resumes their deletion.
+    /// The emptied directory. It stays while the partition has remote segments, so that a restart resumes
+    /// their deletion.
     Marker(PartitionKey, PathBuf),
     Segments(DeleteSegments),
 }
@@ -66,7 +68,7 @@ impl Removal {
 /// Retention's state for one partition.
 #[derive(Default)]
 pub(in crate::partitions) struct RetentionState {
-    /// The segment with records of the future that was last told of.
+    /// The last segment for which a timestamp in the future was logged.
     dated_ahead: Option<(Offset, Timestamp)>,
 }
 

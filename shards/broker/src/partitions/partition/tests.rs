@@ -1,4 +1,4 @@
-//! How long produces wait for replicas, and behind whom.
+//! The timeouts and completion order of Produce requests that wait for replicas.
 
 use std::path::PathBuf;
 
@@ -11,7 +11,7 @@ use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef};
 
 const NOW: Now = Now { mono: Mono(1), wall: Timestamp(1_000) };
 
-/// Leads with a follower in sync that has nothing yet.
+/// A leader with an in-sync follower that has not fetched yet.
 fn leader() -> Partition {
     let key = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(0) };
     let config = LogConfig::default();
@@ -55,20 +55,16 @@ fn produce_with_acks_1_does_not_wait_for_an_earlier_acks_all() {
     partition.write(token, &mut 0, &mut Effects::default());
     assert!(partition.on_appended(token, Ok(()), &mut responses).is_none());
     let rows: Vec<u32> = responses.iter().map(|(requester, _)| requester.row).collect();
-    assert_eq!(rows, [1], "the other one waits for the follower");
+    assert_eq!(rows, [1], "acks=all waits for the follower");
     responses.clear();
     assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(10)));
     partition.expire_produces(NOW.mono.after_ms(9), &mut responses);
     assert!(responses.is_empty());
     partition.expire_produces(NOW.mono.after_ms(10), &mut responses);
     let [(_, ShardResponse::Produce { error, base_offset, .. })] = responses[..] else {
-        panic!("one is answered")
+        panic!("expected one response")
     };
-    assert_eq!(
-        (error, base_offset),
-        (ErrorCode::RequestTimedOut, Offset(0)),
-        "it is in the log all the same"
-    );
+    assert_eq!((error, base_offset), (ErrorCode::RequestTimedOut, Offset(0)), "the batch stays in the log");
 }
 
 #[test]
@@ -88,7 +84,7 @@ fn produce_with_acks_all_expires_at_its_own_timeout() {
     let rows: Vec<u32> = responses.iter().map(|(requester, _)| requester.row).collect();
     assert_eq!(rows, [2]);
     assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(1_000)));
-    // By now two timers run out then, and one goes on.
+    // Two timers now fire at that time, and only one sets the next timer.
     for next in [Some(NOW.mono.after_ms(2_000)), None] {
         partition.expire_produces(NOW.mono.after_ms(1_000), &mut responses);
         assert_eq!(partition.next_expiry(), next);

@@ -1,8 +1,9 @@
 //! Reads one partition's records from one remote segment, for Fetch and ShareFetch.
 //!
-//! A `read_committed` fetch also needs the aborted transactions that reach into those records. Their markers may be in this or any later
-//! segment, remote or local. The search ends at an abort after which no earlier transaction was open, or at a producer snapshot that
-//! shows none; records without transactions need no search.
+//! A `read_committed` fetch also needs the aborted transactions that reach into those records. Their markers
+//! may be in this or any later segment, remote or local. The search ends at an abort after which no earlier
+//! transaction was open, or at a producer snapshot that shows none; records without transactions need no
+//! search.
 
 use bytes::Bytes;
 use protocol::client::fetch::AbortedTransaction;
@@ -33,7 +34,8 @@ const INDEX_READ_COUNT: usize = WALK_COUNT_MAX / 2;
 
 pub(super) struct RemoteFetch {
     params: FetchParams,
-    /// The first offset that is still to be read, or, once there are records, to be searched for abort markers.
+    /// The first offset that is still to be read, or, once there are records, to be searched for abort
+    /// markers.
     cursor: Offset,
     /// Up to where the segment of the request in flight has this log's records.
     span_end: Offset,
@@ -99,7 +101,8 @@ impl RemoteFetch {
         let end = self.records.as_ref().map_or(self.cursor, |(_, end)| *end);
         let is_complete = match response {
             Some(StoreResponse::Records { batches, next }) if batches.is_empty() => {
-                // The batch at the cursor is not visible yet, or compaction had left a gap before the topic was tiered.
+                // The batch at the cursor is not visible yet, or compaction had left a gap before the topic
+                // was tiered.
                 if next <= self.cursor {
                     return Step::Respond(self.no_records(partition));
                 }
@@ -136,7 +139,8 @@ impl RemoteFetch {
         ShardResponse::Fetch(partition.empty_result(self.params.committed))
     }
 
-    /// The read has outlasted `remote.fetch.max.wait.ms`. The client's next fetch finds it in the store's cache.
+    /// The read has outlasted `remote.fetch.max.wait.ms`. The client's next fetch finds it in the store's
+    /// cache.
     pub fn retry_now(&self, partition: &Partition) -> ShardResponse {
         let empty =
             || FetchResult { readiness: Readiness::Urgent, ..partition.empty_result(self.params.committed) };

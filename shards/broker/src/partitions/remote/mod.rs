@@ -1,8 +1,9 @@
-//! Reads of a partition below its local log start offset (KIP-405): `fetch` reads records, and `offsets` serves ListOffsets. This file
-//! keeps the requests that wait for the remote store. The index of remote segments is filled by `tiered/`.
+//! Reads of a partition below its local log start offset (KIP-405): `fetch` reads records, and `offsets`
+//! serves ListOffsets. This file keeps the requests that wait for the remote store. The index of remote
+//! segments is filled by `tiered/`.
 //!
-//! A pending request does not count as an operation in flight on its partition, since a slow store must not delay a truncation or a shutdown. So it looks the
-//! partition up again at every step.
+//! A pending request does not count as an operation in flight on its partition, since a slow store must not
+//! delay a truncation or a shutdown. So it looks the partition up again at every step.
 //!
 //! Invariants:
 //! - A pending request has at most one store request in flight, under its own token.
@@ -209,8 +210,8 @@ impl RemoteReads {
 }
 
 impl Partitions {
-    /// An open partition of a tiered topic whose remote metadata is loaded. First repairs what only that metadata can: lost leader epochs,
-    /// and on a leader a log start offset below the first remote segment.
+    /// An open partition of a tiered topic whose remote metadata is loaded. First repairs what only that
+    /// metadata can: lost leader epochs, and on a leader a log start offset below the first remote segment.
     pub fn tiered(
         &mut self,
         node: &mut Node,
@@ -290,7 +291,8 @@ impl Pending {
         remote: &RemoteLog,
         result: Option<StoreResult>,
     ) -> Step {
-        // Retention, or a change of leader, may have removed the segment since: the step is then planned again.
+        // Retention, or a change of leader, may have removed the segment since: the step is then planned
+        // again.
         let segment = self.segment.and_then(|id| remote.get(id)).filter(|segment| segment.is_finished());
         let response = match result.filter(|_| segment.is_some()) {
             None => None,

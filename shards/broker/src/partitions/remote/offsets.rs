@@ -1,5 +1,6 @@
-//! ListOffsets on a tiered partition: the offsets that describe the remote tier (KIP-1005, KIP-1023), and the search for a timestamp in
-//! remote segments (KIP-1075). As in Kafka, the largest timestamp is that of the local segments.
+//! ListOffsets on a tiered partition: the offsets that describe the remote tier (KIP-1005, KIP-1023), and the
+//! search for a timestamp in remote segments (KIP-1075). As in Kafka, the largest timestamp is that of the
+//! local segments.
 
 use protocol::{ErrorCode, Now, Offset, Timestamp};
 use storage::remote::RemoteLog;

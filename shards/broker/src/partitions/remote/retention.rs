@@ -77,8 +77,8 @@ impl Retention {
         }
     }
 
-    /// On a leader, raises the log start past local segments that are out of retention. This needs neither the
-    /// store nor the metadata topic, so an outage of either cannot fill the disk with expired records.
+    /// On a leader, raises the log start past local segments that are out of retention. This needs neither
+    /// the store nor the metadata topic, so an outage of either cannot fill the disk with expired records.
     pub(in crate::partitions) fn apply_total_retention(
         partitions: &mut Partitions,
         now: Now,

@@ -1,14 +1,16 @@
-//! A partition that another broker leads: from where it is to be fetched, and what becomes of the leader's response.
+//! The follower's side of a partition: its fetch position, and the handling of the leader's response.
 //!
-//! Knows no session and no connection; `replicas` does the asking. Invariants:
-//! - A fetch offset acknowledges all before it. So none is named while a write is in flight, or a sync that `flush.messages` asks for.
-//! - A response counts only if leader epoch and offset are still those that were asked with.
-//! - A response that tells of a divergence says nothing else (KAFKA-14704).
+//! Sessions and requests are in `replicas`. Invariants:
+//! - A fetch offset acknowledges all earlier records, so none is sent while a write or a `flush.messages`
+//!   sync is in flight.
+//! - A response counts only if the leader epoch and offset still match the request.
+//! - All other fields of a response with a diverging epoch are ignored (KAFKA-14704).
 //! - Batches are written as they came, from the receive buffer, and only if their checksums fit.
 //!
-//! A log with a hole is not fetched from its end: see `holes`. Nor is a log that cannot be written (`unwritable`). It fetches from
-//! beyond any log end, naming the leader's own epoch. That acknowledges nothing and brings no records, but the response has the leader's
-//! log start offset, so DeleteRecords frees space on a full follower too.
+//! A log with a hole is not fetched from its end: see `holes`. Nor is a log that cannot be written
+//! (`unwritable`). It fetches from beyond any log end, naming the leader's own epoch. That acknowledges
+//! nothing and brings no records, but the response has the leader's log start offset, so DeleteRecords frees
+//! space on a full follower too.
 
 use std::borrow::Cow;
 
@@ -31,75 +33,78 @@ use crate::partitions::lifecycle::{Entry, ReplicaState, Stage};
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::{Partition, Role};
 
-/// No log reaches it. A fetch from here acknowledges nothing, and is told where the epoch ends that it names.
+/// No log reaches this offset. A fetch from it acknowledges nothing, and returns the end offset of its last
+/// fetched epoch.
 pub(super) const BEYOND: Offset = Offset(1 << 62);
 
-/// Records that make up less than this part of their response are copied out of it: a write that waits for a slow disk would
-/// otherwise pin a large receive buffer for a few bytes.
+/// Records that make up less than this part of their response are copied out of it: a write that waits for a
+/// slow disk would otherwise pin a large receive buffer for a few bytes.
 const SHARED_PART_MIN: usize = 16;
 
 /// What a follower knows within one leader epoch.
 #[derive(Default)]
 pub(in crate::partitions) struct Following {
-    /// As the leader last said while the logs agreed.
+    /// The high watermark in the leader's last response without divergence.
     pub leader_hw: Offset,
     leader_start: Offset,
-    /// The log is to be cut as soon as nothing works on it.
+    /// Starts as soon as no operation is in flight.
     pub truncation: Option<Box<Truncation>>,
     /// The store request for which a restart from the remote tier waits.
     pub restore: Option<Token>,
     /// Holes before this offset stay: the leader lacks those records too, or later ones that are here.
     pub holes_from: Offset,
-    /// It has named its log end while it was not in sync: the controller may have it in the ISR before the metadata here does.
+    /// The follower has fetched from its log end while out of sync, so the controller may have it in the ISR
+    /// before the local metadata does.
     pub may_have_joined: bool,
-    /// It has fetched from this hole since it was out of sync: if it has joined by that, nothing behind is counted on.
+    /// The hole from which the follower has fetched while out of sync. Even if that made it join the ISR, no
+    /// later record depends on this replica.
     pub spare_from: Option<Offset>,
-    /// From that hole up to here the leader has shown its records. Below its high watermark or its epoch's start, so that a fetch from
-    /// here joins no ISR.
+    /// The leader has returned its records from that hole up to this offset. It is below the leader's high
+    /// watermark or epoch start offset, so a fetch from it does not join the ISR.
     pub verified_end: Option<Offset>,
-    /// Where the leader's epoch begins; asked only for a hole. All before may be committed, though a new leader does not know yet.
+    /// The start offset of the leader's epoch, requested only for a hole. Earlier records may be committed
+    /// although a new leader does not know it yet.
     pub epoch_start: Option<Offset>,
 }
 
-/// What a fetch says of a follower's log.
+/// The state of a follower's log, as sent in a Fetch request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Position {
-    /// In which the leader is believed to lead.
+    /// The current leader epoch in the follower's metadata.
     pub leader_epoch: LeaderEpoch,
-    /// The next offset that is wanted.
+    /// The fetch offset.
     pub offset: Offset,
-    /// Of the record before it.
+    /// The epoch of the record before `offset`.
     pub last_epoch: LeaderEpoch,
-    /// Where the log begins.
     pub log_start: Offset,
-    /// The high watermark that it knows of (KIP-1166).
+    /// The follower's high watermark (KIP-1166).
     pub hw: Offset,
 }
 
-/// Whether a follower can be fetched for. It is among [`Replication::dirty`](super::Replication::dirty) when that may have changed.
+/// Whether a follower can fetch. The partition is added to [`Replication::dirty`](super::Replication::dirty)
+/// when that may have changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Readiness {
-    /// From here.
     Ready(Position),
-    /// In a moment.
+    /// A write or sync is in flight, and should complete soon.
     Writing,
-    /// Its files are worked on, which may take long.
+    /// File work is in flight, which may take long.
     Paused,
-    /// In so many milliseconds.
+    /// The remaining throttle time in milliseconds.
     Throttled(i64),
 }
 
-/// Why a response has brought a follower no further.
+/// Why a follower made no progress with a response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReplicationFailure {
-    /// It is to be asked for again in a while.
+    /// The fetch is retried after a backoff.
     Retry,
-    /// Likewise, and a human should know: the leader has sent what cannot be appended.
+    /// The leader's data cannot be appended. The fetch is retried, and a lasting failure is logged.
     Corrupt,
 }
 
 impl Partitions {
-    /// Whom a partition is fetched from.
+    /// The broker from which a partition is fetched.
     #[must_use]
     pub fn leader_of(&self, key: PartitionKey) -> Option<BrokerId> {
         let (ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) =
@@ -110,13 +115,12 @@ impl Partitions {
         partition.followed().map(|(leader, _)| leader)
     }
 
-    /// Whether the node stops, so that nothing is to be asked of others any more.
+    /// Whether the node is shutting down, and must send no more requests.
     #[must_use]
     pub fn are_closing(&self) -> bool {
         self.lifecycle.queue.stage >= Stage::Closing
     }
 
-    /// Whether a follower can be fetched for.
     pub fn readiness(&mut self, now: Now, node: &Node, key: PartitionKey) -> Readiness {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
             return Readiness::Paused;
@@ -147,7 +151,8 @@ impl Partitions {
         readiness
     }
 
-    /// Takes in a row without an error of the leader's response to a fetch from `asked`. The row was decoded from `body`.
+    /// Applies a partition's successful response to a fetch from `requested`. `entry` was decoded from
+    /// `body`.
     pub fn replicate(
         &mut self,
         now: Now,
@@ -194,7 +199,7 @@ impl Partitions {
             first.filter(|first| first.base < requested.offset && requested.offset <= first.last)
             && partition.log.log_start() == requested.offset
         {
-            // The leader's log starts within a batch, which cannot be asked for by its first offset.
+            // The leader's log starts within a batch, whose base offset cannot be fetched.
             self.truncate(node, key, Truncation::restart_at(first.base, records.to_vec()), effects);
             return Ok(());
         }
@@ -232,7 +237,8 @@ impl Partitions {
         }
     }
 
-    /// The leader has nothing at the offset that was asked for, and its log begins at `start`. Whether that explains it.
+    /// Handles the leader's log start offset after OFFSET_OUT_OF_RANGE. Returns whether it explains the
+    /// error.
     pub fn on_leader_start(
         &mut self,
         node: &mut Node,
@@ -250,7 +256,7 @@ impl Partitions {
         Ok(start > requested.offset)
     }
 
-    /// The same where its log ends at `end`, as after an unclean election.
+    /// Handles the leader's log end offset after OFFSET_OUT_OF_RANGE, as after an unclean election.
     pub fn on_leader_end(
         &mut self,
         node: &mut Node,
@@ -325,7 +331,7 @@ impl Partitions {
 }
 
 impl Partition {
-    /// The other broker that leads it, and in which epoch.
+    /// The leader and its epoch, if this replica follows another broker.
     pub(in crate::partitions) fn followed(&self) -> Option<(BrokerId, LeaderEpoch)> {
         match self.role {
             Role::Follower(leader, epoch) if leader != BrokerId::NONE => Some((leader, epoch)),
@@ -372,11 +378,12 @@ impl Partition {
                 hw: Offset::NONE,
             });
         }
-        // Who knows no high watermark is not parked.
+        // The leader does not park a fetch without a high watermark.
         let (offset, hw) =
             hole.map_or((self.log.end(), self.hw()), |hole| (self.verified_end(hole), Offset::NONE));
         let last_epoch = match self.epoch_of(Offset(offset.0 - 1)) {
-            // Behind a hole the epochs are compared here: a cut that the leader asks for would leave the hole.
+            // After a hole the follower compares epochs itself: truncating to the leader's diverging epoch
+            // would keep the hole.
             _ if hole.is_some_and(|hole| hole.from < offset) => LeaderEpoch::NONE,
             last if bugs::is_back("KAFKA-7164") && last.0 + 1 < leader_epoch.0 => LeaderEpoch::NONE,
             _ if bugs::is_back("KAFKA-10706") => self.epoch_of(offset),
@@ -385,7 +392,8 @@ impl Partition {
         Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw })
     }
 
-    /// Queues the whole batches in `records`, up to the first that is unsound. Those of one segment make one buffer.
+    /// Queues the complete batches in `records`, up to the first corrupt batch. The batches of one segment
+    /// share a buffer.
     fn plan_replicated(
         &mut self,
         now: Now,
@@ -406,7 +414,8 @@ impl Partition {
         }
     }
 
-    /// Gives the batch at the front of `bytes` its place, and says its size. None where it is cut short, as the last of a response may be.
+    /// Plans the first batch in `bytes`, and returns its placement and size. `None` for a partial batch,
+    /// which may end a response.
     fn plan_batch(
         &mut self,
         now: Now,
@@ -421,12 +430,12 @@ impl Partition {
         if !header.crc_matches(batch) {
             return Err(ReplicationFailure::Corrupt);
         }
-        // The leader's log was cut and written anew while the response was on its way (KAFKA-18723).
+        // The leader's log was truncated and rewritten while the response was in flight (KAFKA-18723).
         if self.followed().is_none_or(|(_, epoch)| header.epoch > epoch) {
             return Err(ReplicationFailure::Retry);
         }
         if header.magic < 2 {
-            // It names its last offset alone.
+            // A legacy message has only its last offset.
             header.base =
                 self.log.planned_end().clamp(Offset(header.last.0 - i64::from(i32::MAX)), header.last);
         }

@@ -1,14 +1,15 @@
 //! Holes in the logs of a partition that has several replicas.
 //!
-//! A follower fetches from its hole, which takes it out of the ISR if those records are committed. It then reads on, and writes nothing,
-//! until the leader has shown all that a cut at the hole would give up. Only then is the log cut and fetched again. So those records
-//! cross the network twice.
+//! A follower fetches from its hole, which takes it out of the ISR if those records are committed. It keeps
+//! fetching without writing until the leader has returned every record that a truncation at the hole would
+//! discard. Only then does it truncate and fetch again, so those records cross the network twice.
 //!
-//! A leader keeps its holes, however it was elected: if it cut its log there, its followers would give up their good copies.
+//! A leader always keeps its holes: if it truncated there, its followers would discard their intact copies.
 //!
 //! Invariants:
-//! - Nobody who may be elected gives up a committed record.
-//! - Nobody gives up a committed record that the leader is seen to lack. In a compacted topic a gap shows nothing.
+//! - No electable replica discards a committed record.
+//! - No replica discards a committed record that the leader is seen to lack. In a compacted topic a gap
+//!   proves nothing.
 
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
@@ -29,18 +30,18 @@ use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::{Partition, Role};
 use crate::partitions::{Partitions, hole_fields};
 
-/// What batches of the leader show to a follower with a hole.
+/// The result of comparing the leader's batches with a log that has a hole.
 enum Comparison {
     /// The leader has everything before this offset.
     Upto(Offset),
-    /// It has everything up to where the logs diverge.
+    /// The leader has all records up to where the logs diverge.
     All,
-    /// It cannot give the record at this offset.
+    /// The leader cannot return the record at this offset.
     Lacks(Offset),
 }
 
 impl Partitions {
-    /// Takes in the leader's response to a follower that has a hole to fill.
+    /// Handles the leader's response to a follower that has a hole to fill.
     pub(super) fn on_refetched(
         &mut self,
         now: Now,
@@ -85,8 +86,9 @@ impl Partitions {
         Err(ReplicationFailure::Retry)
     }
 
-    /// A follower asks for `offset`. It gets past a hole only by a batch behind it, and below `min.insync.replicas` no producer
-    /// may write one. So a log that ends with that hole gets a batch without records, such as compaction leaves.
+    /// Appends an empty batch, like those that compaction leaves, if a follower fetches from a hole at the
+    /// log end. The follower can pass the hole only with a later batch, and below `min.insync.replicas` no
+    /// producer may write one.
     pub(super) fn maybe_append_behind_hole(&mut self, now: Now, key: PartitionKey, offset: Offset) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let (Role::Leader(epoch), end) = (partition.role, partition.log.planned_end()) else { return };
@@ -97,7 +99,7 @@ impl Partitions {
             return;
         }
         let mut batch = BytesMut::from(&BatchBuilder::new(Offset::ZERO).last_offset_delta(0).finish()[..]);
-        let info = BatchInfo::parse(&batch).expect("it was built a line ago");
+        let info = BatchInfo::parse(&batch).expect("the builder makes valid batches");
         if let Ok(placement) = partition.log.plan_append(now, epoch, Origin::Replication, &mut batch, &info) {
             partition.enqueue(placement, batch.freeze(), &mut self.spare);
             if !std::mem::replace(&mut partition.dirty, true) {
@@ -121,7 +123,7 @@ impl Partition {
             .then_some(hole)
     }
 
-    /// How far the leader has shown its records from a hole on.
+    /// The offset up to which the leader is known to have the records from `hole` on.
     pub(super) fn verified_end(&self, hole: Hole) -> Offset {
         self.following
             .verified_end
@@ -129,7 +131,7 @@ impl Partition {
             .unwrap_or(hole.from)
     }
 
-    /// Holds the leader's next batches against this log.
+    /// Compares the leader's next batches with this log.
     fn compare(&self, hole: Hole, mut records: &[u8]) -> Comparison {
         let mut next = self.verified_end(hole);
         while next < self.log.end() {

@@ -1,10 +1,13 @@
-//! What a leader knows of its followers: how far each has come, who is in sync, and which change the controller is asked for.
+//! A leader's view of its followers: their progress, the ISR, and the pending AlterPartition change.
 //!
 //! Knows no log and no request. Invariants:
-//! - The high watermark waits for the maximal ISR: the committed one and whoever is proposed, until it is known what became of that (KIP-497).
-//! - Only what a follower has said in this leader epoch counts.
-//! - One change is in flight at a time. It is forgotten when the controller has refused it for good, or the partition epoch has moved on.
-//! - An ISR that ends a reassignment and removes the leader is proposed only when its followers have every acknowledged record.
+//! - The high watermark waits for the maximal ISR: the committed members, and proposed members until the
+//!   outcome is known (KIP-497).
+//! - Only fetches in the current leader epoch count.
+//! - One change is in flight at a time. It is dropped when the controller definitely rejects it, or the
+//!   partition epoch advances.
+//! - An ISR that ends a reassignment and removes the leader is proposed only when its followers have every
+//!   acknowledged record.
 
 use metadata::image::Image;
 use metadata::topics;
@@ -13,27 +16,28 @@ use raft::bugs;
 
 use crate::messages::partition::FetchingReplica;
 
-/// How long nothing is proposed after a refusal: the metadata that explains it is on its way.
+/// The pause after a rejected proposal, during which the metadata that explains it can arrive.
 const REJECTION_BACKOFF_MS: i64 = 100;
-/// How long `acks=1` is rejected at most while followers fetch the last records before a hand-over, and how long the next try waits.
+/// How long `acks=1` is rejected at most while followers fetch the last records before a hand-over, and how
+/// long the next try waits.
 const DRAIN_MS_MAX: i64 = 2_000;
 
-/// See the module's comment. A replica that does not lead has the members from the metadata, and no followers.
+/// On a replica that does not lead, `members` comes from the metadata and `followers` is empty.
 #[derive(Default)]
 pub struct Isr {
-    /// As the controller has committed them.
+    /// The ISR that the controller has committed.
     pub members: Vec<BrokerId>,
     /// All other replicas.
     pub followers: Vec<Follower>,
     /// Where the log ended when this leader epoch began.
     pub epoch_start: Offset,
-    /// That of `members`. The controller's response may bring it before the metadata does.
+    /// The partition epoch of `members`. The AlterPartition response may bring it before the metadata does.
     pub partition_epoch: i32,
     pending: Option<Box<Proposal>>,
     quiet_until: Mono,
     /// Eligible leader replicas.
     elr: Vec<BrokerId>,
-    /// Followers are led past the holes before this offset.
+    /// Followers skip the holes before this offset.
     skip_holes_before: Offset,
     /// The replicas that a reassignment adds.
     adding: Vec<BrokerId>,
@@ -59,59 +63,54 @@ struct Drain {
 
 /// Another replica, as its fetches show it.
 pub struct Follower {
-    /// Its broker.
     pub id: BrokerId,
-    /// It has everything before this; -1 until it has fetched.
+    /// The follower's log end offset, or -1 until it has fetched.
     pub end: Offset,
-    /// Likewise.
+    /// -1 until the follower has fetched.
     pub log_start: Offset,
-    /// When it last had all that the leader had.
+    /// When the follower was last caught up with the leader.
     pub caught_up_at: Option<Mono>,
-    /// -1 where it has not said (KIP-903).
+    /// -1 if its fetches carry no broker epoch (KIP-903).
     broker_epoch: BrokerEpoch,
     /// When it last fetched, and where the leader's log ended then.
     last_fetch: Option<(Mono, Offset)>,
-    /// It is not in sync and keeps up. The high watermark waits for it, or under load it would never get there.
+    /// The follower is outside the ISR but keeps up. The high watermark waits for it, or under load it could
+    /// never join.
     is_joining: bool,
     /// Its last fetch reached where the leader's log ended at the fetch before.
     is_near_end: bool,
 }
 
-/// An ISR that the controller is asked for.
+/// An ISR change for AlterPartition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Proposal {
-    /// In which this broker leads.
     pub leader_epoch: LeaderEpoch,
-    /// Of the ISR that it is to replace.
+    /// The partition epoch of the ISR to be replaced.
     pub partition_epoch: i32,
     /// Each with the broker epoch that it had when it was found in sync.
     pub members: Vec<(BrokerId, BrokerEpoch)>,
 }
 
-/// What followers are measured against.
+/// The leader's state, against which followers are measured.
 pub struct IsrContext<'a> {
-    /// The time.
     pub now: Mono,
     /// `replica.lag.time.max.ms`
     pub lag_ms_max: i64,
-    /// Says which brokers may be in sync.
+    /// Determines which brokers are eligible for the ISR.
     pub image: &'a Image,
-    /// The leader's own.
     pub broker_epoch: BrokerEpoch,
-    /// In which it leads.
     pub leader_epoch: LeaderEpoch,
-    /// Its high watermark.
     pub hw: Offset,
-    /// Its log end.
     pub end: Offset,
-    /// The same with the writes in flight.
+    /// The log end offset including writes in flight.
     pub planned_end: Offset,
     /// Whether the ISR is smaller than `min.insync.replicas`.
     pub is_under_min_isr: bool,
 }
 
 impl Isr {
-    /// Takes in what the metadata says. `begins_at` is the log end where a leader epoch of this broker begins with it.
+    /// Applies the partition's metadata. `begins_at` is the log end offset if this broker starts a leader
+    /// epoch.
     pub fn publish(
         &mut self,
         now: Mono,
@@ -158,7 +157,7 @@ impl Isr {
         self.set_drain(None);
     }
 
-    /// The controller has refused what was proposed, and has changed nothing.
+    /// Drops a proposal that the controller has rejected.
     pub fn roll_back(&mut self, now: Mono) {
         (self.pending, self.quiet_until) = (None, now.after_ms(REJECTION_BACKOFF_MS));
         self.set_drain(None);
@@ -176,7 +175,8 @@ impl Isr {
         self.set_drain(self.drain);
     }
 
-    /// A follower cannot write. Nothing waits for it to join, and it is out of sync as soon as it lacks a record.
+    /// A follower cannot write. Nothing waits for it to join, and it is out of sync as soon as it lacks a
+    /// record.
     pub fn on_unwritable(&mut self, replica: &FetchingReplica) {
         if let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) {
             (follower.is_joining, follower.is_near_end) = (false, false);
@@ -191,7 +191,7 @@ impl Isr {
         self.pending.as_deref()
     }
 
-    /// How far all have come that the high watermark waits for, where the leader has come to `end`.
+    /// The lowest log end offset of the replicas that the high watermark waits for. `end` is the leader's.
     #[must_use]
     pub fn replicated(&self, end: Offset) -> Offset {
         let is_proposed =
@@ -203,8 +203,8 @@ impl Isr {
         self.followers.iter().filter(counts).fold(end, |end, follower| end.min(follower.end))
     }
 
-    /// Whether followers are led past a hole of the leader's log that ends at `end`, without which none would be in sync again. Not while
-    /// a replica that can be elected may have the records.
+    /// Whether followers may skip the leader's hole that ends at `end`, which they need to rejoin the ISR.
+    /// They may not while an electable replica may have the records.
     pub fn maybe_skip_hole(&mut self, end: Offset) -> bool {
         let mut electable = self.members.iter().chain(&self.elr).filter_map(|id| self.follower(*id));
         if electable.all(|follower| (Offset::ZERO..end).contains(&follower.end)) {
@@ -213,7 +213,8 @@ impl Isr {
         end <= self.skip_holes_before
     }
 
-    /// Whether a broker may fetch as a follower. One that names a leader epoch may know of an assignment that has not come here yet.
+    /// Checks that a broker may fetch as a follower. A fetch with a leader epoch may reflect an assignment
+    /// that this broker has not seen yet.
     pub fn admits(
         &self,
         replica: &FetchingReplica,
@@ -232,13 +233,14 @@ impl Isr {
         if replica.broker_epoch != BrokerEpoch::NONE
             && replica.broker_epoch < registered.max(follower.broker_epoch)
         {
-            // Of an earlier run: what it had then may be lost.
+            // The fetch is from an earlier incarnation of the broker, whose records may be lost.
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         Ok(())
     }
 
-    /// A follower whose log agrees with the leader's has everything before `offset`. Whether a change is proposed for that.
+    /// Records the fetch offset of a follower that has not diverged. Returns whether an ISR change was
+    /// proposed.
     pub fn on_fetch(&mut self, replica: &FetchingReplica, offset: Offset, context: &IsrContext<'_>) -> bool {
         let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) else { return false };
         let fetch = (context.now, context.end);
@@ -256,7 +258,7 @@ impl Isr {
             if offset >= context.hw {
                 return self.drain.is_some() && self.maybe_end_drain(context);
             }
-            // It lacks what is committed, and must not be elected.
+            // The follower lacks committed records, and must not be elected.
             follower.caught_up_at = None;
             return self.maybe_shrink(context);
         }
@@ -267,11 +269,12 @@ impl Isr {
         {
             return false;
         }
-        // It could be elected in a moment.
+        // The follower could be elected right after joining.
         if self.is_resigning && offset < context.planned_end {
             return false;
         }
-        // Below `min.insync.replicas` the high watermark stands still, and a new replica may reach it far from the log end.
+        // Below `min.insync.replicas` the high watermark stands still, and a new replica may reach it far
+        // from the log end.
         if self.adding.contains(&replica.id) && !follower.is_near_end && context.is_under_min_isr {
             return false;
         }
@@ -296,7 +299,7 @@ impl Isr {
         self.drain.is_some_and(|drain| drain.joiner == id && now < drain.until)
     }
 
-    /// Whether the controller may answer this ISR by ending a reassignment that removes the leader.
+    /// Whether this ISR lets the controller complete a reassignment that removes the leader.
     fn removes_leader(&self, members: &[BrokerId]) -> bool {
         // The leader is the one replica that is no follower.
         self.removing.iter().any(|id| self.members.contains(id) && self.follower(*id).is_none())
@@ -331,13 +334,14 @@ impl Isr {
             if self.is_resigning { Mono::NEVER } else { drain.map_or(Mono(0), |it| it.until) };
     }
 
-    /// Whether a replica has the records before `end`. A member that has not fetched yet has those before `hw`.
+    /// Whether a replica has the records before `end`. A member that has not fetched yet has those before
+    /// `hw`.
     #[must_use]
     pub fn has_reached(&self, id: BrokerId, end: Offset, hw: Offset) -> bool {
         self.follower(id).is_none_or(|it| end <= if it.end == Offset::NONE { hw } else { it.end })
     }
 
-    /// Whether that holds for the maximal ISR, from which the controller elects.
+    /// Whether all of the maximal ISR, from which the controller elects, has the records before `end`.
     #[must_use]
     pub fn have_all_reached(&self, end: Offset, hw: Offset) -> bool {
         let proposed = self.pending().into_iter().flat_map(|it| it.members.iter().map(|(id, _)| id));
@@ -351,7 +355,7 @@ impl Isr {
         members.len() < self.members.len() && self.maybe_propose(members, context)
     }
 
-    /// Stops waiting for followers that do not keep up. Whether a change is proposed for that.
+    /// Stops waiting for lagging followers. Returns whether an ISR change was proposed.
     pub fn maybe_shrink(&mut self, context: &IsrContext<'_>) -> bool {
         for follower in self.followers.iter_mut().filter(|follower| follower.is_joining) {
             follower.is_joining = follower.is_eligible(context.image) && follower.keeps_up(context);
@@ -389,7 +393,8 @@ impl Follower {
             || self.caught_up_at.is_some_and(|at| context.now <= at.after_ms(context.lag_ms_max))
     }
 
-    /// Neither fenced nor shutting down (KIP-841), and the run that is registered (KIP-903).
+    /// The broker is neither fenced nor shutting down (KIP-841), and has the registered broker epoch
+    /// (KIP-903).
     fn is_eligible(&self, image: &Image) -> bool {
         let broker = image.brokers.get(&self.id);
         broker.is_some_and(|broker| {

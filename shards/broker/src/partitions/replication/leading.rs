@@ -1,7 +1,7 @@
-//! A partition that leads others: what follows from their fetches, from their silence and from the controller's responses; which of
-//! them a consumer is sent to; DeleteRecords, which waits for them.
+//! The leader's side of a partition: follower fetches, lag checks, AlterPartition responses, the preferred
+//! read replica, and DeleteRecords, which waits for followers.
 //!
-//! The rules of who is in sync are in `isr`. Proposals are carried to the controller by `replicas`.
+//! The ISR rules are in `isr`. `replicas` sends proposals to the controller.
 
 use metadata::image::Image;
 use protocol::{BrokerId, ErrorCode, Mono, Now, Offset};
@@ -33,7 +33,7 @@ pub(in crate::partitions) struct Deletion {
 }
 
 impl Partition {
-    /// `None` where it does not lead.
+    /// `None` unless this broker leads.
     pub(super) fn isr_context<'a>(&self, now: Now, node: &'a Node) -> Option<IsrContext<'a>> {
         let Role::Leader(leader_epoch) = self.role else { return None };
         Some(IsrContext {
@@ -49,7 +49,8 @@ impl Partition {
         })
     }
 
-    /// The follower in sync that a consumer in the rack of `neighbour` is to read from, unless the leader is there itself (KIP-392).
+    /// The follower in sync that a consumer in the rack of `neighbour` is to read from, unless the leader is
+    /// there itself (KIP-392).
     pub(in crate::partitions) fn preferred_read_replica(
         &self,
         node: &Node,
@@ -71,8 +72,8 @@ impl Partition {
             .map(|it| it.id)
     }
 
-    /// Moves the log start up to an offset, or to the high watermark for -1, and answers that offset. Segments that lie before it go
-    /// with the next retention.
+    /// Raises the log start offset to `before`, or to the high watermark for -1, and returns that offset. The
+    /// next retention check deletes the segments below it.
     fn delete_records(&mut self, before: Offset) -> Result<Offset, ErrorCode> {
         self.check_leader(protocol::LeaderEpoch::NONE)?;
         if self.config.is_compacted() && !self.config.is_deleted() {
@@ -93,7 +94,7 @@ impl Partition {
 }
 
 impl Partitions {
-    /// Takes in what a follower's fetch says of its log. The row, where nothing is to be read for it.
+    /// Updates a follower's state from its fetch. Returns the result if no records are to be read.
     pub(in crate::partitions) fn on_follower(
         &mut self,
         now: Now,
@@ -139,7 +140,8 @@ impl Partitions {
         result
     }
 
-    /// The watch of a follower's fetch becomes its session's. Each follower has one such, so sessions that are gone leave no more behind.
+    /// Transfers the watch of a follower's fetch to its session. Each follower has at most one such watch, so
+    /// closed sessions do not leak them.
     pub fn keep_watch(&mut self, requester: Requester, key: PartitionKey, session: Requester, hw: Offset) {
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
         let found = partition
@@ -155,7 +157,7 @@ impl Partitions {
         partition.fire(&mut self.fired);
     }
 
-    /// Looks whether the followers of a partition keep up.
+    /// Proposes to remove lagging followers from the ISR.
     pub(in crate::partitions) fn check_lag(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let Some(context) = partition.isr_context(now, node) else { return };
@@ -172,12 +174,12 @@ impl Partitions {
         self.get(key).is_some_and(|partition| partition.is_under_min_isr())
     }
 
-    /// What the controller is to be asked for a partition.
+    /// The partition's pending ISR change.
     pub fn proposal(&mut self, key: PartitionKey) -> Option<&Proposal> {
         self.get(key).filter(|partition| matches!(partition.role, Role::Leader(_)))?.isr.pending()
     }
 
-    /// The controller has answered a proposal: with the ISR and its partition epoch, or why not. Whether it is to be asked again.
+    /// `result` has the committed ISR and its partition epoch. Returns whether the proposal must be retried.
     pub fn on_alter_partition_response(
         &mut self,
         now: Now,
@@ -206,7 +208,8 @@ impl Partitions {
             Err(ErrorCode::InvalidUpdateVersion) if bugs::is_back("KAFKA-14154") => {
                 partition.isr.roll_back(now.mono)
             }
-            // The controller is ahead, perhaps by an earlier try of this very change. The metadata will say.
+            // The controller has newer state, perhaps from an earlier attempt of this change. The metadata
+            // will bring it.
             Ok(_)
             | Err(
                 ErrorCode::UnknownTopicOrPartition
@@ -222,7 +225,7 @@ impl Partitions {
         false
     }
 
-    /// DeleteRecords. `None` means that the answer comes later.
+    /// Handles DeleteRecords. Returns `None` if the response comes later.
     pub(in crate::partitions) fn delete_records(
         &mut self,
         now: Now,
@@ -243,7 +246,7 @@ impl Partitions {
         None
     }
 
-    /// Followers have come further, or others are waited for: whoever has waited for that goes on.
+    /// Completes pending requests after followers have advanced or the ISR has changed.
     pub(in crate::partitions) fn settle_leader(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         partition.advance(&mut self.responses);
@@ -268,7 +271,7 @@ impl Partitions {
 }
 
 impl Partition {
-    /// Counts and logs an ISR that is about to be taken in, if it is the one that was proposed.
+    /// Counts and logs an ISR that is about to be applied, if this leader proposed the change.
     pub(in crate::partitions) fn log_isr_change(
         &self,
         node: &mut Node,

@@ -1,5 +1,6 @@
-//! What replication means for a shard's logs. `leading` and `isr` are the leader's side; `following`, `truncation`, `restore` and `holes` the
-//! follower's; `throttle` limits both; `unwritable` takes a replica out of the ISR. The requests to other nodes are sent by `replicas`.
+//! What replication means for a shard's logs. `leading` and `isr` are the leader's side; `following`,
+//! `truncation`, `restore` and `holes` the follower's; `throttle` limits both; `unwritable` takes a replica
+//! out of the ISR. The requests to other nodes are sent by `replicas`.
 
 pub mod following;
 mod holes;
@@ -20,9 +21,10 @@ use crate::messages::job::JobQueue;
 use crate::node::Identity;
 
 pub struct Replication {
-    /// Followers, and former followers, whose state has changed. `replicas` takes them at the end of the pass.
+    /// Followers, and former followers, whose state has changed. `replicas` takes them at the end of the
+    /// pass.
     pub dirty: Vec<PartitionKey>,
-    /// Leaders that propose another ISR, likewise.
+    /// Leaders with a new ISR proposal, also taken at the end of the pass.
     pub proposed: Vec<PartitionKey>,
     pub throttles: throttle::Throttles,
     /// Partitions whose truncation may begin at the end of the pass.

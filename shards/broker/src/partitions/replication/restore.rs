@@ -1,8 +1,9 @@
-//! A follower that needs records which its leader has only in the remote tier (KIP-405). It does not copy them: its log restarts after
-//! the remote segment that has the record before the leader's local start, with that segment's leader epochs and producer snapshot.
+//! A follower that needs records which its leader has only in the remote tier (KIP-405). It does not copy
+//! them: its log restarts after the remote segment that has the record before the leader's local start, with
+//! that segment's leader epochs and producer snapshot.
 //!
-//! `replicas` asks the leader for that offset and its epoch. The partition is not fetched while the two indexes are read. After a failure
-//! the next fetch starts all of this again.
+//! `replicas` asks the leader for that offset and its epoch. The partition is not fetched while the two
+//! indexes are read. After a failure the next fetch starts all of this again.
 
 use protocol::{LeaderEpoch, Now, Offset};
 use storage::epochs::Epochs;
@@ -40,14 +41,15 @@ pub struct TierBoundary {
 }
 
 impl Partitions {
-    /// Whether a follower skips all that is copied, and not only what its leader has deleted locally (KIP-1023).
+    /// Whether a follower skips all that is copied, and not only what its leader has deleted locally
+    /// (KIP-1023).
     pub fn starts_at_last_tiered(&mut self, node: &Node, key: PartitionKey) -> bool {
         self.get(key)
             .is_some_and(|it| it.log.config().tiering.is_some() && it.log.end() == it.log.log_start())
             && node.layers.settings.read::<bool>("follower.fetch.last.tiered.offset.enable")
     }
 
-    /// The leader has the offset of a fetch from `asked` only in the remote tier.
+    /// Handles a fetch from `requested` whose offset the leader has only in the remote tier.
     pub fn on_tier_boundary(
         &mut self,
         node: &mut Node,

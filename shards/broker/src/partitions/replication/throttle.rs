@@ -1,9 +1,12 @@
-//! How fast replicas may catch up (KIP-73): `leader.replication.throttled.rate` and the follower's, for the replicas that their topics name.
+//! How fast replicas may catch up (KIP-73): `leader.replication.throttled.rate` and the follower's, for the
+//! replicas that their topics name.
 //!
-//! All bytes of such replicas count, and only those that are not in sync wait. The rates are the broker's: all shards count in
-//! the same [`Bucket`]s, without a message. What is not used is kept for one of Kafka's windows, and a debt for all of them.
+//! All bytes of such replicas count, but only out-of-sync replicas wait. The rates are per broker: all shards
+//! count in the same [`Bucket`]s, without messages. Unused quota is kept for one quota window, and excess
+//! usage for all windows.
 //!
-//! Moves between log dirs have a rate of their own. Their debt is never forgiven: one step may be more than all windows allow.
+//! Moves between log dirs have their own rate. Their excess never expires, since one step may exceed all
+//! windows.
 
 use std::sync::Arc;
 
@@ -13,23 +16,21 @@ use protocol::Mono;
 use crate::node::bucket::Bucket;
 use crate::node::{Identity, Node};
 
-/// Which of the rates.
 #[derive(Clone, Copy)]
 pub enum Side {
-    /// What is sent.
+    /// Bytes sent to followers.
     Leader,
-    /// What is received.
+    /// Bytes fetched from leaders.
     Follower,
-    /// What is copied between log dirs.
+    /// Bytes copied between log dirs.
     Move,
 }
 
-/// See the module's comment.
 pub struct Throttles {
     identity: Arc<Identity>,
     /// By side; none where there is no limit.
     bounds: [Option<Bounds>; 3],
-    /// By side: all that this core has sent or received under a limit.
+    /// The throttled bytes of this shard, by side.
     pub total_bytes: [u64; 3],
 }
 
@@ -44,7 +45,7 @@ impl Throttles {
         Self { identity, bounds: [None; 3], total_bytes: [0; 3] }
     }
 
-    /// The broker's configs may be others.
+    /// Applies the current broker configs.
     pub(in crate::partitions) fn configure(&mut self, now: Mono, node: &Node) {
         let config = BrokerConfig::read(&node.layers);
         let read = |name| f64::from(node.layers.settings.read::<i32>(name));
@@ -62,12 +63,11 @@ impl Throttles {
         }
     }
 
-    /// How long it takes until the rate is kept again.
+    /// The time until usage is within the rate again.
     pub(in crate::partitions) fn wait_ms(&self, now: Mono, side: Side) -> i64 {
         self.bounds[side as usize].map_or(0, |_| self.bucket(side).wait_ms(now))
     }
 
-    /// This core has sent or received so much.
     pub fn record(&mut self, now: Mono, side: Side, bytes: u64) {
         if let Some(bounds) = self.bounds[side as usize].filter(|_| bytes > 0) {
             self.bucket(side).add(now, bytes, bounds.credit_seconds_max, bounds.debt_seconds_max);

@@ -1,16 +1,18 @@
-//! A follower's log is cut back to where it agrees with the leader's, or begins anew where that one does.
+//! Truncates a follower's log to where it diverges from the leader's, or restarts it at the leader's log
+//! start offset.
 //!
 //! ```text
-//! wanted -> nothing works on the log -> a job cuts and opens it -> the checkpoints are written -> it serves again
+//! requested -> no operation in flight -> a job truncates the log -> checkpointed -> reopened
 //! ```
 //!
-//! A few batches above the high watermark are cut off without reading anything (`Log::maybe_rewind`).
+//! A few batches above the high watermark are truncated without any read (`Log::maybe_rewind`).
 //!
 //! Invariants:
-//! - A cut that has not begun is forgotten with the leader epoch that asked for it.
-//! - From the job on the partition serves nobody, and nothing is appended before the checkpoints have the lower recovery point.
-//! - A file that was cut is never appended to: the log goes on in a new segment. So a range that was planned for a reader before, on
-//!   whichever core, comes up short and closes its connection, and never holds other records.
+//! - A new leader epoch cancels a truncation that has not started.
+//! - Once the job starts the partition serves no requests, and nothing is appended until the lower recovery
+//!   point is checkpointed.
+//! - A truncated file is never appended to: the log rolls a new segment. A read that any shard planned
+//!   earlier therefore comes up short and closes its connection, and never returns other records.
 
 use std::sync::Arc;
 
@@ -36,11 +38,10 @@ use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::{Operation, Partitions, Retry, log_config};
 
-/// What is to become of a log.
 pub(in crate::partitions) struct Truncation {
-    /// Where it ends afterwards, at most.
+    /// The highest log end offset after the truncation.
     to: Offset,
-    /// Where nothing of it is kept: the batches that it begins with.
+    /// For a full truncation, the batches that the new log starts with.
     restart_with: Option<Vec<u8>>,
     /// Where the records before `to` are in remote storage: the state at their end.
     remote: Option<RemoteStart>,
@@ -61,7 +62,7 @@ impl Truncation {
 }
 
 impl Partitions {
-    /// Has a follower's log cut.
+    /// Requests the truncation of a follower's log.
     pub(super) fn truncate(
         &mut self,
         node: &mut Node,
@@ -102,11 +103,12 @@ impl Partitions {
         self.step(node, key, effects);
     }
 
-    /// Begins the cuts of logs on which no operation is in flight.
+    /// Starts the pending truncations of logs that have no operation in flight.
     pub fn begin_truncations(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         while let Some(key) = self.replication.pending_truncations.pop() {
             let open = self.entries.get_mut(&key).and_then(Entry::open);
-            // An unwritable follower fetches without waiting for its writes. The end of the last one leads here again.
+            // An unwritable follower fetches without waiting for its writes. The end of the last one leads
+            // here again.
             if open.as_ref().is_some_and(|partition| partition.has_queued()) {
                 continue;
             }
@@ -130,7 +132,8 @@ impl Partitions {
                 partition.following = Following::default();
                 partition.fire_all(&mut self.fired);
                 partition.is_rolling_back = true;
-                // Produces wait for it, so it stands behind the syncs of other logs only if it is one itself.
+                // Produce requests wait for this job, so it queues after other logs' syncs only if it syncs
+                // too.
                 let queue = if back.must_sync { JobQueue::File } else { JobQueue::Compute };
                 self.roll_back(node, key, Box::new(back), queue, effects);
                 self.after_write(now, node, key, effects);
@@ -179,13 +182,11 @@ impl Partitions {
         }
     }
 
-    /// Whether [`Self::begin_truncations`] has something to look at.
     #[must_use]
     pub fn has_truncations(&self) -> bool {
         !self.replication.pending_truncations.is_empty()
     }
 
-    /// The files of a log are cut, or cannot be.
     pub fn on_truncated(
         &mut self,
         now: Now,
@@ -238,7 +239,7 @@ impl Partitions {
         self.step(node, key, effects);
     }
 
-    /// Whether a log that was cut may still be appended to one day.
+    /// Whether a truncated log can still return to service, so that a retry is useful.
     pub(in crate::partitions) fn may_truncate_again(&self, node: &Node, key: PartitionKey) -> bool {
         let state = self.entries.get(&key).map(|entry| &entry.state);
         matches!(state, Some(ReplicaState::Truncating(it)) if !node.dirs.is_failed(it.dir))
@@ -246,7 +247,7 @@ impl Partitions {
             && !self.are_closing()
     }
 
-    /// The checkpoints say where a log ends that was cut: it serves again, and takes in all that it has missed meanwhile.
+    /// Reopens a truncated log after its checkpoint, and applies the metadata changes that it has missed.
     pub(in crate::partitions) fn reopen(
         &mut self,
         now: Now,
@@ -284,7 +285,7 @@ impl Partitions {
         }
         self.apply_role(now, node, key, effects);
         if !self.are_closing() && self.get(key).is_some_and(|partition| partition.role == role) {
-            // What is wrong with them shows again with the next fetch.
+            // The next fetch runs into any error in these batches again.
             let _ = self.append_replicated(now, node, key, records.into(), effects);
         }
         self.work(node, key, effects);

@@ -1,22 +1,26 @@
-//! A replica that cannot write its log (full disk, no file descriptors) leaves the ISR, and rejoins once its log dir takes writes again.
+//! A replica that cannot write its log (full disk, no file descriptors) leaves the ISR, and rejoins once its
+//! log dir takes writes again.
 //!
-//! AlterPartition cannot remove a leader, and fencing would take the broker's other log dirs and last replicas with it. So the replica
-//! is assigned to the `LOST` directory (AssignReplicasToDirs, KIP-858), for which any controller removes it from the ISR and elects
-//! another leader. As soon as the metadata shows that, an open log is assigned back, so that it stays electable as a last resort.
+//! AlterPartition cannot remove a leader, and fencing would take the broker's other log dirs and last
+//! replicas with it. So the replica is assigned to the `LOST` directory (AssignReplicasToDirs, KIP-858), for
+//! which any controller removes it from the ISR and elects another leader. As soon as the metadata shows
+//! that, an open log is assigned back, so that it stays electable as a last resort.
 //!
 //! ```text
-//! a write fails -> a leader waits for its followers -> LOST -> assigned back -> a probe succeeds -> it fetches and rejoins
+//! write fails -> leader waits for followers -> LOST -> assigned back -> probe succeeds -> replica rejoins
 //! ```
 //!
-//! Each partition acts on its own failure: one that still has space or an open file keeps its role. A leader that cannot copy a
-//! corrupt segment to remote storage resigns in the same way.
+//! Each partition acts on its own failure: one that still has space or an open file keeps its role. A leader
+//! that cannot copy a corrupt segment to remote storage resigns in the same way.
 //!
 //! Invariants:
 //! - The last in-sync replica stays. It retries every write, and serves reads and deletes.
-//! - From the moment a leader decides to resign it rejects `acks=1`, so the new leader lacks nothing that was acknowledged.
-//! - A leader that can serve fetches resigns only when the whole ISR has its records. Followers that are behind are
-//!   removed first, provided that another one can take over.
-//! - An unwritable follower fetches no records (`following`), so it cannot rejoin the ISR and drop out again with the next batch.
+//! - From the moment a leader decides to resign it rejects `acks=1`, so the new leader lacks nothing that was
+//!   acknowledged.
+//! - A leader that can serve fetches resigns only when the whole ISR has its records. Followers that are
+//!   behind are removed first, provided that another one can take over.
+//! - An unwritable follower fetches no records (`following`), so it cannot rejoin the ISR and drop out again
+//!   with the next batch.
 
 use metadata::topics::{self, directory};
 use protocol::{BrokerId, Map, Mono, Now, Offset};
@@ -44,7 +48,8 @@ const PROBE_INTERVAL_MS: i64 = 250;
 /// A probe writes twice the size of the failed write, within these bounds.
 const PROBE_BYTES_MIN: u64 = 64 << 10;
 const PROBE_BYTES_MAX: u64 = 8 << 20;
-/// A replica that fails again within `STABLE_MS` of its recovery stays out twice as long as before, up to `BACKOFF_MS_MAX`.
+/// A replica that fails again within `STABLE_MS` of its recovery stays out twice as long as before, up to
+/// `BACKOFF_MS_MAX`.
 const STABLE_MS: i64 = 60_000;
 const BACKOFF_MS_MAX: i64 = 16_000;
 
@@ -59,7 +64,8 @@ pub(in crate::partitions) struct Unwritable {
 }
 
 struct Replica {
-    /// The log dir whose probe ends this state. `None` for a log that is not open: retrying to open or truncate it is its probe.
+    /// The log dir whose probe ends this state. `None` for a log that is not open: retrying to open or
+    /// truncate it is its probe.
     dir: Option<u16>,
     since: Mono,
     backoff_ms: i64,
@@ -103,7 +109,8 @@ impl Partitions {
         self.set_unwritable(now, node, key, size_bytes, Cause::FailedWrite(failure), effects);
     }
 
-    /// Moves the leadership of a partition with a corrupt segment to another in-sync replica. Returns false if none can take over.
+    /// Moves the leadership of a partition with a corrupt segment to another in-sync replica. Returns false
+    /// if none can take over.
     pub fn resign_corrupt(
         &mut self,
         now: Now,
@@ -380,8 +387,8 @@ pub(in crate::partitions) fn is_online(node: &Node, image: &topics::Partition, i
     is_online(image.directory_of(id).unwrap_or(directory::MIGRATING))
 }
 
-/// Whether this broker is in the ISR and another replica can take its place. A log that is not open serves no reads and no followers,
-/// so it also gives way to an eligible leader replica (KIP-966).
+/// Whether this broker is in the ISR and another replica can take its place. A log that is not open serves no
+/// reads and no followers, so it also gives way to an eligible leader replica (KIP-966).
 fn has_successor(node: &Node, image: &topics::Partition, is_open: bool) -> bool {
     let own = node.identity.id;
     let mut others = image.isr.iter().chain(image.elr.iter().filter(|_| !is_open));
