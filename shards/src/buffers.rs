@@ -310,7 +310,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_buffer_comes_home_when_its_last_slice_is_dropped_and_is_used_again() {
+    fn a_buffer_is_reused_after_its_last_slice_is_dropped() {
         let budget = Budget::new(100_000);
         let mut buffers = Buffers::new(budget.clone());
         let mut buffer = buffers.take(16 << 10);

@@ -96,7 +96,7 @@ fn burst(client: &mut Client, rng: &mut Rng) {
 }
 
 #[test]
-fn whoever_behaves_is_served_while_others_do_not() {
+fn valid_clients_are_served_among_faulty_ones() {
     // Another first seed than 1 can be tried with CORELOG_SEED.
     let first = std::env::var("CORELOG_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1u64);
     for runtime in ALL {

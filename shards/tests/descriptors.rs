@@ -8,7 +8,7 @@ use support::*;
 
 /// One test, since the limit belongs to the process. Clients live in it too and use up half of the descriptors.
 #[test]
-fn running_out_of_descriptors_hurts_nobody_who_is_connected() {
+fn descriptor_exhaustion_spares_open_connections() {
     let limit = libc::rlimit { rlim_cur: 160, rlim_max: 160 };
     // SAFETY: the kernel reads one rlimit.
     assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit) }, 0);

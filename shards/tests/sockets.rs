@@ -66,7 +66,7 @@ fn more_connections_than_the_ring_has_places_are_all_served() {
 }
 
 #[test]
-fn a_length_nobody_may_announce_closes_the_connection_without_an_answer() {
+fn an_invalid_frame_length_closes_the_connection() {
     for runtime in ALL {
         let node = start(runtime, 1, |setup| setup.request_size_max = 1000);
         for length in [0i32, -1, i32::MIN, 1001, i32::MAX, 0x1603_0101, 0x4745_5420] {
@@ -179,7 +179,7 @@ fn idle_connections_end_and_busy_ones_do_not() {
 }
 
 #[test]
-fn at_the_limit_a_listener_accepts_nobody_until_a_connection_ends() {
+fn a_listener_pauses_at_max_connections() {
     for runtime in ALL {
         let node = start(runtime, 2, |setup| setup.connections.connections_max = 2);
         let (mut first, mut second) = (node.connect(), node.connect());

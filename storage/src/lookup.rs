@@ -124,20 +124,20 @@ pub(crate) struct SegmentView {
 const SCAN_BYTES: u32 = 8192;
 
 impl Lookup {
-    pub(crate) fn by_offset(ground: SegmentView, index: &Index<OffsetEntry>, target: Offset) -> Self {
-        let mut lookup = Self::new(ground, Target::Offset(target));
+    pub(crate) fn by_offset(segment_view: SegmentView, index: &Index<OffsetEntry>, target: Offset) -> Self {
+        let mut lookup = Self::new(segment_view, Target::Offset(target));
         lookup.on_index_answer(index.lookup(target));
         lookup
     }
 
     pub(crate) fn by_time(
-        ground: SegmentView,
+        segment_view: SegmentView,
         times: &Index<TimeEntry>,
         index: &Index<OffsetEntry>,
         target: Timestamp,
         from: Offset,
     ) -> Self {
-        let mut lookup = Self::new(ground, Target::Time(target, from));
+        let mut lookup = Self::new(segment_view, Target::Time(target, from));
         lookup.index = Some(index.clone());
         match times.lookup(target) {
             Found::Entry(entry) => lookup.on_time_entry(entry),
@@ -147,8 +147,8 @@ impl Lookup {
     }
 
     /// Finds the batch that holds the byte at `position`.
-    pub(crate) fn by_position(ground: SegmentView, index: &Index<OffsetEntry>, position: u32) -> Self {
-        let mut lookup = Self::new(ground, Target::Position(position, Offset::ZERO));
+    pub(crate) fn by_position(segment_view: SegmentView, index: &Index<OffsetEntry>, position: u32) -> Self {
+        let mut lookup = Self::new(segment_view, Target::Position(position, Offset::ZERO));
         match index.lookup_as(position, ByPosition) {
             Found::Entry(entry) => lookup.on_index_entry(entry.map(|entry| entry.0)),
             Found::Search(search) => lookup.stage = Stage::Position(search),
@@ -157,20 +157,20 @@ impl Lookup {
     }
 
     /// The same by a walk from `start`, where a batch is known to begin.
-    pub(crate) fn up_to_position(ground: SegmentView, start: u32, position: u32) -> Self {
-        Self { position: start, trusted: true, ..Self::new(ground, Target::Position(position, Offset::ZERO)) }
+    pub(crate) fn up_to_position(segment_view: SegmentView, start: u32, position: u32) -> Self {
+        Self { position: start, trusted: true, ..Self::new(segment_view, Target::Position(position, Offset::ZERO)) }
     }
 
     /// Walks from a position where a batch is known to begin.
-    pub(crate) fn from_position(ground: SegmentView, target: Offset, position: u32) -> Self {
-        let mut lookup = Self::new(ground, Target::Offset(target));
+    pub(crate) fn from_position(segment_view: SegmentView, target: Offset, position: u32) -> Self {
+        let mut lookup = Self::new(segment_view, Target::Offset(target));
         lookup.position = position;
         lookup.trusted = true;
         lookup
     }
 
-    fn new(ground: SegmentView, target: Target) -> Self {
-        let SegmentView { segment, log, index_file, timeindex_file, upto, floor, holes } = ground;
+    fn new(segment_view: SegmentView, target: Target) -> Self {
+        let SegmentView { segment, log, index_file, timeindex_file, upto, floor, holes } = segment_view;
         Self {
             target,
             segment,

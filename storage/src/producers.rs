@@ -409,7 +409,7 @@ impl Producers {
             return None;
         }
         if self.entries.len() >= self.entries_max && !self.entries.contains_key(&info.producer_id) {
-            self.drop_longest_silent();
+            self.evict_idle_producers();
         }
         let id = info.producer_id;
         let known = self.entries.get(&id).copied();
@@ -559,7 +559,7 @@ impl Producers {
 
     /// Forgets the quarter of the producers that have been silent the longest, sparing open transactions and what could
     /// still be taken back. Linear, but paid for by the quarter of new producers that fit in afterwards.
-    fn drop_longest_silent(&mut self) {
+    fn evict_idle_producers(&mut self) {
         let mut times: Vec<i64> = self.entries.values().map(|entry| entry.last_timestamp.0).collect();
         if times.is_empty() {
             return;
@@ -723,7 +723,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_written_is_forgotten() {
+    fn rollback_drops_unwritten_producer_state() {
         let mut state = Producers::new(Offset(0), 100);
         append(&mut state, &data(1, 0, 0, 5, true)).unwrap();
         append(&mut state, &data(2, 0, 0, 5, false)).unwrap();

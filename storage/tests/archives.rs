@@ -156,7 +156,7 @@ fn behind_a_snapshot_of_kafkas_the_last_five_batches_of_a_producer_are_found() {
 }
 
 #[test]
-fn indexes_made_anew_are_kafkas_byte_for_byte() {
+fn rebuilt_indexes_match_kafka_byte_for_byte() {
     let archive = Archive::open("static-clean");
     let mut compared = 0;
     for partition in archive.partitions().into_iter().filter(|name| is_current(name)) {
@@ -295,7 +295,7 @@ fn plain() -> Vec<(i64, i64)> {
 }
 
 #[test]
-fn damaged_sidecars_are_noticed_after_a_clean_stop_and_made_anew() {
+fn corrupt_indexes_are_rebuilt_after_a_clean_shutdown() {
     let archive = Archive::open("damaged-files-marked");
     let sound = Archive::open("damaged-txnindex-garbage");
     for (partition, noticed) in [

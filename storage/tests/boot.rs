@@ -19,7 +19,7 @@ fn says(disk: &MemDisk) -> String {
 }
 
 #[test]
-fn another_run_of_the_system_is_noted_only_when_the_logs_are_whole() {
+fn a_new_boot_id_is_recorded_only_after_recovery() {
     let disk = MemDisk::default();
     disk.create_dir(Path::new(DIR)).unwrap();
     // Kafka leaves it empty.

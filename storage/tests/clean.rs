@@ -259,7 +259,7 @@ fn check(script: &str, after: &str, expected: &[&str]) {
 /// compression, tombstones, transactions of three producers. Ours leaves the same batches, byte for byte but for what a codec makes
 /// of the same records.
 #[test]
-fn what_is_left_is_what_kafka_leaves() {
+fn compaction_output_matches_kafka() {
     for round in ["1", "2"] {
         let mut worlds = ["before", "after"].map(|state| recorded(&format!("{round}-{state}")));
         let [ours, kafkas] = &mut worlds;
@@ -321,7 +321,7 @@ fn a_tombstone_stays_until_its_horizon_has_passed() {
 }
 
 #[test]
-fn what_was_aborted_goes_at_once_and_its_marker_later() {
+fn compaction_removes_aborted_records_before_their_marker() {
     check(
         "7!a=1 8!b=1 7- 8+ c=1 / d=1",
         "/ d=2",
@@ -359,7 +359,7 @@ fn the_last_batch_of_a_producer_keeps_its_place() {
 }
 
 #[test]
-fn what_is_young_and_what_is_undecided_is_left_alone() {
+fn compaction_stops_at_min_lag_and_the_last_stable_offset() {
     let mut world = World::of("a=1 / a=2 / b=1 /");
     world.clock += 500;
     let lagging = CleanRules { lag_ms_min: 1000, ..RULES };
@@ -375,7 +375,7 @@ fn what_is_young_and_what_is_undecided_is_left_alone() {
 }
 
 #[test]
-fn a_record_that_has_waited_as_long_as_it_may_is_cleaned_whatever_the_ratio() {
+fn max_compaction_lag_overrides_the_dirty_ratio() {
     let rules = CleanRules { dirty_ratio_min: 0.9, lag_ms_max: 10_000, ..RULES };
     let mut world = World::of("a=1,b=1,c=1,d=1,e=1 / a=2 /");
     assert!(world.clean(&rules, BUDGET).unwrap(), "all is dirty");
@@ -470,7 +470,7 @@ fn retention_goes_on_and_is_not_undone() {
 }
 
 #[test]
-fn nothing_is_given_up_while_names_change_hands() {
+fn retention_waits_for_a_segment_swap() {
     let mut world = World::of("a=1 / a=2 / b=1");
     let mut cleaning = world.begin(&RULES, BUDGET).unwrap();
     let copy = world.next_copy(&mut cleaning).unwrap().unwrap();
@@ -487,7 +487,7 @@ fn nothing_is_given_up_while_names_change_hands() {
 }
 
 #[test]
-fn bytes_that_are_no_batch_end_the_cleaning() {
+fn a_corrupt_batch_fails_compaction() {
     let mut world = World::of("a=1 a=2 / b=1");
     let log = Path::new(DIR).join("00000000000000000000.log");
     let mut bytes = world.disk.files()[&log].clone();

@@ -233,7 +233,7 @@ fn segments_roll_by_size_time_index_and_jitter_as_kafkas_do() {
 }
 
 #[test]
-fn retention_gives_up_whole_segments_below_the_high_watermark() {
+fn retention_deletes_whole_segments_below_the_high_watermark() {
     let disk = MemDisk::default();
     let config =
         LogConfig { segment_bytes: 1000, retention_bytes: 2500, retention_ms: -1, ..LogConfig::default() };
@@ -269,7 +269,7 @@ fn retention_gives_up_whole_segments_below_the_high_watermark() {
 }
 
 #[test]
-fn no_offset_is_given_out_again_after_a_crash_behind_a_log_that_was_given_up_whole() {
+fn a_crash_after_deleting_all_segments_reuses_no_offset() {
     let disk = MemDisk::default();
     let config = LogConfig { segment_bytes: 1000, retention_ms: 10, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -286,7 +286,7 @@ fn no_offset_is_given_out_again_after_a_crash_behind_a_log_that_was_given_up_who
 
 /// What is deleted last leaves an empty segment behind, which must not need the room that the deletion is to make.
 #[test]
-fn a_log_on_a_full_disk_can_be_given_up_whole() {
+fn all_segments_can_be_deleted_on_a_full_disk() {
     let disk = MemDisk::default();
     let config = LogConfig { retention_ms: 10, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -327,7 +327,7 @@ fn a_renaming_that_failed_is_done_with_the_next_one_so_that_no_gap_is_left() {
 }
 
 #[test]
-fn a_deletion_that_a_later_one_has_done_as_well_is_owed_no_more() {
+fn a_superseded_deletion_is_no_longer_pending() {
     let disk = MemDisk::default();
     let config = LogConfig { retention_ms: 10, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -496,7 +496,7 @@ fn files_keep_no_descriptor_for_good() {
 
 /// The next start would take it for the begin of the log.
 #[test]
-fn a_reader_does_not_make_a_file_anew_that_has_lost_its_name() {
+fn a_read_does_not_recreate_a_deleted_segment() {
     let disk = MemDisk::default();
     let mut log = fresh(&disk, &small());
     for n in 0..20 {

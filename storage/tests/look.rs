@@ -39,7 +39,7 @@ fn a_look_lists_the_directory_once_and_opens_each_file_once() {
 }
 
 #[test]
-fn a_log_that_must_be_read_is_given_back_and_can_be_opened_still() {
+fn a_quick_open_defers_a_log_that_needs_recovery() {
     for name in [
         "00000000000000000000.log",
         "00000000000000000000.timeindex",
@@ -60,7 +60,7 @@ fn a_log_that_must_be_read_is_given_back_and_can_be_opened_still() {
 }
 
 #[test]
-fn a_log_without_records_owes_nothing_when_it_is_opened() {
+fn an_empty_log_opens_without_pending_work() {
     let (disk, config) = (MemDisk::default(), LogConfig::default());
     let path = Path::new(DIR).to_owned();
     disk.create_dir(Path::new("/data")).unwrap();

@@ -129,7 +129,7 @@ impl Disk for Starved<'_> {
 
 /// Who finds the directory there takes it for another topic's, and waits for it to go.
 #[test]
-fn what_cannot_be_made_for_want_of_descriptors_leaves_its_name_free() {
+fn creation_without_descriptors_leaves_no_directory() {
     for opened in 0..8 {
         let (disk, new) = (disk(), partitions(2));
         for made in create_partitions(&Starved(&disk, opened.into()), Path::new(ROOT), &new) {

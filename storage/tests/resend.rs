@@ -220,20 +220,20 @@ fn sequences_that_wrap_lead_on() {
 }
 
 #[test]
-fn a_producer_that_began_anew_does_not_get_its_old_batches_back() {
+fn a_reset_producer_does_not_recover_its_old_batches() {
     let mut life = Life::new(LogConfig::default(), Offset(0));
     for n in 0..4 {
         life.write(batch(1, n, 1));
     }
     life.log.expire_producers(now(i64::MAX / 2_000_000));
-    let anew = life.write(batch(1, 7, 1));
+    let reset = life.write(batch(1, 7, 1));
     life.restart(true);
     assert_eq!(life.log.producers().get(ProducerId(1)).unwrap().batches().len(), 1);
-    assert_eq!(life.resend(batch(1, 7, 1)), Some(anew.0));
+    assert_eq!(life.resend(batch(1, 7, 1)), Some(reset.0));
 }
 
 #[test]
-fn a_cut_log_remembers_the_five_in_front_of_the_cut() {
+fn truncation_restores_a_producers_last_five_batches() {
     let config = LogConfig { segment_bytes: 600, index_interval_bytes: 100, ..LogConfig::default() };
     let mut life = Life::new(config, Offset(0));
     let offsets: Vec<i64> = (0..20).map(|n| life.write(batch(1, n * 2, 2)).0).collect();

@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_node_accepts_nobody_but_brokers_and_evicts_for_them() {
+    fn at_max_connections_only_brokers_are_accepted() {
         let mut quotas = quotas(&ConnectionLimits { connections_max: 2, ..ConnectionLimits::default() });
         for _ in 0..2 {
             assert_eq!(quotas.gate(CLIENTS, at(0)), Gate::Open);

@@ -112,7 +112,7 @@ mod tests {
     use crate::net::connection_quotas::ConnectionLimits;
 
     #[test]
-    fn nobody_waits_for_a_slow_name_server_and_configs_keep_their_order() {
+    fn slow_dns_neither_blocks_nor_reorders_configs() {
         static SERVER: Mutex<()> = Mutex::new(());
         let find: Find = |host| {
             drop(SERVER.lock());

@@ -44,7 +44,7 @@ pub fn create_partitions(disk: &dyn Disk, root: &Path, partitions: &[NewPartitio
         && let Err(error) = disk.sync_dir(root)
     {
         for (partition, result) in partitions.iter().zip(&mut made).filter(|(_, result)| result.is_ok()) {
-            unmake(disk, &partition.path);
+            remove_partial_dir(disk, &partition.path);
             *result = Err(match error.raw_os_error() {
                 Some(errno) => io::Error::from_raw_os_error(errno),
                 None => error.kind().into(),
@@ -67,12 +67,12 @@ fn make(disk: &dyn Disk, partition: &NewPartition, twin: Option<&NewPartition>) 
         put(names::LEADER_EPOCHS, &Epochs::of_new(partition.epoch).encode())?;
         disk.open(&names::segment_path(&partition.path, Offset::ZERO, names::LOG), OpenMode::Create).map(drop)
     };
-    fill().inspect_err(|_| unmake(disk, &partition.path))
+    fill().inspect_err(|_| remove_partial_dir(disk, &partition.path))
 }
 
 /// Half a directory would look like another topic's. Its files go by their names: to list them takes a descriptor, and the lack
 /// of one may be what is wrong.
-fn unmake(disk: &dyn Disk, dir: &Path) {
+fn remove_partial_dir(disk: &dyn Disk, dir: &Path) {
     let log = names::segment_file(Offset::ZERO, names::LOG);
     for name in [names::PARTITION_METADATA, names::LEADER_EPOCHS, &log] {
         let _ = disk.remove_file(&dir.join(name));

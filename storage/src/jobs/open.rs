@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 use protocol::{Map, Offset, ProducerId, Timestamp};
 
-use super::perform::{ignore_missing, write_snapshot_if_room};
+use super::perform::{ignore_missing, write_snapshot_unless_full};
 use super::{check, hole_marks, recover, replay};
 use crate::batch::Header;
 use crate::config::LogConfig;
@@ -313,7 +313,7 @@ fn open(
     if !options.clean && end > snapshot_at {
         let bytes = crate::snapshot::encode(&replayed.producers);
         let path = names::segment_path(dir, end, names::SNAPSHOT);
-        if write_snapshot_if_room(disk, &Piece { path, at: 0, bytes })? {
+        if write_snapshot_unless_full(disk, &Piece { path, at: 0, bytes })? {
             snapshot_at = end;
         }
     }

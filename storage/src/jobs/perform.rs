@@ -86,7 +86,7 @@ pub fn write_snapshot(disk: &dyn Disk, piece: &Piece) -> io::Result<()> {
 }
 
 /// The same where it only spares the next start a replay. Whether there was room for it.
-pub(super) fn write_snapshot_if_room(disk: &dyn Disk, piece: &Piece) -> io::Result<bool> {
+pub(super) fn write_snapshot_unless_full(disk: &dyn Disk, piece: &Piece) -> io::Result<bool> {
     match write_snapshot(disk, piece) {
         Err(error) if is_full(&error) => ignore_missing(disk.remove_file(&piece.path)).map(|()| false),
         written => written.map(|()| true),
@@ -140,7 +140,7 @@ pub fn rename_deleted(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> 
     if let Some((log, snapshot)) = &work.begin {
         open_with_reserve(disk, log, OpenMode::Create)?;
         // On a full disk this is what makes room.
-        write_snapshot_if_room(disk, snapshot)?;
+        write_snapshot_unless_full(disk, snapshot)?;
         disk.sync_dir(&work.dir)?;
     }
     for path in segment_files(&work.dir, &work.bases) {

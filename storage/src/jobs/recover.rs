@@ -102,7 +102,7 @@ pub(super) fn segment(
                     if let Some(epochs) = epochs.as_deref_mut().filter(|_| !options.clean) {
                         epochs.drop_overtaken(header.epoch, end);
                     }
-                    take_in(&mut rebuilt, &header, at, options, epochs.as_deref_mut());
+                    restore_batches(&mut rebuilt, &header, at, options, epochs.as_deref_mut());
                     noted.take_if(|noted| noted.len() == NOTED_COUNT_MAX);
                     if let Some(noted) = &mut noted {
                         noted.extend(Noted::of(at, &header, bytes));
@@ -133,7 +133,7 @@ pub(super) fn segment(
         }
         if hole_allowed
             && let Some(next_base) = next_base
-            && later_is_sound(disk, files, task.later, options.config.has_gaps)?
+            && has_valid_batch_later(disk, files, task.later, options.config.has_gaps)?
         {
             holes.push(Hole {
                 from: end,
@@ -160,7 +160,7 @@ pub(super) fn segment(
         rebuilt.push_time();
     }
     match write_indexes(disk, files, &rebuilt) {
-        Err(error) if is_full(&error) => go_without_indexes(disk, &files.dir, base, &mut rebuilt.tip)?,
+        Err(error) if is_full(&error) => drop_indexes(disk, &files.dir, base, &mut rebuilt.tip)?,
         written => written?,
     }
     let segment = LoadedSegment::new(base, rebuilt.tip, modified, Vec::new());
@@ -189,7 +189,7 @@ pub(super) fn write_txnindex(disk: &dyn Disk, dir: &Path, segment: &mut LoadedSe
             // Without the others too, or the segment would look like one in which nothing was aborted.
             segment.aborted_persisted = 0;
             ignore_missing(disk.remove_file(&path))?;
-            go_without_indexes(disk, dir, segment.base, &mut segment.tip)
+            drop_indexes(disk, dir, segment.base, &mut segment.tip)
         }
         written => {
             segment.aborted_persisted = segment.aborted.len();
@@ -248,7 +248,7 @@ fn first_offset(header: &Header) -> Offset {
     if header.magic == 2 { header.base } else { header.last }
 }
 
-fn take_in(
+fn restore_batches(
     rebuilt: &mut Segment,
     header: &Header,
     at: u64,
@@ -266,7 +266,7 @@ fn take_in(
 }
 
 /// Whether a batch that holds lies in some segment behind this one. The damage may reach into the next one's beginning.
-fn later_is_sound(disk: &dyn Disk, files: &Files, later: &[Offset], gaps: bool) -> io::Result<bool> {
+fn has_valid_batch_later(disk: &dyn Disk, files: &Files, later: &[Offset], gaps: bool) -> io::Result<bool> {
     for (at, &base) in later.iter().enumerate() {
         let file = disk.open(&names::segment_path(&files.dir, base, names::LOG), OpenMode::Read)?;
         let mut walk = Walk::new(&*file, 0, file.len()?);
@@ -290,7 +290,7 @@ fn write_indexes(disk: &dyn Disk, files: &Files, segment: &Segment) -> io::Resul
 }
 
 /// Leaves no half-written index, and counts no entry that is in no file.
-fn go_without_indexes(disk: &dyn Disk, dir: &Path, base: Offset, tip: &mut Tip) -> io::Result<()> {
+fn drop_indexes(disk: &dyn Disk, dir: &Path, base: Offset, tip: &mut Tip) -> io::Result<()> {
     for suffix in [names::INDEX, names::TIMEINDEX] {
         ignore_missing(disk.remove_file(&names::segment_path(dir, base, suffix)))?;
     }

@@ -141,7 +141,7 @@ impl<'p> Search<'p> {
             let mut walk = Walk::new(&*log, from, upper);
             let Ok(Some(found)) = self.window(&mut walk, segment.base, holes) else { return Ok(false) };
             self.read += OPEN_BYTES + walk.read_bytes();
-            self.take_in(&found);
+            self.restore_batches(&found);
             // The next one is to cost what is left at most, by what this one did.
             let left = READ_BYTES_MAX.saturating_sub(self.read);
             let affordable = left * (upper - from) / (self.read - before);
@@ -190,7 +190,7 @@ impl<'p> Search<'p> {
     }
 
     /// Takes over what belongs in front of the batches known, newest first.
-    fn take_in(&mut self, found: &[(ProducerId, ProducerEpoch, BatchMetadata)]) {
+    fn restore_batches(&mut self, found: &[(ProducerId, ProducerEpoch, BatchMetadata)]) {
         for &(id, epoch, batch) in found.iter().rev() {
             let Some(one) = self.lacking.get_mut(&id) else { continue };
             if batch.last_offset >= one.oldest.first_offset() {

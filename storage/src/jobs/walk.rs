@@ -172,8 +172,8 @@ impl<'f> Walk<'f> {
             match candidate {
                 Some((at, header)) => {
                     let start = position + at as u64;
-                    if self.sound_at(start)?.is_some() {
-                        let next = self.sound_at(start + u64::from(header.size))?;
+                    if self.valid_header_at(start)?.is_some() {
+                        let next = self.valid_header_at(start + u64::from(header.size))?;
                         let expected = Offset(header.last.0 + 1);
                         if next.is_none_or(|next| next.base == expected || (gaps && next.base > expected)) {
                             return Ok(Some((start, header)));
@@ -199,7 +199,7 @@ impl<'f> Walk<'f> {
         gaps: bool,
     ) -> io::Result<Option<(u64, Header)>> {
         let offset_min = Offset(expected.0.saturating_add(1));
-        if self.sound_at(position)?.is_some() {
+        if self.valid_header_at(position)?.is_some() {
             return self.find_next(self.position, offset_min, offset_end, gaps);
         }
         let mut found = self.find_next(position + 1, offset_min, offset_end, gaps)?;
@@ -227,7 +227,7 @@ impl<'f> Walk<'f> {
                 break;
             }
             let mut reached = start;
-            while reached < claimed_end && self.sound_at(reached)?.is_some() {
+            while reached < claimed_end && self.valid_header_at(reached)?.is_some() {
                 reached = self.position;
             }
             if reached >= claimed_end {
@@ -250,7 +250,7 @@ impl<'f> Walk<'f> {
     }
 
     /// The header of the batch at `position`, if one is there whole with a right checksum.
-    fn sound_at(&mut self, position: u64) -> io::Result<Option<Header>> {
+    fn valid_header_at(&mut self, position: u64) -> io::Result<Option<Header>> {
         self.position = position;
         Ok(match self.next_whole()? {
             Step::Batch { header, bytes, .. } if header.crc_matches(bytes) => Some(header),

@@ -174,7 +174,7 @@ pub struct Log {
     producers: Producers,
     snapshot_at: Offset,
     /// Segments that were given up and whose files may still bear their names.
-    given_up: Vec<Offset>,
+    pending_deletes: Vec<Offset>,
     /// Producer snapshots of planned rolls, by the new segment's base.
     snapshots: VecDeque<(Offset, Vec<u8>)>,
     epochs: Epochs,
@@ -224,7 +224,7 @@ impl Log {
             spots: VecDeque::new(),
             producers,
             snapshot_at,
-            given_up: Vec::new(),
+            pending_deletes: Vec::new(),
             snapshots: VecDeque::new(),
             epochs,
             epochs_owed,

@@ -53,7 +53,7 @@ impl Log {
     pub fn is_pending(&self, work: &Work) -> bool {
         match work {
             Work::Epochs { changes, .. } => *changes == self.epochs.changes(),
-            Work::Delete(segments) => segments.bases.iter().any(|base| self.given_up.contains(base)),
+            Work::Delete(segments) => segments.bases.iter().any(|base| self.pending_deletes.contains(base)),
             Work::Finish(_) | Work::Sidecars(_) => true,
         }
     }

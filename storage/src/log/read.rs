@@ -171,8 +171,8 @@ impl Log {
         let available = upto - start;
         if at_least_one && size.is_none() && max_bytes < available {
             // The first batch may be larger than what is asked for.
-            let ground = self.ground(at, offset);
-            return Located::Lookup(Box::new(Lookup::from_position(ground, offset, start)));
+            let segment_view = self.segment_view(at, offset);
+            return Located::Lookup(Box::new(Lookup::from_position(segment_view, offset, start)));
         }
         let segment = &self.segments[at];
         let resident = segment.origin + i64::from(start) >= self.resident_floor();
@@ -310,10 +310,10 @@ impl Log {
             return TimestampSearch::None;
         };
         let from = self.log_start;
-        let ground = self.ground(at, from);
+        let segment_view = self.segment_view(at, from);
         let segment = &self.segments[at];
         TimestampSearch::Lookup(Box::new(Lookup::by_time(
-            ground,
+            segment_view,
             &segment.timeindex,
             &segment.index,
             target,
@@ -413,10 +413,10 @@ impl Log {
     pub fn look_up_end(&mut self, range: &ReadRange) -> Option<Box<Lookup>> {
         let at = self.index_of(range.segment)?;
         let end = u32::try_from(range.position + u64::from(range.len)).ok()?;
-        let ground = self.ground(at, range.segment.base);
+        let segment_view = self.segment_view(at, range.segment.base);
         Some(Box::new(match range.len <= WALK_BYTES_MAX {
-            true => Lookup::up_to_position(ground, range.position as u32, end),
-            false => Lookup::by_position(ground, &self.segments[at].index, end),
+            true => Lookup::up_to_position(segment_view, range.position as u32, end),
+            false => Lookup::by_position(segment_view, &self.segments[at].index, end),
         }))
     }
 
@@ -501,11 +501,11 @@ impl Log {
     }
 
     fn look_up(&mut self, at: usize, target: Offset) -> Located {
-        let ground = self.ground(at, target);
-        Located::Lookup(Box::new(Lookup::by_offset(ground, &self.segments[at].index, target)))
+        let segment_view = self.segment_view(at, target);
+        Located::Lookup(Box::new(Lookup::by_offset(segment_view, &self.segments[at].index, target)))
     }
 
-    fn ground(&mut self, at: usize, target: Offset) -> SegmentView {
+    fn segment_view(&mut self, at: usize, target: Offset) -> SegmentView {
         let base = self.segments[at].base;
         let id = self.segments[at].id();
         let cleared = self.cleared_holes.iter().filter(|(file, _)| *file == id).map(|(_, hole)| hole);

@@ -110,7 +110,7 @@ impl Log {
     /// Whether segments were given up whose files still bear their names.
     #[must_use]
     pub fn has_pending_deletions(&self) -> bool {
-        !self.given_up.is_empty()
+        !self.pending_deletes.is_empty()
     }
 
     /// Gives up the whole log: its directory gets another name, and another log may lie under this one. Plans that were given out
@@ -141,7 +141,7 @@ impl Log {
         let bases: Vec<Offset> = self.segments.iter().map(|segment| segment.base).collect();
         self.segments.iter().for_each(Segment::set_gone);
         self.work.retain(|work| matches!(work, Work::Delete(_)));
-        self.owe_delete(bases, None);
+        self.enqueue_delete(bases, None);
         self.segments.clear();
         let jitter_ms = self.jitter();
         self.segments.push_back(Segment::new(&self.dir, start, now.wall, jitter_ms, 0));
@@ -245,7 +245,7 @@ impl Log {
             Work::Epochs { .. } | Work::Delete(_) => true,
         });
         let first = self.segments.front().expect("the active segment was rolled before it was given up").base;
-        self.owe_delete(bases, begin);
+        self.enqueue_delete(bases, begin);
         if remote.is_some() {
             self.holes.retain(|hole| hole.end > first);
         } else {
@@ -271,15 +271,15 @@ impl Log {
 
     /// Segments bear other names now.
     pub fn deleted(&mut self, segments: &DeleteSegments) {
-        self.given_up.retain(|base| !segments.bases.contains(base));
+        self.pending_deletes.retain(|base| !segments.bases.contains(base));
     }
 
     /// Each piece of this work does again what those before it may have failed to do: where an older segment keeps its name,
     /// so does a newer one, and no gap is left.
-    fn owe_delete(&mut self, bases: Vec<Offset>, begin: Option<(PathBuf, Piece)>) {
+    fn enqueue_delete(&mut self, bases: Vec<Offset>, begin: Option<(PathBuf, Piece)>) {
         let delay_ms = self.config.file_delete_delay_ms;
-        self.given_up.extend(bases);
-        let bases = self.given_up.clone();
+        self.pending_deletes.extend(bases);
+        let bases = self.pending_deletes.clone();
         self.work.push_back(Work::Delete(DeleteSegments { dir: self.dir.clone(), bases, delay_ms, begin }));
     }
 }

@@ -148,7 +148,7 @@ fn a_small_answer_leaves_at_once_and_large_ones_take_many_turns_side_by_side() {
 }
 
 #[test]
-fn those_who_send_much_share_a_turn_out_and_hold_nobody_else_up() {
+fn busy_connections_do_not_starve_others() {
     let (mut sockets, mut backend, ids, _others) = connected(40);
     let readable = Readiness { readable: true, ..Readiness::default() };
     let (mut events, mut heard) = (Vec::new(), Map::<ConnId, usize>::default());

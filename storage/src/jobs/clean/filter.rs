@@ -48,7 +48,7 @@ impl From<OldError> for Fault {
 
 /// What is to be done with a batch, whatever its records say.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Orders {
+pub(super) struct BatchRetention {
     /// None of its records stays.
     pub drops_records: bool,
     /// It stays, be it empty.
@@ -77,7 +77,7 @@ pub(super) struct Filter {
 }
 
 /// When and by what records are judged.
-pub(super) struct Judge<'k> {
+pub(super) struct RecordRetention<'k> {
     pub keys: &'k Keys,
     /// The first and the last offset of which the key was read.
     pub dirty_from: Offset,
@@ -94,7 +94,7 @@ enum Decision {
     IfNewest(KeyHash),
 }
 
-impl Judge<'_> {
+impl RecordRetention<'_> {
     /// Whether a record stays, or the hash of its key if that depends on a lookup. `was_put` if all keys of its batch were.
     fn decide(
         &self,
@@ -185,8 +185,8 @@ impl Filter {
     pub fn thin(
         &mut self,
         bytes: &[u8],
-        orders: Orders,
-        judge: &Judge<'_>,
+        orders: BatchRetention,
+        judge: &RecordRetention<'_>,
         out: &mut Vec<u8>,
     ) -> Result<Left, Fault> {
         match MixedBatch::parse(bytes).map_err(|_| Fault::Unreadable)? {
@@ -209,8 +209,8 @@ impl Filter {
     fn thin_batch(
         &mut self,
         batch: &BatchView<'_>,
-        orders: Orders,
-        judge: &Judge<'_>,
+        orders: BatchRetention,
+        judge: &RecordRetention<'_>,
         out: &mut Vec<u8>,
     ) -> Result<Left, Fault> {
         let horizon = batch.delete_horizon();
@@ -277,8 +277,8 @@ impl Filter {
     fn thin_message(
         &mut self,
         message: &OldMessage<'_>,
-        orders: Orders,
-        judge: &Judge<'_>,
+        orders: BatchRetention,
+        judge: &RecordRetention<'_>,
         out: &mut Vec<u8>,
     ) -> Result<Left, Fault> {
         let last = message.last_offset();

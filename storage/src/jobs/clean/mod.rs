@@ -30,10 +30,10 @@ use crate::names;
 use crate::segment::SegmentId;
 
 use copy::Copy;
-use filter::{Fault, Filter, Judge, Left, Orders};
+use filter::{Fault, Filter, RecordRetention, Left, BatchRetention};
 pub use keys::KeyBudget;
 use keys::Keys;
-use transactions::{Standing, Transactions};
+use transactions::{TxnStatus, Transactions};
 
 /// What a step reads, about.
 const STEP_BYTES: u64 = 4 << 20;
@@ -56,10 +56,10 @@ pub struct Cleaning {
     at: usize,
     position: u64,
     copy: Option<Copy>,
-    /// During a dry run: `transactions` and `has_passed_over` as they were at its start.
+    /// During a dry run: `transactions` and `has_skipped_batch` as they were at its start.
     dry_run: Option<(Transactions, bool)>,
     /// A batch was copied as it is because it unpacks to too much.
-    has_passed_over: bool,
+    has_skipped_batch: bool,
     /// A whole copy that has not taken its place.
     unclaimed: Option<Offset>,
     /// A batch that has lost something.
@@ -139,7 +139,7 @@ impl Cleaning {
             position: 0,
             copy: None,
             dry_run: None,
-            has_passed_over: false,
+            has_skipped_batch: false,
             unclaimed: None,
             thinned: Vec::new(),
             moved: 0,
@@ -200,9 +200,9 @@ impl Cleaning {
             let mut walk = Walk::new(&*file, self.position, u64::from(source.size));
             let begun = self.moved;
             while let Some((position, header, bytes)) = next_batch(&mut walk, plan, self.at)? {
-                let standing = transactions.take(&header, header.info(bytes).marker);
+                let txn_status = transactions.take(&header, header.info(bytes).marker);
                 if header.last >= plan.dirty_from {
-                    if standing == Standing::Counts {
+                    if txn_status == TxnStatus::Counts {
                         is_full = match filter.put_keys(bytes, plan.dirty_from, keys, last_read) {
                             Ok(has_room) => !has_room,
                             Err(Fault::TooLarge) => false,
@@ -245,7 +245,7 @@ impl Cleaning {
                 None => {
                     let size: u64 = sources.iter().map(|source| u64::from(source.size)).sum();
                     if disk.space(&self.plan.dir).is_ok_and(|room| room.free_bytes < size + SPARE_BYTES) {
-                        self.dry_run = Some((self.transactions.clone(), self.has_passed_over));
+                        self.dry_run = Some((self.transactions.clone(), self.has_skipped_batch));
                         Copy::dry_run(&self.plan.dir, base, self.plan.index_interval_bytes)
                     } else {
                         Copy::begin(disk, &self.plan.dir, base, self.plan.index_interval_bytes)?
@@ -258,7 +258,7 @@ impl Cleaning {
                 return is_whole.map(|_| Progress::More);
             }
             if let Some(start) = self.dry_run.take().filter(|_| group.len() > 1 || copy.is_changed) {
-                (self.transactions, self.has_passed_over) = start;
+                (self.transactions, self.has_skipped_batch) = start;
                 self.end_dry_run(disk, group, &copy)?;
                 continue;
             }
@@ -324,14 +324,14 @@ impl Cleaning {
         end: usize,
         upto: u64,
     ) -> Result<bool, CleanError> {
-        let Self { plan, keys, filter, transactions, thinned, has_passed_over, .. } = self;
-        let mut judge = Judge {
+        let Self { plan, keys, filter, transactions, thinned, has_skipped_batch, .. } = self;
+        let mut judge = RecordRetention {
             keys,
             dirty_from: plan.dirty_from,
             last_read: self.last_read,
             now: plan.now,
             delete_retention_ms: plan.delete_retention_ms,
-            keeps_tombstones: *has_passed_over,
+            keeps_tombstones: *has_skipped_batch,
         };
         while self.at < end {
             let source = &plan.sources[self.at];
@@ -339,15 +339,15 @@ impl Cleaning {
             let mut walk = Walk::new(&*file, self.position, u64::from(source.size));
             let (begun, size) = (self.moved, copy.size());
             while let Some((position, header, bytes)) = next_batch(&mut walk, plan, self.at)? {
-                let standing = transactions.take(&header, header.info(bytes).marker);
-                if let Standing::Ends(Some(txn)) = standing {
+                let txn_status = transactions.take(&header, header.info(bytes).marker);
+                if let TxnStatus::Ends(Some(txn)) = txn_status {
                     copy.put_aborted(txn);
                 }
                 thinned.clear();
-                let left = match filter.thin(bytes, orders(plan, &header, bytes, standing), &judge, thinned) {
+                let left = match filter.thin(bytes, orders(plan, &header, bytes, txn_status), &judge, thinned) {
                     Ok(left) => left,
                     Err(Fault::TooLarge) => {
-                        (*has_passed_over, judge.keeps_tombstones) = (true, true);
+                        (*has_skipped_batch, judge.keeps_tombstones) = (true, true);
                         Left::All
                     }
                     Err(Fault::Unreadable) => return Err(unreadable(source, position)),
@@ -407,8 +407,8 @@ fn unreadable(source: &Source, position: u32) -> CleanError {
 }
 
 /// What is to be done with a batch, by what was decided of its transaction and by who needs it still.
-fn orders(plan: &CleanPlan, header: &Header, bytes: &[u8], standing: Standing) -> Orders {
-    let is_idle_marker = standing == Standing::EndsNothing;
+fn orders(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: TxnStatus) -> BatchRetention {
+    let is_idle_marker = txn_status == TxnStatus::EndsNothing;
     let has_outlived = || {
         let horizon = BatchView::parse(bytes).ok().and_then(|batch| batch.delete_horizon());
         horizon.is_some_and(|horizon| horizon <= plan.now)
@@ -419,8 +419,8 @@ fn orders(plan: &CleanPlan, header: &Header, bytes: &[u8], standing: Standing) -
         Some(LastRecord::Marker(epoch)) => header.control() && header.producer_epoch == *epoch,
         None => false,
     };
-    Orders {
-        drops_records: standing == Standing::Aborted || (is_idle_marker && has_outlived()),
+    BatchRetention {
+        drops_records: txn_status == TxnStatus::Aborted || (is_idle_marker && has_outlived()),
         // The last one says where the log ends, should all behind it be lost.
         keeps_batch: is_last_of_producer || header.last.plus(1) == plan.end,
         is_idle_marker,

@@ -12,7 +12,7 @@ use crate::txn_index::AbortedTxn;
 
 /// What is to become of a batch as far as its transaction decides that.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Standing {
+pub(super) enum TxnStatus {
     /// Its records count.
     Counts,
     /// Its transaction was aborted.
@@ -42,7 +42,7 @@ impl Transactions {
     }
 
     /// Takes the next batch in.
-    pub fn take(&mut self, header: &Header, marker: Option<Marker>) -> Standing {
+    pub fn take(&mut self, header: &Header, marker: Option<Marker>) -> TxnStatus {
         while let Some(txn) = self.aborted.pop_front_if(|txn| txn.first <= header.last) {
             self.open_aborted.entry(txn.producer_id).or_insert((txn, false));
         }
@@ -50,29 +50,29 @@ impl Transactions {
         if header.control() {
             return match marker {
                 Some(Marker { commit: false, .. }) => match self.open_aborted.remove(&id) {
-                    Some((txn, true)) => Standing::Ends(Some(txn)),
-                    _ => Standing::EndsNothing,
+                    Some((txn, true)) => TxnStatus::Ends(Some(txn)),
+                    _ => TxnStatus::EndsNothing,
                 },
                 Some(Marker { commit: true, .. }) => match self.open_committed.remove(&id) {
-                    Some(()) => Standing::Ends(None),
-                    None => Standing::EndsNothing,
+                    Some(()) => TxnStatus::Ends(None),
+                    None => TxnStatus::EndsNothing,
                 },
                 // Emptied by an earlier cleaning, or a control batch of another kind.
-                None if header.count == 0 => Standing::EndsNothing,
-                None => Standing::Ends(None),
+                None if header.count == 0 => TxnStatus::EndsNothing,
+                None => TxnStatus::Ends(None),
             };
         }
         if !header.transactional() {
-            return Standing::Counts;
+            return TxnStatus::Counts;
         }
         match self.open_aborted.get_mut(&id) {
             Some((_, is_met)) => {
                 *is_met = true;
-                Standing::Aborted
+                TxnStatus::Aborted
             }
             None => {
                 self.open_committed.insert(id, ());
-                Standing::Counts
+                TxnStatus::Counts
             }
         }
     }
