@@ -1,7 +1,7 @@
-//! Makes a node's machines out of its configuration and of what lies in its log dirs, and starts them.
+//! Builds a node's state machines from its configuration and log dirs, and starts them.
 //!
-//! The binary knows configuration and directories, the machines know their identity (`broker::node::identity`); this is the step
-//! between.
+//! The binary knows configuration and directories, the machines know their identity
+//! (`broker::node::identity`); this is the step between.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ use crate::remote_store;
 use crate::setup::{CoreContext, Runtime, Setup, StartError};
 use crate::sys;
 
-/// What a node is made of.
+/// The inputs for starting a node.
 pub struct Parts {
     /// `server.properties`, checked.
     pub config: StaticConfig,
@@ -60,14 +60,14 @@ pub struct Parts {
     pub retention_hold: RetentionHold,
     /// For config providers in dynamic configs.
     pub resolve: crate::Resolve,
-    /// Who is told of logs and of the node's life.
+    /// Receives log messages and lifecycle events.
     pub notify: Notify,
 }
 
 /// Why a node cannot be made.
 #[derive(Debug)]
 pub enum AssembleError {
-    /// The log dirs do not allow it.
+    /// The log dirs cannot be used.
     Dirs(LogDirError),
     /// Topics have records in remote storage.
     Tiered(Vec<String>),
@@ -75,7 +75,7 @@ pub enum AssembleError {
     Tls(String),
     /// The remote store cannot be used.
     RemoteStore(String),
-    /// The machinery does not start.
+    /// The runtime failed to start.
     Start(StartError),
 }
 
@@ -154,7 +154,7 @@ impl Machine for Core {
     }
 }
 
-/// Starts a node of either role or both. Whoever wants to can look at it by the second.
+/// Starts a broker, a controller or a combined node. The [`Observer`] gives access to its state.
 pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let disk = RealDisk::with(&parts.locks);
     for volume in disk.volumes().filter(|volume| !volume.can_allocate()) {
@@ -210,7 +210,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
 
 pub(crate) const METADATA_DIR: &str = "__cluster_metadata-0";
 
-/// Where the metadata log lies.
+/// The directory of the metadata log.
 fn metadata_log(config: &StaticConfig) -> PathBuf {
     PathBuf::from(&config.node.metadata_log_dir).join(METADATA_DIR)
 }
@@ -238,7 +238,7 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.listeners = listeners::of(node, &node.listeners);
     let inter_broker = node.listeners.iter().position(|listener| listener.name == node.inter_broker_listener);
     setup.inter_broker = inter_broker.map(|place| ListenerId(place as u16));
-    // What was set at run time follows with the first metadata, before a client is let in.
+    // Dynamic configs follow with the first metadata, before any client is accepted.
     setup.connections =
         limits::of(&Layers::resolve(&parts.config, &Props::new(), &Props::new()), Vec::new(), Vec::new());
     setup.request_size_max = usize::try_from(settings.read::<i32>("socket.request.max.bytes")).unwrap_or(0);
@@ -246,7 +246,7 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.send_buffer = buffer("socket.send.buffer.bytes");
     setup.receive_buffer = buffer("socket.receive.buffer.bytes");
     setup.backlog = settings.read("socket.listen.backlog.size");
-    // One frame may pass the budget, so room for it is kept out of what the operator allows: half of that at most.
+    // One frame may exceed the budget, so its size is reserved from the configured limit, up to half of it.
     let allowed = fixed.queued_request_bytes_max();
     setup.queued_request_bytes_max = allowed.map(|max| max - (max / 2).min(setup.request_size_max as u64));
     setup

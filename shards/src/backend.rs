@@ -1,11 +1,12 @@
-//! The seam between the loop and the kernel: readiness of sockets, calls on them that never wait, file operations with
-//! completion, a doorbell, a deadline, and the clock.
+//! The seam between the loop and the kernel: readiness of sockets, calls on them that never wait, file
+//! operations with completion, a doorbell, a deadline, and the clock.
 //!
-//! Implemented by [`ring`] and [`epoll`]; the loop is compiled once for each and knows nothing of either. A backend knows
-//! nothing of connections, partitions or turns. [`glommio`] is the second one with the waiting left to an executor.
+//! Implemented by [`ring`] and [`epoll`]; the loop is compiled once for each and knows nothing of either. A
+//! backend knows nothing of connections, partitions or turns. [`glommio`] is the second one with the waiting
+//! left to an executor.
 //!
 //! Invariants:
-//! - readiness is reported on change: whoever hears "readable" reads until a call says that it would wait;
+//! - readiness is reported on change: after "readable" the caller reads until a call would block;
 //! - a file operation owns its file and its buffers from [`Backend::start`] until it comes back from
 //!   [`Backend::enter`], and comes back exactly once;
 //! - a turn makes one `enter`, which submits what was started, waits, and carries the deadline.
@@ -46,12 +47,12 @@ pub enum Wait {
     Until(Mono),
 }
 
-/// What changed on a socket.
+/// A change in a socket's readiness.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Readiness {
     /// There is something to read.
     pub readable: bool,
-    /// There is room to send.
+    /// The send buffer has space.
     pub writable: bool,
     /// The other side has finished or the connection is broken: a read will say which.
     pub hung_up: bool,
@@ -59,7 +60,7 @@ pub struct Readiness {
     pub ended: bool,
 }
 
-/// What `enter` found.
+/// An event returned by `enter`.
 pub enum Ready {
     /// A change on a watched socket.
     Socket(WatchKey, Readiness),
@@ -73,9 +74,7 @@ pub struct FileTask {
     pub token: Token,
     /// The file, kept open by this reference.
     pub file: FileRef,
-    /// Its descriptor.
     pub fd: i32,
-    /// What to do.
     pub op: FileOp,
     _lock_use: Option<LockUse>,
 }
@@ -92,18 +91,20 @@ impl FileTask {
     }
 }
 
-/// What is done to the file.
+/// A file operation.
 pub enum FileOp {
-    /// Write the buffers, of which `done` bytes are written already; at most [`sys::file::SLICES_MAX`] slices a time.
+    /// Write the buffers, of which `done` bytes are written already; at most [`sys::file::SLICES_MAX`] slices
+    /// a time.
     Write { buffers: Vec<Bytes>, position: u64, done: usize },
-    /// Read to the end of `buffer` until it holds `len` bytes; `position` is where its first byte lies. What is cached need not
-    /// be waited for. With `conn` the bytes are for that connection's output and not for the machine.
+    /// Read to the end of `buffer` until it holds `len` bytes; `position` is where its first byte lies. What
+    /// is cached need not be waited for. With `conn` the bytes are for that connection's output and not for
+    /// the machine.
     Read { buffer: Buffer, position: u64, len: usize, is_cached: bool, conn: Option<ConnId> },
     /// Read past the page cache, without waiting for anything but the disk.
     Direct(DirectRead),
     /// `fdatasync`.
     Sync,
-    /// Keep space without changing the length.
+    /// Preallocate without changing the length.
     Allocate { from: u64, len: u64 },
     /// Open or create it, always on a file thread.
     Open(Arc<dyn Disk>),
@@ -138,7 +139,7 @@ impl Calls {
     }
 }
 
-/// What the loop needs of the kernel.
+/// The loop's interface to the kernel.
 pub trait Backend: Sized {
     /// Whether [`Backend::peek`] sees changes on sockets.
     const PEEKS: bool;
@@ -156,7 +157,7 @@ pub trait Backend: Sized {
     /// The counters, for this backend to add to.
     fn calls(&mut self) -> &mut Calls;
 
-    /// What other threads ring to wake this backend.
+    /// The bell with which other threads wake this backend.
     fn bell(&self) -> &Arc<Bell>;
 
     /// Wakes another core if it sleeps. May go out only with the next `enter`.
@@ -183,7 +184,8 @@ pub trait Backend: Sized {
     /// Whether something may have happened, as far as that can be seen without a system call. For spinning.
     fn peek(&mut self) -> bool;
 
-    /// Whether wake-ups or file operations wait for the next `enter`. Spinning would only delay their results.
+    /// Whether wake-ups or file operations wait for the next `enter`. Spinning would only delay their
+    /// results.
     fn has_unsubmitted(&mut self) -> bool {
         false
     }
@@ -228,7 +230,8 @@ pub trait Backend: Sized {
     }
 }
 
-/// The slices of `buffers` behind their first `skip` bytes, at most as many as fit into `slices`; says how many.
+/// The slices of `buffers` behind their first `skip` bytes, at most as many as fit into `slices`; says how
+/// many.
 pub fn gather<'a>(buffers: &'a [Bytes], mut skip: usize, slices: &mut [IoSlice<'a>]) -> usize {
     let mut count = 0;
     for buffer in buffers {

@@ -1,11 +1,13 @@
 //! Where received and read bytes land: buffers that are handed out in slices and come back whole.
 //!
-//! A frame is a slice of the buffer it arrived in, so a buffer can be used again only once all its slices are dropped.
-//! A core keeps a handle on every buffer it has ever given slices of, and tries again and again whether it has become
-//! the only one. So memory is accounted for as long as anybody holds a part of it, and nothing is allocated in steady state.
+//! A frame is a slice of the buffer it arrived in, so a buffer can be used again only once all its slices are
+//! dropped. A core keeps a handle on every buffer it has ever given slices of, and tries again and again
+//! whether it has become the only one. So memory is accounted for as long as anybody holds a part of it, and
+//! nothing is allocated in steady state.
 //!
-//! A large buffer costs a page fault for every 4 KiB when it is new, and an interrupt of every CPU when it is unmapped. So a busy
-//! core keeps them in up to a quarter of its share of the budget, and frees those that it has not used for a while.
+//! A large buffer costs a page fault for every 4 KiB when it is new, and an interrupt of every CPU when it is
+//! unmapped. So a busy core keeps them in up to a quarter of its share of the budget, and frees those that it
+//! has not used for a while.
 //!
 //! Knows of connections only whose frames are in a buffer. The budget is shared by all cores of the node.
 
@@ -20,12 +22,12 @@ use bytes::{Bytes, BytesMut};
 pub struct Budget {
     used: AtomicU64,
     limit: AtomicU64,
-    /// Whether a core goes on with a frame that there is no room for.
+    /// Whether a core is reading a frame beyond the budget.
     is_passed: AtomicBool,
-    /// Cores with connections that wait for room.
+    /// Cores with connections that wait for memory.
     waiting: AtomicU32,
     cores: AtomicU64,
-    /// Bytes in large answers that clients have not taken.
+    /// Bytes in large responses that clients have not read.
     unsent: AtomicU64,
 }
 
@@ -43,7 +45,7 @@ impl Budget {
         })
     }
 
-    /// Whether more is held than allowed. It is a brake, not a wall: see the loop for how far it can be passed.
+    /// Whether the budget is exceeded. It is a soft limit; the loop bounds the excess.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.used.load(Ordering::Relaxed) > self.limit.load(Ordering::Relaxed)
@@ -58,9 +60,9 @@ impl Budget {
 
 /// A buffer and the size of the memory behind it.
 pub struct Buffer {
-    /// What has been put in and not been split off, and the room behind it.
+    /// The bytes not yet split off, and the spare capacity.
     pub bytes: BytesMut,
-    /// Whose frames it holds.
+    /// The connection whose frames the buffer holds.
     pub owner: Option<ConnId>,
     size: usize,
     /// It has been free since the last [`Buffers::expire`].
@@ -68,7 +70,7 @@ pub struct Buffer {
 }
 
 impl Buffer {
-    /// The memory behind it.
+    /// The size of the allocation.
     pub fn size(&self) -> usize {
         self.size
     }
@@ -76,9 +78,9 @@ impl Buffer {
 
 /// The buffers of one core.
 pub struct Buffers {
-    /// Nobody else holds a part of these.
+    /// Buffers without outstanding slices.
     free: Vec<Buffer>,
-    /// Somebody held a part when we last looked.
+    /// Buffers that had outstanding slices at the last check.
     lent: VecDeque<Buffer>,
     free_bytes: usize,
     /// This core's parts of what the budget counts.
@@ -92,18 +94,18 @@ pub struct Buffers {
 /// The largest free buffer that is kept whatever the budget, and the bytes of all such.
 const KEPT_SIZE_MAX: usize = 1 << 20;
 const FREE_BYTES_MAX: usize = 4 << 20;
-/// The same where buffers expire and the budget allows. The largest holds a default `replica.fetch.response.max.bytes`.
+/// The limits that apply if buffers expire and the budget allows. The largest holds a default
+/// `replica.fetch.response.max.bytes`.
 pub const LARGE_KEPT_SIZE_MAX: usize = 16 << 20;
 const LARGE_FREE_BYTES_MAX: usize = 64 << 20;
 /// Free bytes that never expire.
 const IDLE_BYTES_MAX: usize = 256 << 10;
-/// Unsent answers may take this, and what requests leave of the budget.
+/// Unsent responses may use this much, plus the budget that requests leave.
 const UNSENT_BYTES_SPARED: u64 = 32 << 20;
 /// Lent buffers looked at per call, so that a turn never walks a long list.
 const LOOKED_AT_MAX: usize = 32;
 
 impl Buffers {
-    /// No buffers yet.
     pub fn new(budget: Arc<Budget>) -> Self {
         budget.cores.fetch_add(1, Ordering::Relaxed);
         Self {
@@ -117,7 +119,7 @@ impl Buffers {
         }
     }
 
-    /// The same for an owner that calls [`Buffers::expire`] at intervals while [`Buffers::may_expire`].
+    /// A pool for an owner that calls [`Buffers::expire`] at intervals while [`Buffers::may_expire`].
     pub fn expiring(budget: Arc<Budget>) -> Self {
         let mut buffers = Self::new(budget);
         buffers.expires = true;
@@ -132,7 +134,7 @@ impl Buffers {
         })
     }
 
-    /// The same, unless it would have to be allocated.
+    /// Like `take`, but never allocates.
     pub fn take_free(&mut self, size: usize) -> Option<Buffer> {
         let fits = |buffer: &Buffer| buffer.size >= size && buffer.size <= (size * 4).max(64 << 10);
         let buffer = self.free.swap_remove(self.free.iter().rposition(fits)?);
@@ -140,8 +142,7 @@ impl Buffers {
         Some(Buffer { is_stale: false, ..buffer })
     }
 
-    /// Makes a buffer larger of which nobody else holds a part. One that is large keeps its memory and gets more, without a
-    /// copy.
+    /// Grows a buffer that has no outstanding slices. A large buffer grows without a copy.
     pub fn grow(&mut self, buffer: &mut Buffer, size: usize) {
         self.charge(size.saturating_sub(buffer.size));
         buffer.size = buffer.size.max(size);
@@ -161,7 +162,7 @@ impl Buffers {
         }
     }
 
-    /// Looks whether lent buffers have come home. Called once a turn.
+    /// Reclaims buffers whose slices have all been dropped. Called once a turn.
     pub fn collect(&mut self) {
         for _ in 0..self.lent.len().min(LOOKED_AT_MAX) {
             let Some(buffer) = self.lent.pop_front() else { break };
@@ -210,7 +211,7 @@ impl Buffers {
         self.budget.used() + size as u64 <= self.budget.limit.load(Ordering::Relaxed)
     }
 
-    /// Buffers that whole frames keep from coming home: whose they are, and their sizes.
+    /// The connection and size of each buffer that complete frames still reference.
     pub fn lent(&self) -> impl Iterator<Item = (ConnId, usize)> {
         self.lent.iter().filter_map(|buffer| Some((buffer.owner?, buffer.size)))
     }
@@ -225,7 +226,8 @@ impl Buffers {
         (self.budget.limit.load(Ordering::Relaxed) / self.budget.cores.load(Ordering::Relaxed)) as usize
     }
 
-    /// Notes what this core holds in large unsent answers. Whether the node has too much of them, and this core more than its share.
+    /// Notes what this core holds in large unsent responses. Whether the node has too much of them, and this
+    /// core more than its share.
     pub fn note_unsent(&mut self, size: usize) -> bool {
         let Budget { unsent, limit, cores, .. } = &*self.budget;
         unsent.fetch_sub(std::mem::replace(&mut self.unsent, size) as u64, Ordering::Relaxed);
@@ -240,12 +242,12 @@ impl Buffers {
         !self.budget.is_passed.swap(true, Ordering::Relaxed)
     }
 
-    /// Gives that right back.
+    /// Releases the right to exceed the budget.
     pub fn release_overdraft(&self) {
         self.budget.is_passed.store(false, Ordering::Relaxed);
     }
 
-    /// Notes that connections of this core begin or cease to wait for room.
+    /// Notes that connections of this core begin or cease to wait for memory.
     pub fn note_waiting(&self, begins: bool) {
         if begins {
             self.budget.waiting.fetch_add(1, Ordering::Relaxed);
@@ -254,7 +256,7 @@ impl Buffers {
         }
     }
 
-    /// Whether connections of any core wait for room.
+    /// Whether connections of any core wait for memory.
     pub fn is_waited_for(&self) -> bool {
         self.budget.waiting.load(Ordering::Relaxed) > 0
     }
@@ -264,7 +266,7 @@ impl Buffers {
         self.budget.used()
     }
 
-    /// Buffers of which somebody holds a part.
+    /// The number of buffers with outstanding slices.
     #[cfg(test)]
     pub fn lent_count(&self) -> usize {
         self.lent.len()

@@ -1,7 +1,7 @@
 //! Measures how busy a loop is, for the decision where connections belong.
 //!
-//! It counts the thread's CPU time, not the time between two sleeps: a shard that waits for a shared CPU gains nothing by
-//! sending connections away. Spinning is not work. Nothing wakes a loop for a measurement.
+//! It counts the thread's CPU time, not the time between two sleeps: a shard that waits for a shared CPU
+//! gains nothing by sending connections away. Spinning is not work. Nothing wakes a loop for a measurement.
 
 use std::time::Duration;
 

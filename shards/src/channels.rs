@@ -1,16 +1,17 @@
-//! The lanes between cores: one bounded queue per ordered pair, and the doorbells behind them.
+//! The channels between cores: one bounded queue per ordered pair, and the doorbells behind them.
 //!
-//! Order holds per lane, never across two. What finds a lane full waits on the sender's side, in order. While more than
-//! [`BACKLOG_PARCELS_MAX`] wait there, the sender reads from no connection: only what the requests at hand still ask is
-//! added, those of one turn and those that wait in connections. It goes on draining its own lanes meanwhile, so two
-//! cores that send to each other never wait for each other.
+//! Messages are ordered per channel only. If a channel is full, they queue at the sender in order. Above
+//! [`BACKLOG_PARCELS_MAX`] the sender stops reading connections, so only requests that it has already
+//! received add more. It keeps draining its own channels, so two cores that send to each other never
+//! deadlock.
 //!
-//! A turn looks only at the channels that have something, so its cost does not grow with the number of cores. The sender sets a bit in
-//! the receiver's [`Arrivals`] after it has pushed, and the receiver clears the bits before it pops. Knows nothing of what the messages
-//! mean.
+//! A turn looks only at the channels that have something, so its cost does not grow with the number of cores.
+//! The sender sets a bit in the receiver's [`Arrivals`] after it has pushed, and the receiver clears the bits
+//! before it pops. Knows nothing of what the messages mean.
 //!
 //! Invariants:
-//! - every push is followed by setting the bit, and that by a look at the bell, before the sender's turn ends;
+//! - every push is followed by setting the bit, and that by a look at the bell, before the sender's turn
+//!   ends;
 //! - a receiver that leaves parcels in a channel sets its bit again;
 //! - `backlogged` lists exactly the channels for which parcels wait.
 
@@ -28,13 +29,13 @@ use crate::backend::{Backend, Bell};
 use crate::net::sockets::Moving;
 use crate::spsc::{self, Receiver, Sender};
 
-/// What travels in a lane.
+/// A message between cores.
 pub enum ChannelMessage {
     /// A message of the mesh.
     Mesh(Mesh),
     /// A request over the peer seam.
     PeerRequest(Token, Box<PeerRequest>),
-    /// Its answer.
+    /// The response to a peer request.
     PeerResponse(Token, Result<Bytes, PeerError>),
     /// A connection that moves to the receiver.
     Connection(Box<Moving>),
@@ -42,13 +43,13 @@ pub enum ChannelMessage {
 
 const _: () = assert!(size_of::<ChannelMessage>() <= 152);
 
-/// Parcels a lane holds on few cores; on many each lane holds less, since there is one for every pair.
+/// The capacity of a channel with few cores. It shrinks with more cores, since every pair has one.
 const LANE_PARCELS_MAX: usize = 256;
-/// Parcels all lanes to one core hold together.
+/// The total capacity of all channels to one core.
 const CORE_PARCELS_MAX: usize = 4096;
-/// Parcels that wait for room in one lane before the sender reads no more.
+/// The backlog of one channel at which the sender stops reading connections.
 const BACKLOG_PARCELS_MAX: usize = 4096;
-/// Parcels taken from one lane in one turn.
+/// Messages received per channel and turn.
 const TURN_PARCELS_MAX: usize = 1024;
 
 /// Which channels to a core may hold parcels: bit `n` stands for the senders `n`, `n + 64` and so on.
@@ -59,7 +60,8 @@ struct Arrivals(AtomicU64);
 const ARRIVAL_BITS: usize = u64::BITS as usize;
 
 impl Arrivals {
-    /// Always a write, also where the bit is set: that makes the earlier pushes visible to the next reader of the bits.
+    /// Always a write, also where the bit is set: that makes the earlier pushes visible to the next reader of
+    /// the bits.
     fn set(&self, from: usize) {
         self.0.fetch_or(1 << (from % ARRIVAL_BITS), Ordering::SeqCst);
     }
@@ -73,7 +75,7 @@ impl Arrivals {
     }
 }
 
-/// What a channel has got in the sender's turn.
+/// How many messages the sender has pushed in this turn.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pushed {
     Nothing,
@@ -86,7 +88,7 @@ enum Pushed {
 struct Outgoing {
     sender: Sender<ChannelMessage>,
     waiting: VecDeque<ChannelMessage>,
-    /// Tells the receiver to ring back once it has made room.
+    /// Asks the receiver for a wake-up once the channel has capacity.
     wants_room: Arc<AtomicBool>,
     bell: Arc<Bell>,
     arrivals: Arc<Arrivals>,
@@ -122,7 +124,7 @@ struct Incoming {
     bell: Arc<Bell>,
 }
 
-/// The ends of all lanes that one core holds.
+/// The ends of all channels that one core holds.
 pub struct Channels {
     me: CoreId,
     outgoing: Vec<Option<Outgoing>>,
@@ -138,7 +140,7 @@ pub struct Channels {
 }
 
 impl Channels {
-    /// Lanes between all cores, whose doorbells are given; one set of ends per core.
+    /// Channels between all cores, whose doorbells are given; one set of ends per core.
     pub fn between(bells: &[Arc<Bell>]) -> Vec<Self> {
         let count = bells.len();
         let parcels = (CORE_PARCELS_MAX / count.max(1)).next_power_of_two().clamp(16, LANE_PARCELS_MAX);
@@ -173,7 +175,7 @@ impl Channels {
         all
     }
 
-    /// Puts a parcel into the lane to another core. False when there is no such core; the parcel is dropped then.
+    /// Sends a message to another core. If there is no such core, drops it and returns false.
     pub fn send(&mut self, to: CoreId, parcel: ChannelMessage) -> bool {
         let Some(Some(lane)) = self.outgoing.get_mut(usize::from(to.0)) else { return false };
         if !lane.waiting.is_empty() {
@@ -232,8 +234,8 @@ impl Channels {
         }
     }
 
-    /// Whether something has arrived, or there is room now for what waits. Who made the room rings once, and nobody hears that who is
-    /// still awake: so both are looked at again before a core sleeps.
+    /// Whether a message has arrived or a backlogged channel has capacity. The receiver signals capacity
+    /// once, and a sender that is awake misses the signal, so both are checked again before sleeping.
     pub fn has_work(&mut self) -> bool {
         self.arrivals.any()
             || self
@@ -242,17 +244,18 @@ impl Channels {
                 .any(|to| self.outgoing[usize::from(*to)].as_mut().is_some_and(|lane| !lane.sender.is_full()))
     }
 
-    /// Moves on what waits for room, as far as there is room now. Called once a turn, before [`Channels::ring`].
+    /// Moves backlogged messages into channels with capacity. Called once a turn, before [`Channels::ring`].
     pub fn move_on(&mut self) {
         self.backlogged.retain(|&to| {
             let Some(lane) = &mut self.outgoing[usize::from(to)] else { return false };
-            // Asked for before trying, so that room made in between is either seen here or rung for.
+            // Set before the push, so that capacity freed in between is either seen here or signalled.
             lane.wants_room.store(true, Ordering::SeqCst);
             fence(Ordering::SeqCst);
             while let Some(parcel) = lane.waiting.pop_front() {
                 if let Some(parcel) = lane.push(self.me, to, parcel, &mut self.used) {
                     lane.waiting.push_front(parcel);
-                    // Room may have been made, rung for and filled meanwhile: then it is asked for once more.
+                    // Capacity may have been freed, signalled and used again, so the wake-up is requested
+                    // once more.
                     if lane.wants_room.swap(true, Ordering::SeqCst) {
                         break;
                     }
@@ -279,12 +282,12 @@ impl Channels {
         }
     }
 
-    /// Parcels that wait for room.
+    /// The number of backlogged messages.
     pub fn waiting_count(&self) -> usize {
         self.backlogs().sum()
     }
 
-    /// Whether so much waits for room that nothing more should be begun.
+    /// Whether the backlog is too large to start new requests.
     pub fn is_backed_up(&self) -> bool {
         self.backlogs().any(|count| count > BACKLOG_PARCELS_MAX)
     }
@@ -294,12 +297,11 @@ impl Channels {
         lanes.map(|lane| lane.waiting.len())
     }
 
-    /// The most parcels that have waited for room in one lane.
+    /// The largest backlog that one channel has had.
     pub fn backlog_max(&self) -> usize {
         self.backlog_max
     }
 
-    /// Whose ends these are.
     pub fn me(&self) -> CoreId {
         self.me
     }
@@ -320,7 +322,7 @@ mod tests {
         assert_eq!((here.waiting_count(), here.has_work()), (LANE_PARCELS_MAX, false));
         let lane = there.incoming[0].as_mut().expect("there is one from each core");
         assert!(lane.receiver.pop().is_some());
-        assert!(here.has_work(), "nobody will ring for it again");
+        assert!(here.has_work(), "no further wake-up will come");
     }
 
     fn ends(count: usize) -> (Vec<Arc<Bell>>, Vec<Channels>) {
@@ -339,7 +341,7 @@ mod tests {
         end.drain_with(&mut events, wake);
         let number = |event| match event {
             Event::Mesh { from, message: Mesh::LogsOpened(number) } => (from.0, number),
-            _ => panic!("nobody sent that"),
+            _ => panic!("unexpected message"),
         };
         events.into_iter().map(number).collect()
     }
@@ -366,8 +368,8 @@ mod tests {
         assert_eq!((rings, drained(&mut there, |_| {})), (vec![true], vec![(0, 2)]));
     }
 
-    /// Each core sends bursts to all others, some larger than a channel, and goes on when it has had theirs. A lost wake-up leaves all
-    /// asleep, and the watchdog fails the test.
+    /// Each core sends bursts to all others, some larger than a channel, and goes on when it has had theirs.
+    /// A lost wake-up leaves all asleep, and the watchdog fails the test.
     #[test]
     fn cores_that_sleep_whenever_they_may_get_every_parcel_in_order() {
         const CORES: u16 = 3;

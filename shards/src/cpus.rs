@@ -1,11 +1,12 @@
 //! Which thread runs on which CPU, decided from what the machine allows and the operator wants.
 //!
-//! Shards are pinned only to CPUs that are this node's own: those of `corelog.cpus`, or a CPU set that was assigned to the process
-//! and that its shards fill. A process that sees all CPUs of its host may share them with other brokers or pods, which would pin to
-//! the same ones. With fewer than four CPUs, or with a quota of CPU time, the scheduler does better too.
+//! Shards are pinned only to CPUs that are this node's own: those of `corelog.cpus`, or a CPU set that was
+//! assigned to the process and that its shards fill. A process that sees all CPUs of its host may share them
+//! with other brokers or pods, which would pin to the same ones. With fewer than four CPUs, or with a quota
+//! of CPU time, the scheduler does better too.
 //!
-//! The first physical core is left to everything else: the quorum, the acceptor, the log. Shards take one hardware thread of each other
-//! core before they take a second.
+//! The first physical core is left to everything else: the quorum, the acceptor, the log. Shards take one
+//! hardware thread of each other core before they take a second.
 //!
 //! Pure. Knows nothing of threads.
 
@@ -19,14 +20,14 @@ const CPUS_MIN_TO_LEAVE_ONE: usize = 4;
 /// CPUs are numbered below this, the most that Linux can be built for.
 pub(crate) const NUMBERS_END: usize = 8192;
 
-/// What there is.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Usable {
     /// The CPUs this process may run on, rising.
     pub cpus: Vec<usize>,
     /// How many CPUs' worth of time it may have: fewer than there are where a container's quota says so.
     pub time: usize,
-    /// Whether `cpus` is a set given to this process (a cpuset, `taskset`, `CPUAffinity=`) rather than the host's online CPUs.
+    /// Whether `cpus` is a set given to this process (a cpuset, `taskset`, `CPUAffinity=`) rather than the
+    /// host's online CPUs.
     pub is_assigned: bool,
     /// Groups of CPUs that are hardware threads of one physical core.
     pub siblings: Vec<Vec<usize>>,
@@ -142,7 +143,8 @@ mod tests {
 
     #[test]
     fn shards_and_everything_else_share_the_cpus_as_in_the_table() {
-        // Usable CPUs, their time, corelog.shards, corelog.cpus; shards, each on its CPU, and the CPUs of the others.
+        // Usable CPUs, their time, corelog.shards, corelog.cpus; shards, each on its CPU, and the CPUs of the
+        // others.
         let table = [
             ("0", 1, None, None, "1 anywhere"),
             ("0-1", 2, None, None, "2 anywhere"),

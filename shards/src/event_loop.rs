@@ -1,19 +1,19 @@
-//! The loop of one core: a turn collects what has happened, lets the machine decide, performs what it decided, and
-//! enters the kernel once.
+//! The loop of one core: a turn collects what has happened, lets the machine decide, performs what it
+//! decided, and enters the kernel once.
 //!
-//! A turn: what the last `enter` brought (readiness, finished file operations), reads from sockets, messages of other
-//! cores, commands of other threads; all of it as events to the machine. What it wants is performed in order; appends are
-//! written at once, and their completions are another pass of the machine in the same turn. Then every connection is sent
-//! what was queued for it, every other core that got a message is woken at most once, and one `enter` submits, waits and
-//! carries the next deadline.
+//! A turn: what the last `enter` brought (readiness, finished file operations), reads from sockets, messages
+//! of other cores, commands of other threads; all of it as events to the machine. What it wants is performed
+//! in order; appends are written at once, and their completions are another pass of the machine in the same
+//! turn. Then every connection is sent what was queued for it, every other core that got a message is woken
+//! at most once, and one `enter` submits, waits and carries the next deadline.
 //!
-//! Knows nothing of what the machine decides, and never calls it while performing an effect. A runtime that does its own
-//! waiting drives the same steps: `step`, its own sleep, and an `enter` that does not wait.
+//! Knows nothing of what the machine decides, and never calls it while performing an effect. A runtime that
+//! does its own waiting drives the same steps: `step`, its own sleep, and an `enter` that does not wait.
 //!
 //! Invariants:
 //! - the loop is the only owner of the machine;
-//! - it sleeps only when no event waits, no connection may be read or flushed, and nothing has arrived since it
-//!   announced that it would sleep;
+//! - it sleeps only when no event waits, no connection may be read or flushed, and nothing has arrived since
+//!   it announced that it would sleep;
 //! - it ends only when no operation owns a buffer.
 
 use std::sync::Arc;
@@ -38,7 +38,7 @@ use crate::net::sockets::Sockets;
 use crate::observer::Observation;
 use crate::stats::{Snapshot, Stats};
 
-/// What a core tells its surroundings. See [`crate::setup::Notice`].
+/// Receives a core's notices. See [`crate::setup::Notice`].
 pub type Notify = Arc<dyn Fn(CoreId, crate::setup::Notice) + Send + Sync>;
 
 /// Passes of the machine within one turn; what is left goes on in the next turn, without sleeping in between.
@@ -47,31 +47,30 @@ const PASSES_MAX: usize = 8;
 const REPLY_BYTES_KEPT_MAX: usize = 1 << 20;
 /// How long connections may take to be flushed once the machine has stopped.
 const FLUSH_AT_STOP: Duration = Duration::from_secs(1);
-/// How long operations under way are waited for beyond that.
+/// How long operations in flight are waited for beyond that.
 const DRAIN_AT_STOP: Duration = Duration::from_secs(30);
 
-/// Where the core stands in its life.
+/// The core's lifecycle state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Life {
-    /// The machine runs.
     Running,
     /// The machine has stopped; connections are flushed and operations are waited for.
-    Closing { flush_until: Mono, drain_until: Mono },
+    Closing {
+        flush_until: Mono,
+        drain_until: Mono,
+    },
 }
 
 /// Everything a loop is made of.
 pub struct Parts<M, B> {
-    /// The deciding part.
     pub machine: M,
-    /// The kernel.
     pub backend: B,
     /// Connections.
     pub sockets: Sockets,
     /// File effects.
     pub files: Files,
-    /// Lanes to the other cores.
+    /// Channels to the other cores.
     pub channels: Channels,
-    /// The lanes of jobs.
     pub jobs: Jobs,
     /// Commands of other threads.
     pub inbox: Arc<Inbox>,
@@ -79,7 +78,7 @@ pub struct Parts<M, B> {
     pub remote_store: Option<Arc<objects::Store>>,
     /// Where the counters are published.
     pub stats: Arc<Stats>,
-    /// Who is told of logs and of the node's life.
+    /// Receives log messages and lifecycle events.
     pub notify: Notify,
     /// The core on which the quorum runs, if it runs in this process.
     pub quorum: Option<CoreId>,
@@ -109,7 +108,7 @@ pub struct Loop<M, B> {
     ready: Vec<Ready>,
     stats: Arc<Stats>,
     turns: u64,
-    /// Turns behind which nothing is read, since too much waits for room in a lane.
+    /// Turns after which reading paused because of a channel backlog.
     channel_pauses: u64,
     life: Life,
     spin: Spin,
@@ -117,7 +116,6 @@ pub struct Loop<M, B> {
 }
 
 impl<M: Machine, B: Backend> Loop<M, B> {
-    /// A loop that has not begun.
     pub fn new(parts: Parts<M, B>) -> Self {
         let now = parts.backend.now();
         Self {
@@ -147,17 +145,17 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
     }
 
-    /// Runs until the machine has stopped and everything under way has ended, or until it is forced. An error means
-    /// that the kernel's interface failed.
+    /// Runs until the machine has stopped and everything in flight has ended, or until it is forced. An error
+    /// means that the kernel's interface failed.
     pub fn run(&mut self) -> std::io::Result<()> {
         while let Some(wait) = self.step() {
             self.enter(wait)?;
         }
-        // What was queued for the kernel (wake-ups of other cores, sockets to let go) goes out.
+        // Submits the queued wake-ups and socket cancellations.
         self.enter(Wait::No)
     }
 
-    /// A turn, and how long to wait behind it; nothing when the loop is at its end.
+    /// Runs a turn and returns how long to wait after it; `None` when the loop has ended.
     pub(crate) fn step(&mut self) -> Option<Wait> {
         self.turn();
         if self.is_over() { None } else { Some(self.prepare_to_sleep()) }
@@ -190,7 +188,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             self.events.extend(percent.map(|busy_percent| Event::Load { busy_percent }));
         }
         if self.life != Life::Running {
-            // Whoever was handed over meanwhile is sent away.
+            // Closes the connections that were handed over in the meantime.
             self.sockets.close_all_when_flushed(self.now.mono);
         }
         self.sockets.tick(self.now.mono, &mut self.backend, &mut self.events);
@@ -256,7 +254,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                     events.extend(done.map(Event::Job));
                 }
                 Command::StoreDone { token, result } => events.push(Event::Store { token, result }),
-                // Nobody may wait for it any more.
+                // The requester may have stopped waiting.
                 Command::Pulse(answer) => drop(answer.send(())),
                 Command::Report(look) => {
                     if let Some(report) = self.machine.report(&look.question) {
@@ -316,7 +314,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         is_quiet || drain_until <= self.now.mono
     }
 
-    /// Whether there is more to do without waiting; otherwise announces the sleep and says how long it may last.
+    /// Whether there is more to do without waiting; otherwise announces the sleep and says how long it may
+    /// last.
     fn prepare_to_sleep(&mut self) -> Wait {
         if self.has_work() {
             return Wait::No;
@@ -341,7 +340,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     }
 
     fn has_work(&mut self) -> bool {
-        // The core that has to make room rings when it has.
+        // The receiver wakes this core once the channel has capacity.
         let may_read = !self.channels.is_backed_up();
         !self.events.is_empty()
             || self.sockets.has_work(may_read)

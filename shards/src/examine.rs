@@ -1,7 +1,7 @@
-//! What a start would make of log dirs, without one.
+//! A dry run of the startup checks on log dirs.
 //!
-//! The same code looks at them as at a start, on a disk that keeps for itself what is written to it. Starts nothing, and opens no log but
-//! that of the metadata.
+//! The same code looks at them as at a start, on a disk that keeps for itself what is written to it. Starts
+//! nothing, and opens no log but that of the metadata.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,13 +19,12 @@ use storage::jobs::dir::LockedDir;
 use crate::assemble::{AssembleError, METADATA_DIR, reject_tiered};
 use crate::sys;
 
-/// See the module's comment.
 pub struct Examined {
     /// The cluster that the metadata log describes, as far as it can be read.
     pub image: Image,
     /// Why a node would not start; nothing if it would.
     pub refusals: Vec<String>,
-    /// What the operator would read in the log.
+    /// The messages that a startup would log.
     pub said: Vec<String>,
 }
 
@@ -74,14 +73,15 @@ pub fn examine(
     Examined { image, refusals, said }
 }
 
-/// The cluster that the metadata log in a log dir describes, as far as it can be read; an empty one where there is none.
+/// The cluster that the metadata log in a log dir describes, as far as it can be read; an empty one where
+/// there is none.
 #[must_use]
 pub fn image(disk: &dyn Disk, log_dir: &Path) -> Image {
     let found = offline::Found::read(disk, &log_dir.join(METADATA_DIR));
     found.map_or_else(|_| Image::empty(), |found| found.image().0)
 }
 
-/// The same, and why it cannot be read further. An error where its beginning is missing.
+/// Like `image`, and also returns why the log cannot be read further. Fails if its beginning is missing.
 pub fn salvage(disk: &dyn Disk, log_dir: &Path) -> Result<(Image, Option<String>), String> {
     let path = log_dir.join(METADATA_DIR);
     let found = offline::Found::read(disk, &path).map_err(|error| format!("{}: {error}", path.display()))?;

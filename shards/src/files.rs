@@ -1,12 +1,13 @@
 //! File effects of one core: appends written at once, everything that could stall given to the backend.
 //!
-//! An append is written on this core as long as that is quick. Otherwise it takes the *detour* through the backend, one at a time
-//! for each file and in order. That is the case while the kernel throttles writes to the device (`stalls.rs`), and while a worker
-//! thread may hold the file's lock and wait for the disk: for `fallocate`, and on XFS for a cold read (`volume.rs`).
+//! An append is written on this core as long as that is quick. Otherwise it takes the *detour* through the
+//! backend, one at a time for each file and in order. That is the case while the kernel throttles writes to
+//! the device (`stalls.rs`), and while a worker thread may hold the file's lock and wait for the disk: for
+//! `fallocate`, and on XFS for a cold read (`volume.rs`).
 //!
 //! Files are opened (`opens.rs`), written back (`pacing.rs`) and closed (`background.rs`) on other threads.
 //!
-//! Knows nothing of partitions; what a failed write means is decided by whoever asked for it.
+//! Knows nothing of partitions; the requester handles a failed write.
 //!
 //! Invariants:
 //! - appends to one file are written in the order in which they were asked for;
@@ -99,7 +100,6 @@ pub struct Files {
 }
 
 impl Files {
-    /// Nothing to do yet.
     pub fn new(
         disk: Arc<dyn Disk>,
         background: Arc<Background>,
@@ -140,7 +140,8 @@ impl Files {
         }
     }
 
-    /// Writes the appends taken, and then starts keeping space: the append that has asked for it need not wait.
+    /// Writes the queued appends, then starts preallocations, so that the append that triggered one does not
+    /// wait for it.
     pub fn write_out<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         self.opens.start(&self.disk, backend);
         self.write_appends(backend, events);
@@ -150,7 +151,7 @@ impl Files {
         }
     }
 
-    /// What lies one behind the other in a file goes out in one call.
+    /// Contiguous appends to a file are written in one call.
     fn write_appends<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         if self.appends.is_empty() {
             return;
@@ -277,7 +278,8 @@ impl Files {
                 Err(error) => events.push(ended(append.token, Err(io_failure(&error)), append.buffers)),
             }
         }
-        // Also when the address of the handle was given to another file meanwhile, its detour ends here in time.
+        // Also when the address of the handle was given to another file meanwhile, its detour ends here in
+        // time.
         if detour.is_over(backend.mono()) {
             self.detours.remove(&key);
         }
@@ -300,7 +302,7 @@ impl Files {
         }
     }
 
-    /// Takes a wish for space; it begins with [`Files::write_out`]. Only a lack of support is logged.
+    /// Queues a preallocation; it begins with [`Files::write_out`]. Only a lack of support is logged.
     pub fn allocate(&mut self, file: FileRef, from: u64, len: u64) {
         if let Some(queue) = self.opens.queue_of(&file) {
             queue.push(Pending::Allocate { from, len });

@@ -1,6 +1,6 @@
-//! What threads that are no core tell a core: the acceptor, the job thread, whoever stops the node.
+//! Commands to a core from other threads: the acceptor, job threads and the thread that stops the node.
 //!
-//! Rare compared with what travels in the lanes, so a lock does; the core looks at a flag first.
+//! Commands are rare compared with channel messages, so a lock is enough. The core checks a flag first.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,13 +20,13 @@ use crate::observer::PendingReport;
 pub enum Command {
     /// Serve this connection.
     Open { transport: Transport, listener: ListenerId, address: SocketAddr, user: Option<String> },
-    /// A connection to another node is made, or is not.
+    /// The result of connecting to another node.
     Dialed { token: Token, frame_size_max: usize, result: Result<(Transport, SocketAddr), DialError> },
     /// The number of a listener belongs to that name from now on.
     Listens { listener: ListenerId, name: String },
     /// Precedes the `Listens` of a listener that is opened at run time.
     Security(SecurityUpdate),
-    /// It listens there no more: close what came in by it.
+    /// The listener was removed: close its connections.
     Leave { listener: ListenerId },
     /// Close the connection that was idle longest, of those that did not come in by that listener.
     Evict { spared: Option<ListenerId> },
@@ -34,9 +34,9 @@ pub enum Command {
     JobDone(Option<JobResult>),
     /// The remote store has completed a request.
     StoreDone { token: Token, result: StoreResult },
-    /// Say that you turn.
+    /// A liveness probe.
     Pulse(mpsc::Sender<()>),
-    /// Tell whoever looks at the node.
+    /// Sends a report to the node's observer.
     Report(PendingReport),
     /// Begin the controlled shutdown.
     Stop,
@@ -64,12 +64,12 @@ impl Inbox {
         self.bell.ring();
     }
 
-    /// Whether something waits.
+    /// Whether a command is queued.
     pub fn any(&self) -> bool {
         self.any.load(Ordering::Acquire)
     }
 
-    /// Changes places with what waits; `with` must be empty.
+    /// Swaps the queued commands into `with`, which must be empty.
     pub fn swap(&self, with: &mut Vec<Command>) {
         debug_assert!(with.is_empty());
         if self.any.swap(false, Ordering::AcqRel) {

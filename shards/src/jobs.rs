@@ -1,8 +1,8 @@
-//! Jobs: long computations and file work of several steps, on threads of their own in several lanes.
+//! Jobs: long computations and file work of several steps, on threads of their own in several job queues.
 //!
-//! Each core has a thread for *Compute* and one for *File*; *Failover* and *Long* are pools of the whole node. So a validation that a
-//! client waits for never stands behind a sync, and no failover behind a compaction or a deletion.
-//! The threads of a *Sasl* lane start with its first job.
+//! Each core has a thread for *Compute* and one for *File*; *Failover* and *Long* are pools of the whole
+//! node. So a validation that a client waits for never stands behind a sync, and no failover behind a
+//! compaction or a deletion. The threads of a *Sasl* lane start with its first job.
 //!
 //! Invariants:
 //! - every job ends in exactly one `JobDone`, with nothing in it when it was cancelled before it began;
@@ -21,7 +21,7 @@ use crate::inbox::{Command, Inbox};
 use crate::sys;
 use crate::workers::{Tasks, Workers};
 
-/// How much lower than a core the threads for files stand with the scheduler, and those of the long pool.
+/// The niceness of file threads and of the long pool, relative to a core.
 const FILE_NICE: i32 = 5;
 const LONG_NICE: i32 = 15;
 const LONG_CPUS_MAX: usize = 32;
@@ -38,7 +38,8 @@ struct Order {
 
 type Pool = Workers<Order>;
 
-/// Starts `count` threads that stand `nice` below the caller with the scheduler, on `cpus` or, without any, on the caller's.
+/// Starts `count` threads that stand `nice` below the caller with the scheduler, on `cpus` or, without any,
+/// on the caller's.
 fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dyn Disk>) -> io::Result<Pool> {
     let mut pool = Pool::new();
     for _ in 0..count {
@@ -72,7 +73,7 @@ impl NodePools {
     }
 }
 
-/// A core's end of its lanes.
+/// A core's job queues.
 pub struct Jobs {
     compute: Pool,
     files: Pool,
@@ -104,7 +105,6 @@ impl Jobs {
         })
     }
 
-    /// Takes a job.
     pub fn run(&mut self, lane: JobQueue, job: Job) {
         self.running += 1;
         let epoch = self.epoch.load(Ordering::Relaxed);
@@ -130,7 +130,7 @@ impl Jobs {
         self.running -= 1;
     }
 
-    /// Cancels what has not begun.
+    /// Cancels the jobs that have not started.
     pub fn cancel(&mut self) {
         self.epoch.fetch_add(1, Ordering::Relaxed);
     }

@@ -1,8 +1,8 @@
-//! The threads of a node's cores: what each is given, and what it does from its first to its last moment.
+//! Starts and runs the threads of a node's cores.
 //!
-//! A core's thread makes its backend and its job threads, says whether it could, and waits for the word to go on. Only
-//! when all can go on are machines made, since a machine may change what lies on the disk. At the end it waits for the
-//! others, because a core may still send to the ring of another.
+//! Each thread creates its backend and job threads, reports the result, and waits for the start signal.
+//! Machines are created only after all have succeeded, since a machine may write to disk. On exit a thread
+//! waits for the others, because they may still send to its ring.
 //!
 //! Knows nothing of listeners.
 
@@ -35,9 +35,8 @@ use crate::setup::{CoreContext, Notice, Runtime, Setup, StartError};
 use crate::stats::Stats;
 use crate::{clock, sys};
 
-/// What is to be started.
+/// The inputs for launching the cores.
 pub struct Plan<F> {
-    /// How.
     pub setup: Setup,
     /// Makes the machine of a core.
     pub machine: F,
@@ -51,11 +50,10 @@ pub struct Launched {
     pub hosts: Vec<Host>,
     /// Their counters, in the same order.
     pub stats: Vec<Arc<Stats>>,
-    /// Their threads.
     pub threads: Vec<JoinHandle<()>>,
     /// Which of them have come to their end.
     pub ended: Arc<Ended>,
-    /// What the acceptor is told by.
+    /// The acceptor's controls.
     pub controls: Arc<Controls>,
     /// Where cores put connections that have ended.
     pub releases: Arc<Releases>,
@@ -76,7 +74,7 @@ struct Ends {
 }
 
 impl Ended {
-    /// Waits for all cores, but not longer than `limit`; which are missing then.
+    /// Waits up to `limit` for all cores, and returns those still running.
     pub fn wait(&self, limit: Duration) -> Vec<CoreId> {
         let began = Instant::now();
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
@@ -107,7 +105,7 @@ impl Ended {
     }
 }
 
-/// The word that all cores wait for.
+/// The start signal for all cores.
 #[derive(Default)]
 struct Word {
     go_on: Mutex<Option<bool>>,
@@ -134,7 +132,7 @@ impl Word {
 /// Runs a core's loop to its end.
 type Run<M, B> = fn(&mut Loop<M, B>) -> std::io::Result<()>;
 
-/// What one core's thread is given.
+/// The inputs of one core's thread.
 struct Post {
     core: CoreId,
     channels: Channels,
@@ -184,7 +182,7 @@ where
         listeners: Mutex::new(Vec::new()),
         rejected_connections: RejectedConnections::default(),
     });
-    // Spinning only helps whoever has a CPU to itself.
+    // Spinning only helps a shard that has its own CPU.
     let has_room = !setup.pinned.is_empty() || plan.cpus_count > usize::from(setup.shards);
     // A CPU that was taken away meanwhile is not worth failing for.
     let set_affinity = |cpus: &[usize]| drop(sys::thread::set_affinity(cpus));
@@ -308,7 +306,8 @@ fn task_limit_warning(notify: Notify) -> Arc<dyn Fn() + Send + Sync> {
     })
 }
 
-/// Ends the process when it is dropped by a panic: a core whose machine has failed must not be replaced by silence.
+/// Ends the process when it is dropped by a panic: a core whose machine has failed must not be replaced by
+/// silence.
 struct Fuse;
 
 impl Drop for Fuse {
@@ -320,7 +319,7 @@ impl Drop for Fuse {
 }
 
 impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
-    /// The life of one core's thread.
+    /// The main function of a core's thread.
     fn core(&self, runtime: Runtime, post: Post) {
         let _fuse = Fuse;
         let core = post.core;
@@ -362,7 +361,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let goes_on = self.word.hear();
         match means {
             Some((backend, jobs)) if goes_on => self.run(backend, jobs, post, run),
-            // Dropped only after the others have heard the word too.
+            // Dropped only after the other cores have received the start signal too.
             means => {
                 self.ended.end(post.core);
                 drop(means);
@@ -382,7 +381,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
             seed: RandomState::new().hash_one(core.0),
             disk: setup.disk.clone(),
         });
-        // It has to see what arrives without asking the kernel.
+        // Spinning needs a backend that can see events without a system call.
         let spins = self.has_room && B::PEEKS && Some(core) != self.quorum;
         let spin = if spins { setup.tuning.spin } else { Duration::ZERO };
         let notify = setup.notify.clone();
@@ -414,7 +413,8 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         self.ended.end(core);
     }
 
-    /// Passes notices on, opens the gate of the listeners at the first `Ready`, and tells the acceptor of new limits.
+    /// Passes notices on, opens the gate of the listeners at the first `Ready`, and tells the acceptor of new
+    /// limits.
     fn notify(&self) -> Notify {
         let (outer, controls) = (self.plan.setup.notify.clone(), self.controls.clone());
         Arc::new(move |core, notice| {

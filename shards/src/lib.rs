@@ -1,8 +1,8 @@
 //! Runs one loop per core: sockets, channels, files, timers. Performs effects, decides nothing.
 //!
-//! [`run`] starts a node from a [`Setup`] and a function that makes the machine of each core, and gives back a
-//! [`Running`] to watch and to stop it by. Everything else is private, the backends included: whatever may differ
-//! between kernels ends at [`Runtime`].
+//! [`run`] starts a node from a [`Setup`] and a function that makes the machine of each core, and gives back
+//! a [`Running`] to watch and to stop it by. Everything else is private, the backends included: whatever may
+//! differ between kernels ends at [`Runtime`].
 
 pub mod assemble;
 mod backend;

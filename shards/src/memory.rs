@@ -1,8 +1,9 @@
-//! How much memory this process may have, page cache included: the machine's, or less where a control group says so.
+//! How much memory this process may have, page cache included: the machine's, or less where a control group
+//! says so.
 
 use std::path::Path;
 
-/// What a machine is taken to have that does not say.
+/// The memory assumed if the host does not report it.
 const UNKNOWN: u64 = 1 << 30;
 
 /// In bytes, as it is now.
@@ -27,7 +28,8 @@ fn smallest(read: &dyn Fn(&Path) -> Option<String>) -> u64 {
             _ => return None,
         };
         let group = Path::new(root).join(path.trim_start_matches('/'));
-        // Each group above limits those in it. In a container the own one may not be visible under its full name.
+        // Each group above limits those in it. In a container the own one may not be visible under its full
+        // name.
         let above = group.ancestors().take_while(|folder| folder.starts_with(root));
         let paths = above.flat_map(|folder| files.iter().map(move |file| folder.join(file)));
         paths.filter_map(|path| read(&path)?.trim().parse::<u64>().ok()).min()

@@ -1,8 +1,8 @@
 //! A node's cores: started in order, stopped in reverse.
 //!
-//! Start: choose the backend, open the listeners, start one thread per core, and accept once every core runs. Stop: accept
-//! no more clients, tell every machine, wait until each has stopped, has flushed its connections and owns no operation any more;
-//! only then are rings closed, all together.
+//! Start: choose the backend, open the listeners, start one thread per core, and accept once every core runs.
+//! Stop: accept no more clients, tell every machine, wait until each has stopped, has flushed its connections
+//! and owns no operation any more; only then are rings closed, all together.
 //!
 //! Knows nothing of what the machines do.
 
@@ -53,7 +53,7 @@ pub struct Stopper {
     asked: Arc<AtomicBool>,
 }
 
-/// Finds out whether the cores of a node turn, from any thread.
+/// Checks the liveness of a node's cores from any thread.
 #[derive(Clone)]
 pub struct Pulse(Vec<Arc<Inbox>>);
 
@@ -115,7 +115,7 @@ impl Running {
         self.stats.iter().map(|stats| stats.read()).collect()
     }
 
-    /// Somebody who looks at this node from outside of its cores.
+    /// A handle for inspecting this node from other threads.
     pub(crate) fn observer(
         &self,
         identity: Arc<Identity>,
@@ -136,7 +136,7 @@ impl Running {
         self.stopper.controls.configure(configured);
     }
 
-    /// A handle to ask by whether the cores turn.
+    /// A handle for liveness checks.
     #[must_use]
     pub fn pulse(&self) -> Pulse {
         Pulse(self.stopper.inboxes.clone())
@@ -148,8 +148,8 @@ impl Running {
         self.stopper.clone()
     }
 
-    /// Asks for the shutdown and waits for it. When it takes longer than `limit` the node runs on, and a second call
-    /// forces it.
+    /// Asks for the shutdown and waits for it. When it takes longer than `limit` the node runs on, and a
+    /// second call forces it.
     pub fn stop(&mut self, limit: Duration) -> Result<(), StillRunning> {
         self.stopper.request();
         self.wait(limit)
@@ -184,9 +184,9 @@ impl Drop for Running {
     }
 }
 
-/// Starts a node. `machine` is called on each core's own thread, in no particular order; shards have the cores from 0
-/// on, the quorum the one after them. A machine with something to do before its first event says so by its deadline.
-/// No machine is made unless every core has all it needs.
+/// Starts a node. `machine` is called on each core's own thread, in no particular order; shards have the
+/// cores from 0 on, the quorum the one after them. A machine with something to do before its first event says
+/// so by its deadline. No machine is made unless every core has all it needs.
 ///
 /// The process must ignore SIGPIPE, as Rust programs do from their start: sending from a file can raise it.
 pub fn run<M, F>(setup: Setup, machine: F) -> Result<Running, StartError>
@@ -201,7 +201,8 @@ where
     let (mut runtime, mut fallback) = choose(setup.runtime)?;
     let descriptors = sys::thread::raise_descriptor_limit();
     let (listeners, addresses) = Listeners::open(&setup)?;
-    // Taken before a shard can bring the dynamic config, so that these are the listeners that were just opened.
+    // Taken before a shard can bring the dynamic config, so that these are the listeners that were just
+    // opened.
     let initial = setup.tls.listeners().unwrap_or_default();
     let cpus_count = match setup.others.len() + setup.pinned.len() {
         0 => sys::thread::cpu_count(),
@@ -211,7 +212,8 @@ where
     let mut ring = setup.tuning.ring;
     let plan = Arc::new(Plan { setup, machine, cpus_count });
     let launched = loop {
-        // One small ring was allowed, but maybe not all that are needed: the limit of locked memory is for all together.
+        // One small ring was allowed, but maybe not all that are needed: the limit of locked memory is for
+        // all together.
         match (launch(runtime, ring, &plan), ring.smaller()) {
             (Err(StartError::Ring(_, RingUnavailable::NoMemory)), Some(smaller)) => {
                 ring = smaller;

@@ -1,9 +1,9 @@
 //! Looks at a node from a thread that is none of its cores.
 //!
-//! A question goes into a core's inbox, and the core answers it in its next turn by calling what came with it; that may only hand the
-//! answer on. Counters that a core publishes anyhow are read at once.
+//! A query goes into a core's inbox. In its next turn the core calls the query's callback, which may only
+//! forward the result. Published counters are read directly.
 //!
-//! Who belongs to which core is the node's affair: `partitions_of` finds it.
+//! `partitions_of` finds the core that owns each partition.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -18,23 +18,21 @@ use crate::net::acceptor::{Controls, RejectedConnections};
 use crate::net::sockets::Traffic;
 use crate::stats::{Snapshot, Stats};
 
-/// A question on its way to a core.
+/// A query on its way to a core.
 pub struct PendingReport {
-    /// What.
     pub question: ReportRequest,
-    /// Is handed the answer, on the core's thread.
+    /// Receives the result on the core's thread.
     pub tell: Box<dyn FnOnce(Observation) + Send>,
 }
 
-/// What a core answers.
+/// A core's result for a query.
 pub struct Observation {
-    /// Its machine's answer.
+    /// The machine's report.
     pub report: Report,
-    /// What went over its connections, by the number of their listener.
+    /// Traffic counters by listener id.
     pub traffic: Vec<Traffic>,
 }
 
-/// See the module's comment.
 #[derive(Clone)]
 pub struct Observer {
     pub(crate) inboxes: Vec<Arc<Inbox>>,
@@ -52,19 +50,19 @@ impl Observer {
         self.inboxes.len()
     }
 
-    /// Asks a core. `tell` is dropped uncalled if the core has nothing to say to that, or has ended.
+    /// Queries a core. `tell` is dropped uncalled if the core has no such report or has stopped.
     pub fn ask(&self, core: usize, question: ReportRequest, tell: impl FnOnce(Observation) + Send + 'static) {
         self.inboxes[core].put(Command::Report(PendingReport { question, tell: Box::new(tell) }));
     }
 
-    /// The questions after all partitions of this broker, each with the core that it is for.
+    /// The queries for all partitions of this broker, each with the core that it is for.
     #[must_use]
     pub fn partitions_of(&self, image: &Image) -> Vec<(usize, ReportRequest)> {
         let questions = report::partition_report_requests(image, &self.identity);
         questions.into_iter().map(|(CoreId(core), question)| (usize::from(core), question)).collect()
     }
 
-    /// Connections that were not let in, or had to go for others: each reason, and how many.
+    /// Counts of rejected and evicted connections, by reason.
     #[must_use]
     pub fn rejected_connections(&self) -> [(&'static str, u64); 4] {
         let RejectedConnections { of_address, over_rate, without_descriptor, evicted } =
@@ -84,8 +82,8 @@ impl Observer {
         self.controls.listeners.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// For each listener name with TLS: its failed handshakes, and when its certificate and its first CRL expire,
-    /// in seconds since 1970.
+    /// For each listener name with TLS: its failed handshakes, and when its certificate and its first CRL
+    /// expire, in seconds since 1970.
     #[must_use]
     pub fn tls(&self) -> Vec<(String, u64, [Option<i64>; 2])> {
         let listeners = self.tls.all().into_iter();

@@ -1,7 +1,8 @@
 //! Performing the effects of a pass, in order.
 //!
-//! Everything a reply depends on has happened when the machine emits it, so nothing here waits for anything else. What
-//! follows at once from an effect (a written append, an answer from nobody) becomes an event of the next pass.
+//! Everything a reply depends on has happened when the machine emits it, so nothing here waits for anything
+//! else. What follows at once from an effect (a written append, the response to a request without a receiver)
+//! becomes an event of the next pass.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -77,7 +78,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
             Effect::Allocate { file, from, len } => self.files.allocate(file, from, len),
             Effect::Sync { token, file } => {
-                // Covers what was asked to be written before it, unless that takes the detour.
+                // A sync covers all earlier appends, except those on the detour.
                 self.files.write_out(&mut self.backend, &mut self.events);
                 self.files.sync(token, file, &mut self.backend, &mut self.events);
             }

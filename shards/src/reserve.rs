@@ -1,7 +1,7 @@
 //! Space that a log dir holds back for the writes that end a full disk: votes, metadata records, checkpoints.
 //!
-//! It is a file without a name (`O_TMPFILE`), so the directory stays Kafka's, and the space is free again when
-//! the process ends. A file system without that or without `fallocate` has no reserve.
+//! It is a file without a name (`O_TMPFILE`), so the directory stays Kafka's, and the space is free again
+//! when the process ends. A file system without that or without `fallocate` has no reserve.
 //!
 //! Invariant: appends, which never return what they take, leave a quarter for files that replace others.
 

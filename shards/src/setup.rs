@@ -1,4 +1,4 @@
-//! What a node is started with, what it tells while it runs, and why it may not start.
+//! A node's startup settings, runtime notices and startup errors.
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,7 +24,7 @@ pub enum Runtime {
     Ring,
     /// epoll and a few file threads, everywhere.
     Epoll,
-    /// The same under executors of glommio, where io_uring is allowed. Not in builds for musl.
+    /// The epoll backend under executors of glommio, where io_uring is allowed. Not in builds for musl.
     Glommio,
 }
 
@@ -102,7 +102,7 @@ pub struct Setup {
     pub listeners: Vec<ListenerSetup>,
     /// The stores of those that have TLS, and of connections to other nodes.
     pub tls: Arc<Stores>,
-    /// The listener between brokers.
+    /// The inter-broker listener.
     pub inter_broker: Option<ListenerId>,
     /// Limits of connections at the start.
     pub connections: ConnectionLimits,
@@ -116,7 +116,8 @@ pub struct Setup {
     pub receive_buffer: Option<i32>,
     /// `socket.listen.backlog.size`.
     pub backlog: i32,
-    /// `queued.max.request.bytes` less the room for a frame that passes the budget; `None` takes a default of our own.
+    /// `queued.max.request.bytes` less the room for a frame that passes the budget; `None` takes a default of
+    /// our own.
     pub queued_request_bytes_max: Option<u64>,
     /// The CPU of each shard, in their order; empty where the scheduler moves them.
     pub pinned: Vec<usize>,
@@ -128,9 +129,8 @@ pub struct Setup {
     pub remote_store: Option<Arc<objects::Store>>,
     /// The devices of the log dirs, each of which gets its own file threads.
     pub devices: Vec<u64>,
-    /// Who is told of logs and of the node's life. Called on the cores: it must be quick.
+    /// Receives log messages and lifecycle events. It runs on the cores, so it must be quick.
     pub notify: Notify,
-    /// How the machinery behaves.
     pub tuning: Tuning,
 }
 
@@ -163,9 +163,8 @@ impl Setup {
     }
 }
 
-/// What a machine is made for.
+/// The context in which a machine is created.
 pub struct CoreContext {
-    /// Its core.
     pub core: CoreId,
     /// How many shards there are; their cores come first.
     pub shards: u16,
@@ -179,25 +178,25 @@ pub struct CoreContext {
     pub disk: Arc<dyn Disk>,
 }
 
-/// What the acceptor has of the broker's config.
+/// The part of the broker's config that the acceptor uses.
 #[derive(Clone, Debug)]
 pub struct Configured {
     /// Those of `listeners` have their places there.
     pub limits: ConnectionLimits,
-    /// What is to be listened on; absent where that stays.
+    /// The new listeners; `None` if they are unchanged.
     pub listeners: Option<Vec<ListenerSetup>>,
 }
 
-/// What a core tells its surroundings.
+/// A notification from a core to the rest of the process.
 #[derive(Debug)]
 pub enum Notice {
-    /// A line for the log.
+    /// A log message.
     Log(Box<LogLine>),
-    /// How loud lines may be from now on, where that is louder than at the start.
+    /// Sets the log level. It never becomes less verbose than at startup.
     LogLevel(Level),
     /// The broker is registered, unfenced and caught up.
     Ready,
-    /// The broker's config is another from now on; the acceptor is told as well.
+    /// The broker's config has changed. The acceptor is notified too.
     Configured(Box<Configured>),
     /// The machine of this core has stopped.
     Stopped,
@@ -210,7 +209,7 @@ pub enum Notice {
 pub enum StartError {
     /// No such number of shards.
     Shards(u16),
-    /// A runtime was asked for whose ring is refused.
+    /// The configured runtime needs io_uring, which is unavailable.
     Ring(Runtime, RingUnavailable),
     /// A listener's host has no address.
     Resolve { listener: String, host: String, error: io::Error },

@@ -24,7 +24,6 @@ unsafe impl<T: Send> Sync for Shared<T> {}
 // SAFETY: the values travel between threads, which `T: Send` allows.
 unsafe impl<T: Send> Send for Shared<T> {}
 
-/// The end that puts in.
 pub struct Sender<T> {
     shared: Arc<Shared<T>>,
     tail: usize,
@@ -32,7 +31,6 @@ pub struct Sender<T> {
     head_seen: usize,
 }
 
-/// The end that takes out.
 pub struct Receiver<T> {
     shared: Arc<Shared<T>>,
     head: usize,
@@ -58,7 +56,6 @@ impl<T> Shared<T> {
 }
 
 impl<T: Send> Sender<T> {
-    /// Whether there is no room.
     pub fn is_full(&mut self) -> bool {
         if self.tail.wrapping_sub(self.head_seen) == self.shared.slots.len() {
             self.head_seen = self.shared.head.0.load(Ordering::Acquire);
@@ -80,19 +77,18 @@ impl<T: Send> Sender<T> {
 }
 
 impl<T: Send> Receiver<T> {
-    /// Takes the oldest value out.
     pub fn pop(&mut self) -> Option<T> {
         if self.is_empty() {
             return None;
         }
-        // SAFETY: the slot at `head` is inside `head..tail`, so it holds a value and the sender does not touch it.
+        // SAFETY: the slot at `head` is inside `head..tail`, so it holds a value and the sender does not
+        // touch it.
         let value = unsafe { (*self.shared.slot(self.head)).assume_init_read() };
         self.head = self.head.wrapping_add(1);
         self.shared.head.0.store(self.head, Ordering::Release);
         Some(value)
     }
 
-    /// Whether nothing waits.
     pub fn is_empty(&mut self) -> bool {
         if self.head == self.tail_seen {
             self.tail_seen = self.shared.tail.0.load(Ordering::Acquire);

@@ -1,4 +1,4 @@
-//! What a core counts, where other threads can read it.
+//! A core's counters, readable by other threads.
 //!
 //! Written once a turn by the core alone; a reader may see one number of this turn beside one of the last.
 
@@ -42,15 +42,15 @@ pub struct Snapshot {
     pub calls: Calls,
     /// Open connections.
     pub connections: u64,
-    /// Messages to other cores that wait for room in a lane.
+    /// Messages to other cores that wait for channel capacity.
     pub channel_backlog: u64,
-    /// The most that have waited in one lane.
+    /// The largest backlog that one channel has had.
     pub channel_backlog_max: u64,
     /// Turns that ended with so many waiting that no connection is read from.
     pub channel_pauses: u64,
     /// Connections ended because they were idle.
     pub closed_idle: u64,
-    /// Connections ended because of a frame length that nobody may announce.
+    /// Connections closed because of an invalid frame length.
     pub closed_bad_length: u64,
     /// Connections ended because a file was shorter than announced.
     pub closed_short_file: u64,
@@ -100,7 +100,6 @@ impl Stats {
         }
     }
 
-    /// Reads them.
     #[must_use]
     pub fn read(&self) -> Snapshot {
         let get = |cell: &AtomicU64| cell.load(Ordering::Relaxed);

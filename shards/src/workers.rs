@@ -1,7 +1,7 @@
 //! Threads that take tasks from one FIFO queue: the base of the job queues, the file threads and write-back.
 //!
-//! Not a channel of the standard library: that wakes the receiver with its lock held, and a shard that is preempted by the wake-up
-//! blocks the other shards.
+//! Not a channel of the standard library: that wakes the receiver with its lock held, and a shard that is
+//! preempted by the wake-up blocks the other shards.
 //!
 //! Invariant: the threads end after [`Workers`] is dropped, once they have taken every task.
 

@@ -1,5 +1,6 @@
-//! Everything at once: clients of every kind on a node with the smallest rings, stalled appends and a small budget, by
-//! seed. Whoever behaves gets every answer, in order where the machine keeps order, and nothing is left behind.
+//! Everything at once: clients of every kind on a node with the smallest rings, stalled appends and a small
+//! budget, by seed. A well-behaved client gets every response, in order where the machine keeps order, and
+//! nothing is left behind.
 
 mod support;
 
@@ -10,7 +11,7 @@ use protocol::Rng;
 use shards::Runtime;
 use support::*;
 
-/// One client's life: bursts of requests whose answers are known, and now and then an end without manners.
+/// One client: bursts of requests with known responses, and occasional abrupt disconnects.
 fn client(address: std::net::SocketAddr, seed: u64) {
     let mut rng = Rng::new(seed);
     let mut client = Client::to(address);

@@ -1,5 +1,5 @@
-//! Loops of both backends serving many connections on one to eight shards: echo, appends, messages between cores, the
-//! peer seam, jobs, timers, and the end of it all.
+//! Loops of both backends serving many connections on one to eight shards: echo, appends, messages between
+//! cores, the peer seam, jobs, timers, and the end of it all.
 
 mod support;
 
@@ -44,7 +44,8 @@ fn a_connection_goes_to_the_core_that_has_the_fewest() {
             clients.push((client.call(b'W', b""), client));
         };
         (0..16).for_each(|_| connect(&mut clients));
-        // Three of the four that one core has are gone: whoever dealt them out in turn would now go on with the others too.
+        // Three of one core's four connections are closed. Round-robin would now assign new ones to the other
+        // cores too.
         let emptied = clients[0].0.clone();
         let mut kept = false;
         clients.retain(|(core, _)| *core != emptied || !std::mem::replace(&mut kept, true));
@@ -191,7 +192,7 @@ fn a_stop_is_answered_by_all_cores_and_closes_connections_after_their_last_bytes
         assert_eq!(client.call(b'E', b"here"), b"here");
         node.running.stop(Duration::from_secs(20)).expect("the node stops");
         assert!(client.reply().is_none());
-        let notices = node.notices.lock().expect("nobody panicked");
+        let notices = node.notices.lock().expect("no thread panicked");
         assert_eq!(notices.iter().filter(|n| n.ends_with("Stopped")).count(), 3);
     }
 }

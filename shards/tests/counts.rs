@@ -1,5 +1,5 @@
-//! What a turn costs: with a client that writes eight requests at once, one receive and one send per connection, one
-//! write per partition, and one entry into the kernel.
+//! What a turn costs: with a client that writes eight requests at once, one receive and one send per
+//! connection, one write per partition, and one entry into the kernel.
 
 mod support;
 
@@ -41,7 +41,8 @@ fn count(node: &RunningShards, client: &mut Client, request: &[u8]) -> Calls {
     }
 }
 
-/// A few turns more than rounds are allowed: a burst may arrive in two halves, and a wake-up may find nothing.
+/// A few turns more than rounds are allowed: a burst may arrive in two halves, and a wake-up may find
+/// nothing.
 fn assert_about(what: &str, found: u64, wanted: u64) {
     assert!(found <= wanted + wanted / 10, "{what}: {found} calls for {wanted}");
 }

@@ -1,4 +1,5 @@
-//! When the process runs out of descriptors, those who are connected are served and those who are not wait or are sent away.
+//! When the process runs out of descriptors, open connections are still served, and new ones wait or are
+//! closed.
 
 mod support;
 
@@ -6,7 +7,8 @@ use std::time::Duration;
 
 use support::*;
 
-/// One test, since the limit belongs to the process. Clients live in it too and use up half of the descriptors.
+/// One test, since the limit belongs to the process. Clients live in it too and use up half of the
+/// descriptors.
 #[test]
 fn descriptor_exhaustion_spares_open_connections() {
     let limit = libc::rlimit { rlim_cur: 160, rlim_max: 160 };
@@ -23,10 +25,12 @@ fn descriptor_exhaustion_spares_open_connections() {
         assert!(sockets.len() > 20, "{}", sockets.len());
         std::thread::sleep(Duration::from_millis(250));
         assert_eq!(served.call(b'E', b"still here"), b"still here");
-        assert!(node.notices.lock().expect("nobody panicked").iter().any(|n| n.contains("accepting pauses")));
+        assert!(
+            node.notices.lock().expect("no thread panicked").iter().any(|n| n.contains("accepting pauses"))
+        );
         drop(sockets);
         eventually("their connections end", || node.running.stats()[0].connections == 1);
-        // Whoever comes while accepting pauses waits a moment.
+        // A client that connects while accepting is paused waits briefly.
         assert_eq!(node.connect().call(b'E', b"served again"), b"served again");
         node.stop();
     }

@@ -1,4 +1,5 @@
-//! File effects on both backends: appends, reads of cold bytes, ranges sent from the page cache, and what goes wrong.
+//! File effects on both backends: appends, reads of cold bytes, ranges sent from the page cache, and what
+//! goes wrong.
 
 mod support;
 
@@ -70,7 +71,7 @@ fn appends_of_a_stalled_file_take_the_detour_in_order() {
         for i in 0..200u64 {
             assert_eq!(client.call(b'A', &bytes), (i * 2000).to_be_bytes());
         }
-        // Several turns' worth under way at once.
+        // Several turns' worth in flight at once.
         for _ in 0..200 {
             client.send(b'A', &bytes);
         }
@@ -115,7 +116,7 @@ fn cold_reads_bring_what_is_there_and_sync_comes_back() {
         assert_eq!(client.call(b'R', &at(1000, 10)), bytes[1000..1010]);
         assert!(client.call(b'R', &at(699_000, 5000)) == bytes[699_000..], "fewer at the end");
         assert_eq!(client.call(b'R', &at(800_000, 10)), b"", "nothing behind it");
-        // More than may be under way at once.
+        // More than may be in flight at once.
         for i in 0..300u64 {
             client.send(b'R', &at(i * 7, 100));
         }
@@ -149,7 +150,8 @@ fn what_lies_on_the_disk_alone_comes_past_the_page_cache() {
         client.call(b'A', &bytes);
         assert_eq!(client.call(b'S', b""), b"synced");
         let can_be = evict(&node.dir.join("core-0.log"));
-        // Whole pages, a begin and an end within pages, the file's end, and more than one read past the page cache takes.
+        // Whole pages, a begin and an end within pages, the file's end, and more than one read past the page
+        // cache takes.
         for (begin, end) in [(0, 131_072), (1, 200_000), (4095, 260_000), (700_000, 900_001), (0, 900_001)] {
             let read = client.call(b'R', &at(begin as u64, (end - begin) as u32));
             assert!(read == bytes[begin..end], "{begin}..{end}");

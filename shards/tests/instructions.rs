@@ -1,5 +1,5 @@
-//! The instructions of a turn do not grow with the number of shards. The test runs itself under callgrind, which counts inside
-//! `Loop::step` only.
+//! The instructions of a turn do not grow with the number of shards. The test runs itself under callgrind,
+//! which counts inside `Loop::step` only.
 
 mod support;
 

@@ -163,7 +163,7 @@ fn idle_connections_end_and_busy_ones_do_not() {
         let node = start(runtime, 1, |setup| setup.idle = Some(Duration::from_millis(1200)));
         let (mut idle, mut waiting, mut busy) = (node.connect(), node.connect(), node.connect());
         idle.call(b'E', b"x");
-        // Asked and not answered yet: it gets twice the time.
+        // A pending request doubles the idle timeout.
         waiting.send(b'T', &1800u32.to_be_bytes());
         for _ in 0..10 {
             std::thread::sleep(Duration::from_millis(160));
@@ -187,14 +187,14 @@ fn a_listener_pauses_at_max_connections() {
         second.call(b'E', b"x");
         let mut third = node.connect();
         third.send(b'E', b"waits");
-        assert!(third.hears_nothing_for(Duration::from_millis(150)), "nobody serves it");
+        assert!(third.hears_nothing_for(Duration::from_millis(150)), "not accepted yet");
         drop(first);
         assert_eq!(third.reply().expect("served now"), b"waits");
         // A higher limit takes hold at once.
         let mut fourth = node.connect();
         node.running.set_connection_limits(ConnectionLimits { connections_max: 3, ..Default::default() });
         assert_eq!(fourth.call(b'E', b"x"), b"x");
-        // A lower one sends those away that are too many.
+        // A lower limit evicts the excess connections.
         node.running.set_connection_limits(ConnectionLimits { connections_max: 1, ..Default::default() });
         eventually("one is left", || {
             node.running.stats().iter().map(|core| core.connections).sum::<u64>() == 1
@@ -286,7 +286,7 @@ fn listeners_are_opened_and_closed_while_the_node_runs() {
             assert!(second.hears_nothing_for(Duration::from_millis(50)), "the limit is this listener's");
             follow(vec![listener("PLAINTEXT")]);
             assert!(client.is_closed());
-            eventually("nobody listens", || TcpStream::connect(address).is_err());
+            eventually("listener closed", || TcpStream::connect(address).is_err());
             assert_eq!(stays.call(b'E', b"x"), b"x");
         }
         node.stop();

@@ -1,25 +1,26 @@
-//! The few fields of a record batch that decide where it lies: read from bytes, or told by whoever validated it.
+//! The batch header fields that locate a record batch, parsed from bytes or supplied by validation.
 //!
-//! Reads all three formats, since formats 0 and 1 are still found on disk. Knows nothing of records beyond the first one of a control batch.
+//! Reads all three formats, since formats 0 and 1 are still found on disk. Knows nothing of records beyond
+//! the first one of a control batch.
 //!
 //! Invariants:
 //! - Nothing here trusts a length: every field is checked against the bytes given.
-//! - In formats 0 and 1 the offset in front of a set is the last one of that set; in format 2 it is the first.
+//! - In formats 0 and 1 the offset in front of a set is the last one of that set; in format 2 it is the
+//!   first.
 
 use protocol::records::{EndTxnMarker, Record};
 use protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 
 /// Offset and size in front of every batch of any format.
 pub const PREFIX_BYTES: usize = 12;
-/// What of a batch must be at hand to know its format.
+/// Bytes needed to read a batch's magic.
 pub const FORMAT_BYTES: usize = MAGIC_AT + 1;
-/// What of a batch must be at hand to place it, in any format.
+/// Bytes needed to read a batch's offsets and size, in any format.
 pub const EXTENT_BYTES: usize = 27;
 /// The header of a format 2 batch.
 pub const HEADER_BYTES: usize = 61;
 /// The smallest set of format 0: prefix, checksum, magic, attributes, null key, null value.
 pub const OLD_BYTES_MIN: usize = PREFIX_BYTES + 14;
-/// "No sequence".
 pub const NO_SEQUENCE: i32 = -1;
 
 const MAGIC_AT: usize = 16;
@@ -37,7 +38,7 @@ const TRANSACTIONAL: i16 = 1 << 4;
 const CONTROL: i16 = 1 << 5;
 const APPEND_TIME: i16 = 1 << 3;
 
-/// How a transaction on this partition ended, as its marker says.
+/// The outcome of a transaction, as recorded in its marker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Marker {
     /// Commit, else abort.
@@ -46,7 +47,7 @@ pub struct Marker {
     pub coordinator_epoch: i32,
 }
 
-/// What the log must know of a batch to append it.
+/// The header fields that the log needs for an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchInfo {
     /// Last offset minus first offset; one less than the number of records in a fresh batch.
@@ -61,11 +62,10 @@ pub struct BatchInfo {
     pub base_sequence: i32,
     /// Part of a transaction, markers included.
     pub transactional: bool,
-    /// A control batch.
     pub control: bool,
     /// The transaction marker a control batch holds.
     pub marker: Option<Marker>,
-    /// Whether its timestamps are those of the broker.
+    /// Whether the timestamp type is LogAppendTime.
     pub append_time: bool,
 }
 
@@ -80,7 +80,7 @@ impl BatchInfo {
         }
     }
 
-    /// Reads it from the whole bytes of a format 2 batch; `None` unless they are as long as they say. Checks no CRC.
+    /// Parses a whole format 2 batch; `None` if its length field does not match. Checks no CRC.
     #[must_use]
     #[inline]
     pub fn parse(batch: &[u8]) -> Option<Self> {
@@ -103,19 +103,18 @@ pub fn sub_sequence(sequence: i32, delta: i32) -> i32 {
 
 const SEQUENCES: i64 = 1 << 31;
 
-/// Why bytes are no batch.
+/// Why a batch header cannot be parsed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Broken {
-    /// More bytes are needed to say; holds how many, counted from the batch's first.
+    /// The header needs this many bytes, counted from the start of the batch.
     Short(usize),
     /// No batch begins here.
     Invalid,
 }
 
-/// Where a batch lies and what it spans, of any format.
+/// The offsets and size of a batch of any format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Place {
-    /// Format.
     pub magic: u8,
     /// The first offset in format 2; in formats 0 and 1 the last, as the first is not known from outside.
     pub base: Offset,
@@ -126,7 +125,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// Reads the place of the batch that begins at `bytes`. Says how many bytes are wanted if there are too few.
+    /// Parses the batch at the start of `bytes`. If there are too few, the error has the number needed.
     #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, Broken> {
         if bytes.len() < FORMAT_BYTES {
@@ -153,7 +152,7 @@ impl Place {
         } else {
             base
         };
-        // The offset behind it must exist too.
+        // The next offset must not overflow.
         if last == i64::MAX {
             return Err(Broken::Invalid);
         }
@@ -164,7 +163,6 @@ impl Place {
 /// The header of a batch of any format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Header {
-    /// Format.
     pub magic: u8,
     /// As in [`Place::base`].
     pub base: Offset,
@@ -178,9 +176,7 @@ pub struct Header {
     pub max_timestamp: Timestamp,
     /// Attribute bits.
     pub attributes: i16,
-    /// Producer, its epoch, the first sequence.
     pub producer_id: ProducerId,
-    /// The producer's epoch.
     pub producer_epoch: ProducerEpoch,
     /// The first sequence.
     pub base_sequence: i32,
@@ -229,21 +225,22 @@ impl Header {
         Ok(header)
     }
 
-    /// Whether the stored checksum fits; `batch` is the whole batch. Also false when `batch` has another length.
+    /// Whether the stored checksum fits; `batch` is the whole batch. Also false when `batch` has another
+    /// length.
     #[must_use]
     pub fn crc_matches(&self, batch: &[u8]) -> bool {
         batch.len() == self.size as usize
             && self.crc_append(0, &batch[self.checked_from()..]) == self.stored_crc(batch)
     }
 
-    /// Whether its base offset, which no checksum covers, is too high: it overlaps the `next` batch, and would fit between
-    /// `expected`, where the batch before it ends, and that one. A true gap has no overlap behind it.
+    /// Whether the base offset, which no CRC covers, is too high: the batch overlaps `next`, and would fit
+    /// between it and `expected`, the end of the previous batch. A real gap is not followed by an overlap.
     #[must_use]
     pub fn is_raised(&self, expected: Offset, next: &Self) -> bool {
         next.base <= self.last && expected.0.saturating_add(self.last.0 - self.base.0) < next.base.0
     }
 
-    /// From which of the batch's bytes on the checksum counts.
+    /// The position in the batch where CRC coverage starts.
     #[must_use]
     pub fn checked_from(&self) -> usize {
         if self.magic == 2 { ATTRIBUTES_AT } else { MAGIC_AT }
@@ -255,25 +252,24 @@ impl Header {
         if self.magic == 2 { protocol::crc::crc32c_append(crc, bytes) } else { crc32_append(crc, bytes) }
     }
 
-    /// The checksum that the batch bears; `batch` holds its header at least.
+    /// The CRC stored in the batch; `batch` must contain at least the header.
     #[must_use]
     pub fn stored_crc(&self, batch: &[u8]) -> u32 {
         i32_at(batch, if self.magic == 2 { CRC_AT } else { PREFIX_BYTES }) as u32
     }
 
-    /// Whether it is part of a transaction.
     #[must_use]
     pub fn transactional(&self) -> bool {
         self.magic == 2 && self.attributes & TRANSACTIONAL != 0
     }
 
-    /// Whether it is a control batch.
     #[must_use]
     pub fn control(&self) -> bool {
         self.magic == 2 && self.attributes & CONTROL != 0
     }
 
-    /// What the log must know of it; `batch` is the whole batch, looked into only for a transaction's marker.
+    /// The fields needed for an append. `batch` is the whole batch, and is read only for a transaction
+    /// marker.
     #[inline]
     #[must_use]
     pub fn info(&self, batch: &[u8]) -> BatchInfo {
@@ -318,7 +314,8 @@ fn i64_at(bytes: &[u8], at: usize) -> i64 {
     i64::from_be_bytes(bytes[at..at + 8].try_into().expect("eight bytes were asked for"))
 }
 
-/// The checksum of formats 0 and 1 (IEEE 802.3, reflected), eight bytes a step: old segments are read in large pieces too.
+/// The checksum of formats 0 and 1 (IEEE 802.3, reflected), eight bytes a step: old segments are read in
+/// large pieces too.
 fn crc32_append(crc: u32, bytes: &[u8]) -> u32 {
     let mut crc = !crc;
     let (chunks, rest) = bytes.as_chunks::<8>();
@@ -333,7 +330,7 @@ fn crc32_append(crc: u32, bytes: &[u8]) -> u32 {
     !crc
 }
 
-/// What a byte contributes that is followed by as many others as the number of its table.
+/// Table `n` has the CRC contribution of a byte that is followed by `n` more bytes.
 static CRC32_TABLES: [[u32; 256]; 8] = {
     let mut tables = [[0; 256]; 8];
     let mut index = 0;

@@ -1,8 +1,8 @@
-//! Whether batches are sound, told while their bytes come piece by piece: headers, rising offsets, checksums.
+//! Streaming validation of batches: headers, increasing offsets and CRCs.
 //!
-//! For whoever hands on more than it wants to hold. Knows nothing of where the bytes come from or go to. A batch is judged when
-//! its last byte is there: whoever holds that byte back until then never hands on a whole batch that is broken. One that leaves
-//! offsets out is judged by the header behind it too, since no checksum covers a base offset: see [`Checker::confirm`].
+//! For callers that forward more data than they buffer. A batch is validated when its last byte arrives, so a
+//! caller that withholds that byte never forwards a complete corrupt batch. No CRC covers the base offset, so
+//! a batch that skips offsets is also checked against the next header: see [`Checker::confirm`].
 
 use protocol::Offset;
 
@@ -10,21 +10,20 @@ use crate::batch::{Broken, FORMAT_BYTES, HEADER_BYTES, Header};
 use crate::lookup::BatchLocation;
 use crate::segment::SegmentId;
 
-/// See the module's comment.
 #[derive(Clone, Debug)]
 pub struct Checker {
-    /// Where the batch under way begins: everything before it is sound.
+    /// Where the current batch begins: everything before it is valid.
     position: u64,
-    /// The offset it must hold or lie behind.
+    /// The current batch must contain this offset or start after it.
     next: Offset,
     /// No batch reaches this offset.
     end: Offset,
     /// The first batch may begin before the offset that was asked for.
     is_first: bool,
-    /// The first bytes of the batch under way, until its header is whole.
+    /// The first bytes of the current batch, until its header is whole.
     head: [u8; HEADER_BYTES],
     filled: usize,
-    /// How many are wanted to say more.
+    /// Header bytes needed before parsing can continue.
     wanted: usize,
     body: Option<Body>,
     /// The batch before, until the next header is whole.
@@ -44,11 +43,11 @@ struct Jump {
 struct Body {
     header: Header,
     crc: u32,
-    /// Bytes to come.
+    /// Bytes of the batch that have not arrived yet.
     left: usize,
 }
 
-/// The batch that begins here is none, or is not what was written.
+/// The location of a batch with an invalid header or CRC.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CorruptBatch {
     /// Where it begins.
@@ -96,7 +95,8 @@ impl Checker {
         Ok(())
     }
 
-    /// Judges the last whole batch by the bytes `behind` those taken, a header's worth if the file has them. They are not taken.
+    /// Checks the last complete batch against the next header in `behind`, if the file has one. Does not
+    /// consume those bytes.
     pub fn confirm(&self, behind: &[u8]) -> Result<(), CorruptBatch> {
         match self.jump {
             Some(jump) if self.clone().take(behind) == Err(jump.at) => Err(jump.at),
@@ -129,7 +129,7 @@ impl Checker {
         self.on_body()
     }
 
-    /// Goes on to the next batch if the one under way is whole.
+    /// Advances to the next batch if the current one is complete.
     fn on_body(&mut self) -> Result<(), CorruptBatch> {
         let Some(Body { header, crc, left: 0 }) = self.body else { return Ok(()) };
         if crc != header.stored_crc(&self.head) {
@@ -146,25 +146,25 @@ impl Checker {
         Ok(())
     }
 
-    /// The batch under way.
+    /// The current batch.
     #[must_use]
     pub fn here(&self) -> CorruptBatch {
         CorruptBatch { position: self.position, from: self.next }
     }
 
-    /// Where the batch under way begins: everything before it is sound.
+    /// Where the current batch begins: everything before it is valid.
     #[must_use]
     pub fn position(&self) -> u64 {
         self.position
     }
 
-    /// Whether the header of the batch under way has come.
+    /// Whether the header of the current batch has come.
     #[must_use]
     pub fn is_placed(&self) -> bool {
         self.body.is_some()
     }
 
-    /// The batch under way, if its header has come: where the next reader begins.
+    /// The current batch, if its header has come: where the next reader begins.
     #[must_use]
     pub fn spot(&self, segment: SegmentId) -> Option<BatchLocation> {
         let header = self.body?.header;

@@ -1,13 +1,14 @@
 //! The small text files of a log dir: four offset checkpoints, `.kafka_cleanshutdown`, `partition.metadata`.
 //!
-//! Only texts here; the owner of the log dir reads and writes the files (temporary file, sync, rename, sync of the
-//! directory). A checkpoint is version `0`, a count, and that many lines; an empty file is an empty checkpoint.
+//! Only texts here; the owner of the log dir reads and writes the files (temporary file, sync, rename, sync
+//! of the directory). A checkpoint is version `0`, a count, and that many lines; an empty file is an empty
+//! checkpoint.
 
 use std::fmt::Write as _;
 
 use protocol::{Offset, PartitionIndex, Uuid};
 
-/// The text is not what it should be.
+/// The file cannot be parsed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Malformed;
 
@@ -38,11 +39,8 @@ pub(crate) fn write_lines(lines: impl ExactSizeIterator<Item = String>) -> Vec<u
 /// One line of an offset checkpoint.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct PartitionOffset {
-    /// The topic.
     pub topic: String,
-    /// The partition.
     pub partition: PartitionIndex,
-    /// What the file is about.
     pub offset: Offset,
 }
 
@@ -79,8 +77,8 @@ pub fn encode_clean_shutdown(broker_epoch: i64) -> Vec<u8> {
     format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}").into_bytes()
 }
 
-/// The broker epoch in `.kafka_cleanshutdown`; `None` if it holds none. The file's presence alone says that the stop was
-/// clean; the epoch is for the controller.
+/// The broker epoch in `.kafka_cleanshutdown`; `None` if it holds none. The file's presence alone says that
+/// the stop was clean; the epoch is for the controller.
 #[must_use]
 pub fn decode_clean_shutdown(text: &[u8]) -> Option<i64> {
     let text = std::str::from_utf8(text).ok()?;

@@ -1,7 +1,7 @@
 //! The settings of one partition's log, as plain values.
 //!
-//! The broker fills it from topic and broker configs and hands over a new one when they change. Knows no key names,
-//! no defaults of other rooms and no units but those in the field names.
+//! The broker fills it from topic and broker configs and hands over a new one when they change. Knows no key
+//! names, no defaults of other modules and no units but those in the field names.
 
 /// Settings of one log. [`LogConfig::default`] has Kafka's defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -10,21 +10,22 @@ pub struct LogConfig {
     pub segment_bytes: u32,
     /// A segment is rolled when records are this much younger than its first (`segment.ms`).
     pub segment_ms: i64,
-    /// Up to this much is taken off `segment_ms` per segment, by chance (`segment.jitter.ms`).
+    /// The largest random amount subtracted from `segment_ms` per segment (`segment.jitter.ms`).
     pub segment_jitter_ms: i64,
     /// Size both indexes of a segment may grow to (`segment.index.bytes`).
     pub segment_index_bytes: u32,
     /// Bytes of log between two index entries (`index.interval.bytes`).
     pub index_interval_bytes: u32,
-    /// Whole segments older than this go; negative is never (`retention.ms`).
+    /// Whole segments older than this are deleted; negative is never (`retention.ms`).
     pub retention_ms: i64,
-    /// Whole segments go while more than this stays; negative is never (`retention.bytes`).
+    /// Whole segments are deleted while more than this stays; negative is never (`retention.bytes`).
     pub retention_bytes: i64,
     /// Records that may wait for a sync (`flush.messages`).
     pub flush_messages: i64,
     /// How long a record may wait for a sync (`flush.ms`).
     pub flush_ms: i64,
-    /// Batches larger than this are refused (`max.message.bytes`); the log itself checks nothing: validation does.
+    /// Batches larger than this are rejected (`max.message.bytes`); the log itself checks nothing: validation
+    /// does.
     pub max_message_bytes: u32,
     /// Whether retention by time and size applies (`cleanup.policy` holds `delete`).
     pub delete: bool,
@@ -32,18 +33,18 @@ pub struct LogConfig {
     pub has_gaps: bool,
     /// How long a deleted file stays under its `.deleted` name (`file.delete.delay.ms`).
     pub file_delete_delay_ms: i64,
-    /// Whether a new segment's space is kept at once and whole (`preallocate`). Kafka fills it with zeros; here it is
-    /// space beyond the end of the file.
+    /// Whether a new segment is allocated in full (`preallocate`). Kafka extends the file with zeros; this
+    /// broker allocates beyond the end of the file.
     pub preallocate: bool,
     /// Space that stays allocated after the log end, so that appends succeed on a full disk.
     pub reserve_bytes: u64,
     /// Producers without an open transaction are forgotten after this (`producer.id.expiration.ms`).
     pub producer_expiration_ms: i64,
-    /// Producers remembered at most; the longest silent ones are forgotten beyond it.
+    /// The most producers tracked. Beyond it, those idle longest are evicted.
     pub producers_max: usize,
-    /// Recent batches whose place is kept in memory at most.
+    /// The most recent batches whose positions are kept in memory.
     pub recent_batches_max: usize,
-    /// Bytes behind the log end that count as resident in the page cache at most.
+    /// The most bytes before the log end that are assumed to be in the page cache.
     pub resident_bytes: u64,
     /// Set if older segments may be in remote storage (`remote.storage.enable`).
     pub tiering: Option<Tiering>,
@@ -56,7 +57,8 @@ pub struct Tiering {
     pub is_copying: bool,
     /// Copied segments older than this are deleted locally; negative is never (`local.retention.ms`).
     pub local_retention_ms: i64,
-    /// Copied segments are deleted locally while more than this stays; negative is never (`local.retention.bytes`).
+    /// Copied segments are deleted locally while more than this stays; negative is never
+    /// (`local.retention.bytes`).
     pub local_retention_bytes: i64,
 }
 

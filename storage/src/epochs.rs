@@ -1,7 +1,8 @@
-//! Where each leader epoch begins in a log (KIP-101, KIP-279, KIP-320), and its file `leader-epoch-checkpoint`.
+//! Where each leader epoch begins in a log (KIP-101, KIP-279, KIP-320), and its file
+//! `leader-epoch-checkpoint`.
 //!
-//! Invariants: epochs and start offsets both rise from entry to entry; the last entry may lie at the log end, without
-//! records.
+//! Invariants: epochs and start offsets both rise from entry to entry; the last entry may lie at the log end,
+//! without records.
 
 use protocol::{LeaderEpoch, Offset};
 
@@ -10,7 +11,6 @@ use crate::checkpoint::{Malformed, read_lines, write_lines};
 /// One epoch's beginning.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EpochStart {
-    /// The epoch.
     pub epoch: LeaderEpoch,
     /// Its first offset.
     pub start: Offset,
@@ -24,7 +24,7 @@ pub struct Epochs {
 }
 
 impl Epochs {
-    /// Of a log that nobody has written to, under its first leader.
+    /// The epochs of an empty log under its first leader.
     #[must_use]
     pub fn of_new(epoch: Option<LeaderEpoch>) -> Self {
         let mut epochs = Self::default();
@@ -62,7 +62,7 @@ impl Epochs {
         &self.entries
     }
 
-    /// Grows with every change, so that whoever writes the file sees when it is owed.
+    /// A change counter, which shows when the checkpoint file must be rewritten.
     #[must_use]
     pub fn changes(&self) -> u64 {
         self.changes
@@ -88,7 +88,8 @@ impl Epochs {
         true
     }
 
-    /// Extends the epochs backwards. The entry must begin before the first one, in the same or an older epoch.
+    /// Extends the epochs backwards. The entry must begin before the first one, in the same or an older
+    /// epoch.
     pub fn prepend(&mut self, entry: EpochStart) {
         match self.entries.first_mut() {
             Some(first) if first.epoch == entry.epoch => first.start = entry.start,
@@ -104,8 +105,8 @@ impl Epochs {
         self.changes += u64::from(self.entries.len() != before);
     }
 
-    /// A batch of `epoch` lies at `offset`. A newer epoch that is said to begin there never had records: its leader became a follower,
-    /// and died before the file said so.
+    /// Drops newer epochs that start at `offset`, where a batch of `epoch` is stored. They never had records:
+    /// their leader became a follower and crashed before updating the checkpoint.
     pub fn drop_overtaken(&mut self, epoch: LeaderEpoch, offset: Offset) {
         if epoch.0 >= 0 && self.latest().is_some_and(|latest| latest.start == offset && latest.epoch > epoch)
         {
@@ -113,15 +114,15 @@ impl Epochs {
         }
     }
 
-    /// Drops epochs that begin above `end`, as after a write that failed: the one at the end stays, it was assigned when
-    /// its leader was elected.
+    /// Drops epochs that begin above `end`, as after a write that failed: the one at the end stays, it was
+    /// assigned when its leader was elected.
     pub fn roll_back(&mut self, end: Offset) {
         let before = self.entries.len();
         self.entries.retain(|entry| entry.start <= end);
         self.changes += u64::from(self.entries.len() != before);
     }
 
-    /// The log begins at `start`: the epoch it lies in begins there, older ones go.
+    /// Moves the start of the epoch that contains `start` up to it, and drops older epochs.
     pub fn truncate_from_start(&mut self, start: Offset) {
         let passed = self.entries.partition_point(|entry| entry.start <= start);
         if passed == 0 || (passed == 1 && self.entries[0].start == start) {
@@ -132,13 +133,13 @@ impl Epochs {
         self.changes += 1;
     }
 
-    /// Forgets everything.
     pub fn clear(&mut self) {
         self.changes += u64::from(!self.entries.is_empty());
         self.entries.clear();
     }
 
-    /// The largest known epoch not above `epoch` and where it ends (KIP-320); `None` where Kafka answers "undefined".
+    /// The largest known epoch not above `epoch` and where it ends (KIP-320); `None` where Kafka answers
+    /// "undefined".
     #[must_use]
     pub fn end_offset_for(&self, epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)> {
         if epoch == LeaderEpoch::NONE {

@@ -1,13 +1,13 @@
-//! The file trait: what the log needs of a disk, small enough that the simulator can stand behind it.
+//! The file and disk traits that the log uses, kept small so that the simulator can implement them.
 //!
-//! Three implementations exist: the edge's (rings and small file pools), the standard library's in `jobs::disk`, and
-//! the simulator's. The pure part of this crate never calls any of these functions; it only hands out [`FileRef`]s,
-//! and whoever performs the I/O opens them on first use.
+//! Three implementations exist: the I/O layer's (rings and small file pools), the standard library's in
+//! `jobs::disk`, and the simulator's. The pure part of this crate never calls any of these functions; it only
+//! hands out [`FileRef`]s, and the thread that performs the I/O opens them on first use.
 //!
 //! Invariants:
 //! - A [`FileHandle`] names one file for its whole life. A file that is renamed gets a new handle.
-//! - A handle opens nothing until somebody reads or writes, and keeps one descriptor at most, so that ten thousand idle
-//!   partitions cost none.
+//! - A handle opens nothing until the first read or write, and keeps one descriptor at most, so that ten
+//!   thousand idle partitions cost none.
 
 use std::fmt;
 use std::io::{self, IoSlice};
@@ -29,25 +29,23 @@ pub trait File: Send + Sync {
     fn sync_data(&self) -> io::Result<()>;
     /// Makes data and metadata durable.
     fn sync_all(&self) -> io::Result<()>;
-    /// Cuts or extends the file; cutting also gives back space kept beyond the end.
+    /// Truncates or extends the file. Truncation also frees preallocated space.
     fn set_len(&self, len: u64) -> io::Result<()>;
-    /// The file's length.
     fn len(&self) -> io::Result<u64>;
-    /// Whether the file holds nothing.
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }
-    /// Keeps space for `len` bytes from `from` on without changing the length (`FALLOC_FL_KEEP_SIZE`).
+    /// Preallocates `len` bytes from `from` on without changing the length (`FALLOC_FL_KEEP_SIZE`).
     fn allocate(&self, from: u64, len: u64) -> io::Result<()>;
-    /// The descriptor, where there is one, for calls that only the edge knows.
+    /// The descriptor, where there is one, for calls that only the I/O layer knows.
     fn raw_fd(&self) -> Option<i32> {
         None
     }
-    /// The implementation, for what only the edge knows of its own files.
+    /// The implementation, for what only the I/O layer knows of its own files.
     fn as_any(&self) -> Option<&dyn std::any::Any> {
         None
     }
-    /// Hears that a sync by the descriptor has failed.
+    /// Called when a sync on the raw descriptor has failed.
     fn sync_failed(&self) {}
 }
 
@@ -58,9 +56,9 @@ pub enum OpenMode {
     Read,
     /// Must exist.
     Write,
-    /// Made if it is not there.
+    /// Created if missing.
     Create,
-    /// Made if it is not there, emptied if it is.
+    /// Created if missing, otherwise truncated.
     Truncate,
 }
 
@@ -69,27 +67,26 @@ pub enum OpenMode {
 pub struct DirEntry {
     /// The last part of the path. Names that are not UTF-8 are not ours and are left out by the disk.
     pub name: String,
-    /// Whether it is a directory.
     pub is_dir: bool,
     /// Size of a file; 0 for a directory.
     pub len: u64,
-    /// When a file was last written: retention falls back to it where records carry no time. Nothing is said of a directory.
+    /// When a file was last written: retention falls back to it where records carry no time. Nothing is said
+    /// of a directory.
     pub modified: Timestamp,
 }
 
-/// The room of a filesystem.
+/// The capacity and free space of a filesystem.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DiskSpace {
-    /// How large it is.
     pub total_bytes: u64,
-    /// What an ordinary process may still write.
+    /// Bytes available to an unprivileged process.
     pub free_bytes: u64,
 }
 
 /// A write of so many bytes that may use a log dir's reserve.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReserveUse {
-    /// It keeps the space.
+    /// The write keeps the space.
     Append(u64),
     /// It replaces a file, whose space becomes free.
     Replace(u64),
@@ -97,7 +94,6 @@ pub enum ReserveUse {
 
 /// A filesystem, or the part of one that holds our directories.
 pub trait Disk: Send + Sync {
-    /// Opens `path` as `mode` says.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>>;
     /// Renames, replacing a file of the new name.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
@@ -105,16 +101,17 @@ pub trait Disk: Send + Sync {
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     /// Removes a directory and what is in it. An empty one goes even where no descriptor is left.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
-    /// Makes a directory in one that is there.
+    /// Creates a directory whose parent exists.
     fn create_dir(&self, path: &Path) -> io::Result<()>;
-    /// Gives a file a second name. Not every filesystem can.
+    /// Creates a hard link. Not every filesystem supports that.
     fn link(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// What a directory holds, in the order of names.
+    /// The entries of a directory, sorted by name.
     fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
     /// Makes names in a directory durable.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
-    /// Makes everything below a directory durable, names included. What others have written on the same filesystem may go with it,
-    /// and still it is the quickest way: for 50,000 files and directories 0.9 s, where 64 syncs at a time take 1.5 s.
+    /// Makes everything below a directory durable, names included. What others have written on the same
+    /// filesystem may go with it, and still it is the quickest way: for 50,000 files and directories 0.9 s,
+    /// where 64 syncs at a time take 1.5 s.
     fn sync_below(&self, path: &Path) -> io::Result<()> {
         for entry in self.list(path)? {
             let below = path.join(&entry.name);
@@ -122,13 +119,13 @@ pub trait Disk: Send + Sync {
                 true => self.sync_below(&below),
                 false => self.open(&below, OpenMode::Read).and_then(|file| file.sync_all()),
             };
-            // What is removed meanwhile needs no sync.
+            // A file that was deleted in the meantime needs no sync.
             synced
                 .or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })?;
         }
         self.sync_dir(path)
     }
-    /// How much room there is where `path` lies.
+    /// The space of the filesystem that contains `path`.
     fn space(&self, path: &Path) -> io::Result<DiskSpace>;
     /// The device under `path`, told without I/O; 0 if it is not known.
     fn device_of(&self, _path: &Path) -> u64 {
@@ -138,8 +135,8 @@ pub trait Disk: Send + Sync {
     /// Holds back some free space in the log dir of `path`, for [`Disk::use_reserve`].
     fn refill_reserve(&self, _path: &Path) {}
 
-    /// Releases space from the reserve and runs `write`, perhaps several times. Fails like a full disk if there is
-    /// no reserve. Only for writes without which no space could be freed.
+    /// Releases space from the reserve and runs `write`, perhaps several times. Fails like a full disk if
+    /// there is no reserve. Only for writes without which no space could be freed.
     fn use_reserve(
         &self,
         _path: &Path,
@@ -162,7 +159,7 @@ pub trait Disk: Send + Sync {
         Ok(bytes)
     }
 
-    /// Puts a whole file in the place of another, or of none: temporary file, sync, rename. A crash leaves the old or the new.
+    /// Creates or replaces a file atomically: temporary file, sync, rename.
     fn write_whole(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let temporary = with_suffix(path, ".tmp");
         let file = self.open(&temporary, OpenMode::Truncate)?;
@@ -172,7 +169,7 @@ pub trait Disk: Send + Sync {
         self.rename(&temporary, path)
     }
 
-    /// The same, and the new one is durable.
+    /// Like [`Disk::write_whole`], and also makes the rename durable.
     fn write_atomic(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         self.write_whole(path, bytes)?;
         match path.parent() {
@@ -182,7 +179,7 @@ pub trait Disk: Send + Sync {
     }
 }
 
-/// Fills `buf` unless the file ends before; says how much was read.
+/// Fills `buf` up to the end of the file, and returns the bytes read.
 pub fn read_full(file: &dyn File, buf: &mut [u8], position: u64) -> io::Result<usize> {
     let mut filled = 0;
     while filled < buf.len() {
@@ -196,7 +193,7 @@ pub fn read_full(file: &dyn File, buf: &mut [u8], position: u64) -> io::Result<u
     Ok(filled)
 }
 
-/// `path` with `suffix` behind its last part.
+/// Appends `suffix` to the file name.
 #[must_use]
 pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
@@ -204,28 +201,28 @@ pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     PathBuf::from(name)
 }
 
-/// A file the log speaks of: shared by the log, by plans given out and by I/O under way.
+/// A file handle shared by the log, its plans and in-flight I/O.
 pub type FileRef = Arc<FileHandle>;
 
-/// Names a file; opened by the first one who reads or writes it.
+/// A file that is opened on the first read or write.
 pub struct FileHandle {
     path: PathBuf,
     slot: OnceLock<Box<dyn File>>,
-    /// Whoever opens it makes it if it is not there.
+    /// Whether opening creates the file if it is missing.
     is_new: bool,
-    /// Set when the log has given the file up (deleted, cut away): reads that come later find nothing.
+    /// Set when the log has deleted the file, so that later opens fail.
     gone: AtomicBool,
 }
 
 impl FileHandle {
-    /// A handle that opens nothing. The file is made if it is not there.
+    /// A handle that creates the file on first use if it is missing.
     #[must_use]
     pub fn new(path: PathBuf) -> FileRef {
         Arc::new(Self { path, slot: OnceLock::new(), is_new: true, gone: AtomicBool::new(false) })
     }
 
-    /// The same for a file that is there. Once it has lost its name, nobody makes an empty one in its place. And to open it takes no
-    /// lock of its directory, for which a core would stand behind whoever makes files there.
+    /// A handle that never creates its file, so a deleted file cannot reappear empty. Opening it also avoids
+    /// the directory lock, on which a shard would wait for threads that create files.
     #[must_use]
     pub fn existing(path: PathBuf) -> FileRef {
         Arc::new(Self { path, slot: OnceLock::new(), is_new: false, gone: AtomicBool::new(false) })
@@ -239,14 +236,13 @@ impl FileHandle {
         Arc::new(Self { path, slot, is_new: false, gone: AtomicBool::new(false) })
     }
 
-    /// Where the file lies.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The open file, opening it if nobody has yet. One that was given up is not opened any more: another file may
-    /// lie under its name.
+    /// Opens the file on first use. A deleted file is not opened, because another file may have its name by
+    /// now.
     pub fn get(&self, disk: &dyn Disk) -> io::Result<&dyn File> {
         if let Some(file) = self.slot.get() {
             return Ok(&**file);
@@ -262,19 +258,19 @@ impl FileHandle {
         Ok(&**self.slot.get_or_init(|| opened))
     }
 
-    /// The open file, if somebody has opened it.
+    /// The file, if it is already open.
     #[must_use]
     pub fn get_if_open(&self) -> Option<&dyn File> {
         self.slot.get().map(|file| &**file)
     }
 
-    /// Whether the log has given the file up. Whoever holds it open may read on.
+    /// Whether the log has deleted the file. Readers that have it open may continue.
     #[must_use]
     pub fn is_gone(&self) -> bool {
         self.gone.load(Ordering::Acquire)
     }
 
-    /// Marks the file as given up, so that opening it never makes it anew.
+    /// Marks the file as deleted, so that an open never recreates it.
     pub fn set_gone(&self) {
         self.gone.store(true, Ordering::Release);
     }

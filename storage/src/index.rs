@@ -1,8 +1,7 @@
 //! The sparse indexes of a segment: offset to position (`.index`) and timestamp to offset (`.timeindex`).
 //!
-//! What lies in the file already is not kept in memory, only the entries that have yet to be written (the tail), so an
-//! index costs a few bytes however large its segment. A look-up that the tail cannot answer reads pages of the file:
-//! [`PageSearch`] says which, and takes their bytes.
+//! Only unwritten entries (the tail) are kept in memory, so an index costs a few bytes however large its
+//! segment is. A look-up outside the tail reads pages of the file through [`PageSearch`].
 //!
 //! Knows nothing of records. Never memory-mapped.
 //!
@@ -15,13 +14,12 @@ use std::collections::VecDeque;
 
 use protocol::{Offset, Timestamp};
 
-/// What an index is made of.
+/// A fixed-size index entry.
 pub trait Entry: Copy + std::fmt::Debug {
     /// Bytes of one entry on disk.
     const BYTES: usize;
-    /// What entries are ordered by.
+    /// The sort key.
     type Key: Ord + Copy + std::fmt::Debug;
-    /// This entry's key.
     fn key(&self) -> Self::Key;
     /// Reads an entry of a segment that begins at `base`.
     fn decode(bytes: &[u8], base: Offset) -> Self;
@@ -34,7 +32,6 @@ pub trait Entry: Copy + std::fmt::Debug {
 pub struct OffsetEntry {
     /// Last offset of the batch.
     pub offset: Offset,
-    /// Its position.
     pub position: u32,
 }
 
@@ -115,12 +112,12 @@ pub struct Index<E> {
     tail: VecDeque<E>,
 }
 
-/// What an index says about a key.
+/// The result of an index look-up.
 #[derive(Clone, Debug)]
 pub enum Found<E: Entry> {
     /// The entry with the largest key not above the one asked for; none if all are larger.
     Entry(Option<E>),
-    /// The file has to be asked.
+    /// The index file must be searched.
     Search(PageSearch<E>),
 }
 
@@ -137,7 +134,7 @@ impl<E: Entry> Index<E> {
         self.persisted + self.tail.len() as u32
     }
 
-    /// Entries that lie in the file.
+    /// The number of entries in the file.
     #[must_use]
     pub fn persisted(&self) -> u32 {
         self.persisted
@@ -154,7 +151,7 @@ impl<E: Entry> Index<E> {
         self.persisted = self.persisted.min(count);
     }
 
-    /// The first `count` entries lie in the file now.
+    /// Records that the first `count` entries are in the file.
     pub fn set_persisted(&mut self, count: u32) {
         let count = count.min(self.count());
         if count > self.persisted {
@@ -214,8 +211,8 @@ impl<E: Entry> PageSearch<E> {
         (u64::from(from) * E::BYTES as u64, count * E::BYTES as u32)
     }
 
-    /// Takes the page. `Some` when the search is over, with the entry it found. A file shorter than it should be ends the
-    /// search with what was found so far: whoever scans from there checks anyway.
+    /// Takes the page. `Some` when the search is over, with the entry it found. A file shorter than it should
+    /// be ends the search with what was found so far: the scan from there validates the batches anyway.
     pub fn step(&mut self, bytes: &[u8], base: Offset) -> Option<Option<E>> {
         let (from, count) = self.page();
         if bytes.len() < count as usize * E::BYTES {

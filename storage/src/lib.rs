@@ -1,7 +1,8 @@
 //! One partition's log as data: validates, lays out and locates bytes, and says which I/O to do.
 //!
-//! Kafka's on-disk layout exactly (`FORMAT.md`). Everything but `jobs` is pure: no clock, no I/O, no randomness but the
-//! generator it is given. `jobs` works over the small file trait in [`file`]. Knows no request, group or broker id.
+//! Kafka's on-disk layout exactly (`FORMAT.md`). Everything but `jobs` is pure: no clock, no I/O, no
+//! randomness but the generator it is given. `jobs` works over the small file trait in [`file`]. Knows no
+//! request, group or broker id.
 
 #![forbid(unsafe_code)]
 

@@ -1,13 +1,15 @@
-//! Finding a batch by offset, time or position when memory does not know where it lies: index pages first, then batch headers.
+//! Finding a batch by offset, time or position when memory does not know where it lies: index pages first,
+//! then batch headers.
 //!
-//! A [`Lookup`] owns what it needs and performs no I/O: it says which bytes it wants, takes them, and ends in an outcome
-//! that `Log::learn` turns into knowledge; then the question is asked again. Whatever happened to the log meanwhile, the
-//! second answer is right.
+//! A [`Lookup`] owns its inputs and performs no I/O: it requests bytes until it has an outcome. The caller
+//! passes that to `Log::learn` and retries the read, which is correct even if the log has changed in the
+//! meantime.
 //!
-//! Cost: at most about ten index pages of 4 or 6 KiB, then one read per batch between an index entry and the batch.
+//! Cost: at most about ten index pages of 4 or 6 KiB, then one read per batch between an index entry and the
+//! batch.
 //!
-//! Invariant: an index is only believed as far as the log agrees; if no batch begins where it points, the segment is
-//! walked from its first byte.
+//! Invariant: an index is only believed as far as the log agrees; if no batch begins where it points, the
+//! segment is walked from its first byte.
 
 use protocol::{Offset, Timestamp};
 
@@ -16,14 +18,12 @@ use crate::file::FileRef;
 use crate::index::{ByPosition, Found, Index, OffsetEntry, PageSearch, TimeEntry};
 use crate::segment::SegmentId;
 
-/// Bytes wanted by a look-up, or by whoever reads a [`BatchLocation`].
+/// A byte range to read for a look-up or a [`BatchLocation`].
 #[derive(Clone, Debug)]
 pub struct ReadRequest {
-    /// From this file.
     pub file: FileRef,
-    /// From here.
     pub position: u64,
-    /// So many; fewer are taken as the end of the file.
+    /// A shorter read means the end of the file.
     pub len: u32,
 }
 
@@ -32,7 +32,7 @@ pub struct ReadRequest {
 pub struct BatchLocation {
     /// The file it lies in.
     pub segment: SegmentId,
-    /// Offsets from here to `last` are answered by this batch.
+    /// Offsets from here to `last` map to this batch.
     pub from: Offset,
     /// Its last offset.
     pub last: Offset,
@@ -45,22 +45,19 @@ pub struct BatchLocation {
 /// How a look-up ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// The batch.
     Found(BatchLocation),
-    /// No batch of the segment answers: all end before the target.
+    /// All batches of the segment end before the target.
     Past {
-        /// The segment.
         segment: SegmentId,
         /// The offset asked for.
         target: Offset,
-        /// The size that the segment had. Of what is appended later nothing is said.
+        /// The segment's size at the time. The result does not cover later appends.
         upto: u32,
     },
-    /// What lies in the way is no batch.
+    /// The scan has hit a corrupt batch.
     Damaged {
-        /// The segment.
         segment: SegmentId,
-        /// Where it stops making sense.
+        /// The position of the corruption.
         position: u32,
         /// The offset expected there, at least.
         from: Offset,
@@ -74,8 +71,8 @@ enum Target {
     Offset(Offset),
     /// The first batch that ends at or after the offset and has a timestamp not below this one.
     Time(Timestamp, Offset),
-    /// The first batch that ends after this position, and not below the offset of the index entry for it: no checksum covers a batch's
-    /// offsets.
+    /// The first batch that ends after this position, and not below the offset of the index entry for it: no
+    /// checksum covers a batch's offsets.
     Position(u32, Offset),
 }
 
@@ -87,7 +84,7 @@ enum Stage {
     Scan,
 }
 
-/// A search under way.
+/// A search in flight.
 #[derive(Clone, Debug)]
 pub struct Lookup {
     target: Target,
@@ -110,7 +107,7 @@ pub struct Lookup {
     want_bytes: u32,
 }
 
-/// What the log hands over about a segment.
+/// The state of a segment that a look-up needs.
 pub(crate) struct SegmentView {
     pub segment: SegmentId,
     pub log: FileRef,
@@ -156,9 +153,13 @@ impl Lookup {
         lookup
     }
 
-    /// The same by a walk from `start`, where a batch is known to begin.
+    /// Like `by_position`, by a scan from `start`, where a batch is known to begin.
     pub(crate) fn up_to_position(segment_view: SegmentView, start: u32, position: u32) -> Self {
-        Self { position: start, trusted: true, ..Self::new(segment_view, Target::Position(position, Offset::ZERO)) }
+        Self {
+            position: start,
+            trusted: true,
+            ..Self::new(segment_view, Target::Position(position, Offset::ZERO))
+        }
     }
 
     /// Walks from a position where a batch is known to begin.
@@ -299,7 +300,8 @@ impl Lookup {
             let rest = bytes.get(at..).unwrap_or(&[]);
             let left = self.upto - self.position;
             match Header::parse(rest) {
-                // An entry that points behind the batch that answers would hide it; a gap left by compaction looks the same.
+                // An entry that points behind the batch that answers would hide it; a gap left by compaction
+                // looks the same.
                 Ok(header)
                     if header.size <= left && header.last >= self.next && !self.jumped_over(&header) =>
                 {
@@ -349,7 +351,8 @@ impl Lookup {
         }
     }
 
-    /// Damage, where the header behind the batch at the start of `bytes` is at hand and overlaps it. A survey tells which one is wrong.
+    /// Damage, where the header behind the batch at the start of `bytes` is at hand and overlaps it. A survey
+    /// tells which one is wrong.
     fn overlap_behind(&self, header: &Header, bytes: &[u8]) -> Option<Outcome> {
         let position = self.position + header.size;
         let next = Header::parse(bytes.get(header.size as usize..)?).ok()?;

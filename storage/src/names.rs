@@ -1,6 +1,7 @@
 //! Kafka's names for directories and files, read and written.
 //!
-//! Knows nothing of what lies in them. A topic name may hold dashes and dots, so a directory is read from its end.
+//! Knows nothing of what lies in them. A topic name may hold dashes and dots, so a directory is read from its
+//! end.
 
 use std::path::{Path, PathBuf};
 
@@ -16,21 +17,22 @@ pub const TIMEINDEX: &str = ".timeindex";
 pub const TXNINDEX: &str = ".txnindex";
 /// Suffix of a producer snapshot.
 pub const SNAPSHOT: &str = ".snapshot";
-/// Suffix of an empty file, named after the first offset of a hole. Kafka has none, and by this ending removes it at its start.
+/// Suffix of an empty file, named after the first offset of a hole. Kafka has none, and by this ending
+/// removes it at its start.
 pub const HOLE: &str = ".hole.deleted";
-/// Behind the name of a file that waits for its removal.
+/// Suffix of a file that waits for its removal.
 pub const DELETED: &str = ".deleted";
-/// Behind the name of a file that compaction has not finished.
+/// Suffix of a file that compaction has not finished.
 pub const CLEANED: &str = ".cleaned";
-/// Behind the name of a file that compaction has finished and not put in place.
+/// Suffix of a file that compaction has finished and not put in place.
 pub const SWAP: &str = ".swap";
 /// Each partition's leader epochs.
 pub const LEADER_EPOCHS: &str = "leader-epoch-checkpoint";
 /// Each partition's topic id.
 pub const PARTITION_METADATA: &str = "partition.metadata";
-/// Each log dir's lock, taken with fcntl by the edge before anything is read.
+/// Each log dir's lock, taken with fcntl by the I/O layer before anything is read.
 pub const LOCK: &str = ".lock";
-/// Present after a clean stop.
+/// Present after a clean shutdown.
 pub const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 /// Identity of a log dir.
 pub const META_PROPERTIES: &str = "meta.properties";
@@ -77,7 +79,7 @@ pub fn leading_offset(name: &str) -> Option<Offset> {
     digits.parse().ok().map(Offset)
 }
 
-/// What a directory in a log dir is for.
+/// The role of a partition directory.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum DirKind {
     /// A partition's current replica.
@@ -93,11 +95,8 @@ pub enum DirKind {
 /// A partition directory's name, taken apart.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct DirName {
-    /// The topic.
     pub topic: String,
-    /// The partition.
     pub partition: PartitionIndex,
-    /// What the directory is for.
     pub kind: DirKind,
 }
 
@@ -127,8 +126,9 @@ impl DirName {
         format!("{topic}-{partition}")
     }
 
-    /// The name a directory gets on its way to `kind`: topic, partition, a random id of 32 hex digits and the suffix.
-    /// For deleted and stray ones the topic is cut so that the name stays within 255 bytes, as Kafka cuts it.
+    /// The name a directory gets on its way to `kind`: topic, partition, a random id of 32 hex digits and the
+    /// suffix. For deleted and stray ones the topic is cut so that the name stays within 255 bytes, as Kafka
+    /// cuts it.
     #[must_use]
     pub fn marked(topic: &str, partition: PartitionIndex, id: u128, kind: DirKind) -> String {
         let suffix = match kind {

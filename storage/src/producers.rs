@@ -1,12 +1,12 @@
-//! What a partition remembers of its producers: the last five batches of each, open transactions, and from these
+//! A partition's producer state: the last five batches of each producer, open transactions, and from these
 //! duplicates, gaps in sequences, fenced epochs and the first unstable offset.
 //!
-//! Follows Kafka's rules. Knows no clock: expiry is measured against the time given, with the timestamps of records.
-//! Knows nothing of transaction coordinators; a marker is believed.
+//! Follows Kafka's rules. Knows no clock: expiry is measured against the time given, with the timestamps of
+//! records. Knows nothing of transaction coordinators; a marker is believed.
 //!
 //! Invariants:
-//! - The state covers all offsets below `end`, planned ones too; `roll_back` returns it to any offset at or above the
-//!   one last confirmed.
+//! - The state covers all offsets below `end`, planned ones too; `roll_back` returns it to any offset at or
+//!   above the one last confirmed.
 //! - `ongoing` and `unreplicated` are in the order of first offsets.
 
 use std::collections::VecDeque;
@@ -22,7 +22,7 @@ const EPOCH_MAX: ProducerEpoch = ProducerEpoch(i16::MAX);
 /// Batches remembered per producer, as many as a producer may have in flight.
 pub const BATCHES_MAX: usize = 5;
 
-/// Who appends: what is checked depends on it.
+/// The source of an append, which decides how it is validated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Origin {
     /// A client: sequences and duplicates are checked.
@@ -73,7 +73,7 @@ impl BatchMetadata {
     }
 }
 
-/// What is remembered of one producer.
+/// The state of one producer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ProducerEntry {
     /// Its newest epoch.
@@ -140,7 +140,7 @@ impl ProducerEntry {
         self.batches_count += 1;
     }
 
-    /// Puts a batch in front of the oldest one, if it leads to it and there is room.
+    /// Prepends a batch if its sequence precedes the oldest one and a slot is free.
     fn recall(&mut self, batch: BatchMetadata) -> bool {
         let count = usize::from(self.batches_count);
         let leads = self.batches().first().is_some_and(|oldest| {
@@ -172,7 +172,7 @@ impl ProducerEntry {
 /// Why a producer's batch is not appended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProducerError {
-    /// It is in the log already; this is where.
+    /// The batch is already in the log at these offsets.
     Duplicate(BatchMetadata),
     /// Its sequence does not follow the last one.
     OutOfOrderSequence,
@@ -209,7 +209,6 @@ impl From<&BatchInfo> for Sequences {
 pub struct OngoingTxn {
     /// Its first offset.
     pub first: Offset,
-    /// Whose it is.
     pub producer_id: ProducerId,
     /// Base of the segment and position in it where its first batch lies, if that was seen being appended.
     pub place: Option<(Offset, u32)>,
@@ -243,7 +242,7 @@ pub struct Producers {
 }
 
 impl Producers {
-    /// Remembers nobody; covers offsets below `end`.
+    /// Empty producer state that covers the offsets below `end`.
     #[must_use]
     pub fn new(end: Offset, entries_max: usize) -> Self {
         Self {
@@ -262,7 +261,6 @@ impl Producers {
         self.entries.iter().map(|(&id, entry)| (id, entry))
     }
 
-    /// One producer.
     #[must_use]
     pub fn get(&self, id: ProducerId) -> Option<&ProducerEntry> {
         self.entries.get(&id)
@@ -274,7 +272,7 @@ impl Producers {
         self.entries.len()
     }
 
-    /// How many were forgotten because there were too many.
+    /// The number of producers evicted at the limit.
     #[must_use]
     pub fn dropped_count(&self) -> u64 {
         self.dropped_count
@@ -299,8 +297,8 @@ impl Producers {
         self.entries.insert(id, entry);
     }
 
-    /// Puts a batch of its epoch in front of those remembered of a producer: one that was in its snapshot's log, but not in
-    /// the snapshot. Whether it belongs there, and was taken.
+    /// Prepends a batch of the producer's epoch that its snapshot omitted. Returns whether the batch was
+    /// accepted.
     pub fn recall(&mut self, id: ProducerId, batch: BatchMetadata) -> bool {
         self.entries.get_mut(&id).is_some_and(|entry| entry.recall(batch))
     }
@@ -354,7 +352,7 @@ impl Producers {
             return Ok(());
         }
         let Some(entry) = self.entries.get(&info.producer_id) else {
-            // What is not known has epoch -1.
+            // An unknown producer has epoch -1.
             return if info.producer_epoch < ProducerEpoch::NONE {
                 Err(ProducerError::OldEpoch)
             } else {
@@ -393,8 +391,9 @@ impl Producers {
         Ok(())
     }
 
-    /// Takes in a batch at offsets `base` to `base + last_offset_delta` that lies at `place` (segment, position). Answers
-    /// the aborted transaction that a marker ends. With `undoable` it can be taken back until confirmed.
+    /// Applies a batch at offsets `base` to `base + last_offset_delta` that lies at `place` (segment,
+    /// position). Returns the aborted transaction that a marker ends. With `undoable` it can be rolled back
+    /// until confirmed.
     pub fn apply(
         &mut self,
         info: &BatchInfo,
@@ -414,8 +413,8 @@ impl Producers {
         let id = info.producer_id;
         let known = self.entries.get(&id).copied();
         let mut entry = known.unwrap_or(ProducerEntry::EMPTY);
-        // Who is not known may begin with any sequence. One whose first batch is taken back stays known with nothing written: what it sent behind
-        // that must not take its place.
+        // An unknown producer may start at any sequence. If its first batch is rolled back, it keeps an empty
+        // entry, so that its later batches are not accepted first.
         let is_first = info.marker.is_none() && info.base_sequence == 0;
         let before = known.or(is_first.then_some(ProducerEntry {
             epoch: info.producer_epoch,
@@ -467,7 +466,7 @@ impl Producers {
         }
     }
 
-    /// Everything below `end` is written and is never taken back.
+    /// Everything below `end` is written and is never rolled back.
     pub fn confirm(&mut self, end: Offset) {
         while self.undo.front().is_some_and(|undo| undo.base < end) {
             self.undo.pop_front();
@@ -523,8 +522,9 @@ impl Producers {
         }
     }
 
-    /// Forgets producers that have been silent for `after_ms` and have no transaction open. Must not be called between
-    /// plan and completion of a write of that producer: what is taken back then would bring it back, which is harmless.
+    /// Expires producers that have been idle for `after_ms` and have no transaction open. Must not be called
+    /// between plan and completion of a write of that producer: a rollback would bring it back, which is
+    /// harmless.
     pub fn expire(&mut self, now: Timestamp, after_ms: i64) {
         self.entries.retain(|_, entry| !entry.expired(now, after_ms));
     }
@@ -557,8 +557,9 @@ impl Producers {
         self.ongoing.remove(at)
     }
 
-    /// Forgets the quarter of the producers that have been silent the longest, sparing open transactions and what could
-    /// still be taken back. Linear, but paid for by the quarter of new producers that fit in afterwards.
+    /// Evicts the quarter of the producers that have been idle the longest, sparing open transactions and
+    /// what could still be rolled back. Linear, but paid for by the quarter of new producers that fit in
+    /// afterwards.
     fn evict_idle_producers(&mut self) {
         let mut times: Vec<i64> = self.entries.values().map(|entry| entry.last_timestamp.0).collect();
         if times.is_empty() {
@@ -586,8 +587,9 @@ fn duplicate_in(entry: &ProducerEntry, info: &BatchInfo) -> Option<BatchMetadata
     seen.copied().find(|batch| batch.last_sequence == last && batch.first_sequence() == info.base_sequence)
 }
 
-/// From version 2 on the marker's epoch is above that of every batch of the transaction, so one that comes late, for a transaction that has ended, cannot
-/// end the next one (KIP-1228). Where nothing is open it is the same marker again, which does no harm; so it may be where no epoch is left.
+/// From version 2 on the marker's epoch is above that of every batch of the transaction, so one that comes
+/// late, for a transaction that has ended, cannot end the next one (KIP-1228). Where nothing is open it is
+/// the same marker again, which does no harm; so it may be where no epoch is left.
 fn is_below_markers(entry: &ProducerEntry, info: &BatchInfo, origin: Origin) -> bool {
     matches!(origin, Origin::Marker(2..))
         && info.producer_epoch == entry.epoch

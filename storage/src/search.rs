@@ -1,10 +1,11 @@
-//! Finds a record in a batch of any format. A compressed batch is decompressed for that, so this never runs on a shard.
+//! Finds a record in a batch of any format. A compressed batch is decompressed for that, so this never runs
+//! on a shard.
 
 use protocol::compress::Scratch;
 use protocol::records::{BatchView, MixedBatch, RecordStream};
 use protocol::{Offset, Timestamp};
 
-/// What may come out of one batch while it is searched.
+/// The limit on a batch's decompressed size during a search.
 const UNPACKED_BYTES_MAX: u64 = 2_147_483_647;
 
 /// The first record of the batch at the front of `bytes` that `fits`, by offset and timestamp.

@@ -1,7 +1,7 @@
 //! One segment: what is known of its files without reading them.
 //!
 //! Invariants:
-//! - `written` is at most `tip` in every field that grows; they are equal when no write is under way.
+//! - `written` is at most `tip` in every field that grows; they are equal when no write is in flight.
 //! - Offsets in the segment are at least `base` and at most `base + i32::MAX`.
 //! - Sizes fit into 31 bits, as positions in indexes must.
 
@@ -15,17 +15,16 @@ use crate::index::{Index, OffsetEntry, TimeEntry};
 use crate::names;
 use crate::txn_index::AbortedTxn;
 
-/// Names one file of records. Where a segment lies on disk is another matter once the cleaner has put a copy in its place: what
-/// was found in the file before means nothing in this one.
+/// Identifies one `.log` file. Positions in it become invalid when the cleaner replaces the segment.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct SegmentId {
     /// The segment's first possible offset.
     pub base: Offset,
-    /// Another one for each file that the segment has had since the log was opened, beginning with 0.
+    /// Differs for each file that the segment has had since the log was opened, starting at 0.
     pub copy: u32,
 }
 
-/// What appends move on.
+/// The state of a segment that each append advances.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Tip {
     /// Bytes of log.
@@ -68,13 +67,12 @@ impl Tip {
 pub enum Stage {
     /// Appended to, or about to be.
     Active,
-    /// Rolled; its last sidecar entries, trimming and sync are owed or under way.
+    /// Rolled; its last sidecar entries, trimming and sync are pending or in flight.
     Finishing,
     /// Complete and durable.
     Finished,
 }
 
-/// One segment.
 #[derive(Debug)]
 pub struct Segment {
     /// Its first possible offset, and its files' name.
@@ -87,9 +85,7 @@ pub struct Segment {
     pub tip: Tip,
     /// As written.
     pub written: Tip,
-    /// Offset index.
     pub index: Index<OffsetEntry>,
-    /// Time index.
     pub timeindex: Index<TimeEntry>,
     /// Aborted transactions whose markers lie here, planned ones too.
     pub aborted: Vec<AbortedTxn>,
@@ -101,11 +97,13 @@ pub struct Segment {
     pub modified: Timestamp,
     /// Taken off `segment_ms`.
     pub jitter_ms: i64,
-    /// Space is kept up to here.
+    /// The end of the preallocated space.
     pub allocated: u64,
-    /// Where its first byte stands in the count of all bytes of this log since it was opened; negative for what was there.
+    /// Where its first byte stands in the count of all bytes of this log since it was opened; negative for
+    /// what was there.
     pub origin: i64,
-    /// The batches from this position on were appended to this file in this run, and had their CRCs checked before.
+    /// The batches from this position on were appended to this file in this run, and had their CRCs checked
+    /// before.
     pub appended_from: u32,
     /// Positions of batches whose CRCs cold reads have checked in this run.
     pub checked: Range<u32>,
@@ -177,8 +175,8 @@ impl Segment {
             .clone()
     }
 
-    /// Lets go of open files, which are added to `closed`; the next use opens them again. A handle that nobody has opened stays:
-    /// whoever holds it must learn when the file is given up.
+    /// Moves open files to `closed`; the next use reopens them. An unopened handle is kept, so that its
+    /// holders see when the file is deleted.
     pub fn close_files(&mut self, closed: &mut Vec<FileRef>) {
         let others = [&mut self.index_file, &mut self.timeindex_file].into_iter().flatten();
         for file in std::iter::once(&mut self.log).chain(others) {
@@ -189,7 +187,7 @@ impl Segment {
         }
     }
 
-    /// What the file of its records is called from now on. A segment with records has one already.
+    /// Sets the path of the `.log` file, which already exists if the segment has records.
     pub fn name_log(&mut self, path: PathBuf) {
         self.log = if self.written.size > 0 { FileHandle::existing(path) } else { FileHandle::new(path) };
     }
@@ -204,7 +202,7 @@ impl Segment {
         self.allocated = u64::from(self.written.size);
     }
 
-    /// Marks the files as given up.
+    /// Marks the files as deleted.
     pub fn set_gone(&self) {
         self.log.set_gone();
         for file in [&self.index_file, &self.timeindex_file].into_iter().flatten() {
@@ -232,8 +230,8 @@ impl Segment {
         self.tip.size = at + size;
     }
 
-    /// Adds the largest timestamp to the time index unless it is there, as is done with an index entry, at a roll and at
-    /// a clean stop.
+    /// Adds the largest timestamp to the time index unless it is there, as is done with an index entry, at a
+    /// roll and at a clean shutdown.
     pub fn push_time(&mut self) {
         let tip = &mut self.tip;
         if tip.max_timestamp > tip.time_last {
@@ -243,7 +241,7 @@ impl Segment {
         }
     }
 
-    /// Planned becomes what is written: after a failed write.
+    /// Resets the planned state to the written state after a failed write.
     pub fn roll_back(&mut self, end: Offset) {
         self.tip = self.written;
         self.index.truncate(self.tip.index_entries);
@@ -253,7 +251,8 @@ impl Segment {
         self.aborted_persisted = self.aborted_persisted.min(kept);
     }
 
-    /// The time retention compares: the largest timestamp, or when the file was written if records carry none.
+    /// The time retention compares: the largest timestamp, or when the file was written if records carry
+    /// none.
     #[must_use]
     pub fn largest_timestamp(&self) -> Timestamp {
         if self.written.max_timestamp.0 >= 0 { self.written.max_timestamp } else { self.modified }

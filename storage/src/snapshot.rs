@@ -1,7 +1,7 @@
 //! `.snapshot`: a partition's producers at one offset, in Kafka's format 1.
 //!
-//! Version, CRC-32C over all that follows it, count, entries. The offset is the file's name. Only the last batch of
-//! each producer is kept; the open job finds those before it in the log.
+//! Version, CRC-32C over all that follows it, count, entries. The offset is the file's name. Only the last
+//! batch of each producer is kept; the open job finds those before it in the log.
 
 use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
 
@@ -13,7 +13,8 @@ const COUNT_AT: usize = 6;
 const ENTRIES_AT: usize = 10;
 const ENTRY_BYTES: usize = 46;
 
-/// The file that holds these producers. Entries are in the order of producer ids, so that equal states give equal bytes.
+/// The file that holds these producers. Entries are in the order of producer ids, so that equal states give
+/// equal bytes.
 #[must_use]
 pub fn encode(producers: &Producers) -> Vec<u8> {
     let mut entries: Vec<_> = producers.iter().collect();

@@ -1,11 +1,13 @@
 //! A broker's requests to the remote store (KIP-405), and their responses.
 //!
-//! Only data: `objects` performs these requests on real stores, and the simulator on its own. Index look-ups, CRC checks, retries,
-//! caching and the node's copy and fetch quotas are all on the store's side, which also logs why a request failed.
+//! Only data: `objects` performs these requests on real stores, and the simulator on its own. Index look-ups,
+//! CRC checks, retries, caching and the node's copy and fetch quotas are all on the store's side, which also
+//! logs why a request failed.
 //!
 //! Invariants:
 //! - Every request completes exactly once. Requests complete in any order.
-//! - Records in a response are whole batches whose CRCs match and whose offsets rise within the segment's bounds.
+//! - Records in a response are whole batches whose CRCs match and whose offsets rise within the segment's
+//!   bounds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +39,8 @@ pub struct StoredSegment {
 pub enum StoreRequest {
     /// Completes with `Copied` once all objects are durable. After an error any of them may exist.
     Copy(SegmentCopy),
-    /// Completes with `Deleted`, also if objects were missing. First cancels this node's copy of the segment, if one is in flight.
+    /// Completes with `Deleted`, also if objects were missing. First cancels this node's copy of the segment,
+    /// if one is in flight.
     Delete(StoredSegment),
     /// Completes with `Index`.
     Index(StoredSegment, IndexKind),
@@ -103,7 +106,8 @@ pub struct SegmentRead {
     pub end: Offset,
     /// The first batch is returned whatever its size.
     pub bytes_max: u32,
-    /// The segments that a sequential reader reads next, in order, for read-ahead alone: see [`FOLLOWING_COUNT_MAX`].
+    /// The segments that a sequential reader reads next, in order, for read-ahead alone: see
+    /// [`FOLLOWING_COUNT_MAX`].
     pub following: Vec<StoredSegment>,
 }
 
@@ -121,8 +125,8 @@ pub enum StoreResponse {
     Deleted,
     /// Empty for a transaction index that does not exist.
     Index(Bytes),
-    /// `next` is the offset after the last batch. Without batches it is the offset at which to continue, beyond the segment if no
-    /// batch of it ends at or after the requested offset.
+    /// `next` is the offset after the last batch. Without batches it is the offset at which to continue,
+    /// beyond the segment if no batch of it ends at or after the requested offset.
     Records {
         batches: Bytes,
         next: Offset,
@@ -134,8 +138,8 @@ pub enum StoreResponse {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StoreError {
-    /// The store is down, slow, throttling or denying access, and the retries are used up. The caller retries later; a client gets an error
-    /// that it retries.
+    /// The store is down, slow, throttling or denying access, and the retries are used up. The caller retries
+    /// later; a client gets an error that it retries.
     Unavailable,
     /// The fetch quota is used up, too many requests are pending, or the client's wait has ended. No fault: a
     /// fetch gets no records for the partition.

@@ -1,7 +1,7 @@
 //! `.txnindex`: the aborted transactions whose markers lie in a segment.
 //!
-//! Entries are 34 bytes: version (0), producer id, first offset, last offset (the marker's), and the last stable offset
-//! at the time. They are in the order of their markers.
+//! Entries are 34 bytes: version (0), producer id, first offset, last offset (the marker's), and the last
+//! stable offset at the time. They are in the order of their markers.
 
 use protocol::{Offset, ProducerId};
 
@@ -11,7 +11,6 @@ pub const ENTRY_BYTES: usize = 34;
 /// One aborted transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AbortedTxn {
-    /// Whose it was.
     pub producer_id: ProducerId,
     /// Its first offset on this partition.
     pub first: Offset,
@@ -45,8 +44,8 @@ impl AbortedTxn {
     }
 }
 
-/// Reads a whole file; `None` if it cannot be one of a segment with these bounds: a cut entry, an unknown version,
-/// offsets outside the segment or out of order.
+/// Reads a whole file; `None` if it cannot be one of a segment with these bounds: a cut entry, an unknown
+/// version, offsets outside the segment or out of order.
 #[must_use]
 pub fn decode(bytes: &[u8], base: Offset, end: Offset) -> Option<Vec<AbortedTxn>> {
     let (entries, rest) = bytes.as_chunks::<ENTRY_BYTES>();

@@ -1,7 +1,7 @@
-//! File work the log owes, as data: made by the log, performed by `jobs`, reported back to the log.
+//! Pending file work as data: created by the log, performed by `jobs`, reported back to the log.
 //!
-//! Each piece owns what it needs, so it can run on another thread while the log goes on. Performing one twice, or after a
-//! newer one of the same kind, does no harm: positions and names are absolute.
+//! Each piece owns what it needs, so it can run on another thread while the log goes on. Performing one
+//! twice, or after a newer one of the same kind, does no harm: positions and names are absolute.
 
 use std::path::PathBuf;
 
@@ -13,18 +13,15 @@ use crate::segment::SegmentId;
 /// Bytes for one sidecar file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Piece {
-    /// The file.
     pub path: PathBuf,
     /// Where the bytes go.
     pub at: u64,
-    /// The bytes.
     pub bytes: Vec<u8>,
 }
 
 /// Index entries that have gathered in memory.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SidecarWrite {
-    /// Whose they are.
     pub segment: Offset,
     /// `.index`.
     pub index: Piece,
@@ -32,14 +29,15 @@ pub struct SidecarWrite {
     pub timeindex: Piece,
     /// `.txnindex`; made only when there is something in it.
     pub txnindex: Piece,
-    /// Cut the indexes behind the bytes, make them even if empty, and sync: at a roll and a clean stop.
+    /// Truncate the indexes after the bytes, create them even if empty, and sync: at a roll and a clean
+    /// shutdown.
     pub last: bool,
     /// Entries that will lie in the files: offset index, time index, aborted transactions.
     pub entries: (u32, u32, usize),
 }
 
 impl SidecarWrite {
-    /// What to tell the log when it is done.
+    /// The completion to report to the log.
     #[must_use]
     pub fn done(&self) -> SidecarsDone {
         SidecarsDone { segment: self.segment, entries: self.entries }
@@ -49,14 +47,13 @@ impl SidecarWrite {
 /// A [`SidecarWrite`] is in its files.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SidecarsDone {
-    /// Whose entries.
     pub segment: Offset,
     /// As in the write.
     pub entries: (u32, u32, usize),
 }
 
-/// Finishing a segment: at a roll, and for the active one at a clean stop. Order: sync and trim the log, write and sync the
-/// sidecars and the producer snapshot, sync the directory.
+/// Finishing a segment: at a roll, and for the active one at a clean shutdown. Order: sync and trim the log,
+/// write and sync the sidecars and the producer snapshot, sync the directory.
 #[derive(Clone, Debug)]
 pub struct Finish {
     /// The partition's directory.
@@ -71,12 +68,14 @@ pub struct Finish {
     pub sidecars: SidecarWrite,
     /// Producers at the segment's end, named by that offset.
     pub snapshot: Option<Piece>,
-    /// All of it lies on disk already: a log that was not written to since it was opened costs nothing at a stop.
+    /// All of it lies on disk already: a log that was not written to since it was opened costs nothing at a
+    /// stop.
     pub complete: bool,
 }
 
-/// Segments that retention or a truncation has given up. Rename at once, remove after `file_delete_delay_ms`. Where none is
-/// left, the one that begins comes first: without it nothing on disk would say up to which offset there were records.
+/// Segments deleted by retention or truncation. They are renamed at once and removed after
+/// `file_delete_delay_ms`. If none is left, the new segment is created first, so that the disk always records
+/// the log end offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DeleteSegments {
     /// The partition's directory.
@@ -89,7 +88,7 @@ pub struct DeleteSegments {
     pub begin: Option<(PathBuf, Piece)>,
 }
 
-/// A copy that the cleaner has made of some segments takes their place, and the name of the first.
+/// Replaces segments with their cleaned copy, which takes the name of the first.
 #[derive(Clone, Debug)]
 pub struct Replace {
     /// The partition's directory.
@@ -103,7 +102,7 @@ pub struct Replace {
 }
 
 impl Replace {
-    /// What is left to be removed when it is done.
+    /// The old segments to remove after the swap.
     #[must_use]
     pub fn leftovers(&self) -> DeleteSegments {
         let Self { dir, bases, delay_ms, .. } = self;
@@ -114,15 +113,12 @@ impl Replace {
 /// Space to keep ahead of the tail with `File::allocate`. Errors are ignored.
 #[derive(Clone, Debug)]
 pub struct Preallocate {
-    /// The file.
     pub file: FileRef,
-    /// From here on.
     pub from: u64,
-    /// So many bytes.
     pub len: u64,
 }
 
-/// Damage that was met while reading, to be measured: where do good batches begin again?
+/// A scan for the next valid batch after corruption that a read has found.
 #[derive(Clone, Debug)]
 pub struct CorruptionScan {
     /// The file that was read.
@@ -161,11 +157,9 @@ pub enum Work {
     Sidecars(SidecarWrite),
     /// Replace `leader-epoch-checkpoint`; report with `Log::epochs_written`.
     Epochs {
-        /// The file.
         path: PathBuf,
-        /// Its text.
         text: Vec<u8>,
-        /// What to report.
+        /// The change count to report.
         changes: u64,
     },
     /// Rename, and later remove, segments; report the renaming with `Log::deleted`.

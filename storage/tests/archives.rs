@@ -85,7 +85,7 @@ fn a_clean_directory_is_what_kafkas_tools_say() {
         assert_eq!(log.last_stable_offset().0.to_string(), row[4], "{partition}: last stable offset");
         let max_timestamp = log.max_timestamp().map_or("-1".into(), |(timestamp, _)| timestamp.0.to_string());
         assert_eq!(max_timestamp, row[6], "{partition}: max timestamp");
-        // Kafka forgets when it loads, we a little later.
+        // Kafka expires producers while loading; this log does so later.
         log.expire_producers(Now { mono: protocol::Mono(0), wall: THEN });
         let mut known = Vec::new();
         for row in producers.iter().filter(|row| row[0] == topic && row[1] == number) {
@@ -175,8 +175,8 @@ fn rebuilt_indexes_match_kafka_byte_for_byte() {
         after[2].retain(|_, bytes| !bytes.is_empty());
         for (before, after) in before.iter().zip(&after) {
             for (path, bytes) in before {
-                // An active segment was opened at each of three starts; Kafka counts the bytes to the next entry anew at
-                // each, and adds a time entry at each stop.
+                // An active segment was opened at each of three starts; Kafka resets the byte count to the
+                // next entry at each, and adds a time entry at each stop.
                 let active = before.keys().next_back().unwrap();
                 if path != active || path.extension().unwrap() == "log" {
                     assert_eq!(Some(bytes), after.get(path), "{}", path.display());
@@ -213,7 +213,8 @@ fn look_ups_by_time_find_the_batch_kafka_finds() {
                 TimestampSearch::None => None,
                 TimestampSearch::Lookup(mut lookup) => loop {
                     match run_lookup(&disk, &mut lookup).unwrap() {
-                        // The record that has the batch's largest timestamp may lie below the log start, or be compacted away.
+                        // The record that has the batch's largest timestamp may lie below the log start, or
+                        // be compacted away.
                         Outcome::Found(spot)
                             if inexact && expected.is_none_or(|offset| offset > spot.last.0) =>
                         {
@@ -262,7 +263,7 @@ fn a_killed_directory_is_recovered_to_its_last_whole_batch() {
             for (path, bytes) in disk.files() {
                 assert!(!path.ends_with(".index") || bytes.len() < 100_000, "{}", path.display());
             }
-            // Opened again as after a clean stop, nothing is distrusted and the state is the same.
+            // Opened again as after a clean shutdown, nothing is distrusted and the state is the same.
             let (again, report) = open(&archive, &disk, &partition, true, log.end());
             assert_eq!(report, OpenReport::default(), "{name} {partition}");
             assert_eq!(again.end(), log.end());
@@ -412,7 +413,8 @@ fn damage_without_the_clean_marker_is_cut_at_the_tail_and_kept_as_a_hole_inside(
     let archive = Archive::open("damaged-logs-unmarked");
     let end_of =
         |partition: &str| open(&archive, &archive.disk(partition), partition, false, Offset(0)).0.end().0;
-    // Above the recovery point, in one life of the operating system, everything bad is a torn tail: as in Kafka.
+    // Above the recovery point, in one life of the operating system, everything bad is a torn tail: as in
+    // Kafka.
     assert_eq!(end_of("t.plain-0"), 195);
     assert_eq!(end_of("t.plain-1"), 200);
     assert_eq!(end_of("t.plain-2"), 170);

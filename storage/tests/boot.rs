@@ -1,4 +1,4 @@
-//! What `.lock` says of the runs of the operating system.
+//! Boot ids and failed syncs in `.lock`.
 
 mod support;
 

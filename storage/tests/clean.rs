@@ -1,9 +1,10 @@
-//! Compaction over a disk in memory: what survives, what readers and retention may do meanwhile, and what a crash at any file
-//! operation leaves.
+//! Compaction over a disk in memory: what survives, what readers and retention may do meanwhile, and what a
+//! crash at any file operation leaves.
 //!
-//! Logs are written as scripts: batches with spaces between them, `/` where a segment is rolled. `a=1` is a record, `a=` a
-//! tombstone. `7.a=1` has a producer, `7!a=1` is part of its transaction, `7+` commits and `7-` aborts that.
-//! What is left is shown the same way, with offsets: `~` stands before a batch with a delete horizon, `<3-4>` is one without records.
+//! Logs are written as scripts: batches with spaces between them, `/` where a segment is rolled. `a=1` is a
+//! record, `a=` a tombstone. `7.a=1` has a producer, `7!a=1` is part of its transaction, `7+` commits and
+//! `7-` aborts that. What is left is shown the same way, with offsets: `~` stands before a batch with a
+//! delete horizon, `<3-4>` is one without records.
 
 mod support;
 
@@ -239,8 +240,8 @@ fn records(batch: &BatchView<'_>) -> Vec<(i64, String, String)> {
     records.map(|r| (base + i64::from(r.offset_delta), text(r.key), text(r.value))).collect()
 }
 
-/// Writes a script and cleans it once, twice and three times, each time when the horizons of the time before have passed and with
-/// `after` written behind it.
+/// Writes a script and cleans it once, twice and three times, each time when the horizons of the time before
+/// have passed and with `after` written behind it.
 fn check(script: &str, after: &str, expected: &[&str]) {
     let mut world = World::of(script);
     for (time, expected) in expected.iter().enumerate() {
@@ -255,9 +256,9 @@ fn check(script: &str, after: &str, expected: &[&str]) {
     }
 }
 
-/// Directories of Apache Kafka 4.4.0, stopped before and after its cleaner had run, twice: records with and without headers and
-/// compression, tombstones, transactions of three producers. Ours leaves the same batches, byte for byte but for what a codec makes
-/// of the same records.
+/// Directories of Apache Kafka 4.4.0, stopped before and after its cleaner had run, twice: records with and
+/// without headers and compression, tombstones, transactions of three producers. Ours leaves the same
+/// batches, byte for byte but for what a codec makes of the same records.
 #[test]
 fn compaction_output_matches_kafka() {
     for round in ["1", "2"] {
@@ -383,7 +384,7 @@ fn max_compaction_lag_overrides_the_dirty_ratio() {
     world.clock += 10_000;
     assert!(!world.log.roll_for_cleaner(now(world.clock), &rules));
     world.clock += 1;
-    assert!(world.log.roll_for_cleaner(now(world.clock), &rules), "nobody else would roll it");
+    assert!(world.log.roll_for_cleaner(now(world.clock), &rules), "no append would roll it");
     support::perform(&mut world.log, &world.disk).unwrap();
     assert!(world.clean(&rules, BUDGET).unwrap());
     assert_eq!(world.shown(), "2:c=1,3:d=1,4:e=1 5:a=2 6:b=2");
@@ -431,7 +432,7 @@ fn a_read_that_was_planned_before_goes_on_in_the_old_file() {
     world.clean(&RULES, BUDGET).unwrap();
     let old = bytes_of(&world, &range);
     assert_eq!(Header::parse(&old).unwrap().base, Offset(2));
-    // What a reader has met there says nothing about the copy.
+    // Corruption found in the old file does not apply to the copy.
     let from = Offset(2);
     let position = range.position as u32;
     world.log.learn(&Outcome::Damaged { segment: range.segment, position, from, target: from });
@@ -515,8 +516,8 @@ fn a_batch_that_unpacks_to_too_much_stays_and_so_do_tombstones_behind_it() {
     }
 }
 
-/// Stopped at any file operation, by a kill or a loss of power, a cleaning leaves a log with every newest record, and the next one
-/// comes to what an uninterrupted one comes to.
+/// Stopped at any file operation, by a kill or a power loss, a cleaning leaves a log with every newest
+/// record, and the next one comes to what an uninterrupted one comes to.
 #[test]
 fn a_crash_at_any_file_operation_loses_nothing() {
     let script = "a=1,b=1 7!a=2 7- / b=2 c=1 8.d=1 / 8.d=2 9!e=1 9+ / c= e=2 / f=1";

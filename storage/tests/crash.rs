@@ -1,8 +1,9 @@
-//! Random appends, syncs, rolls, deletions and failures on a disk that stops at any operation, is killed or loses power.
+//! Random appends, syncs, rolls, deletions and failures on a disk that stops at any operation, is killed or
+//! loses power.
 //!
-//! What must hold after every restart: what was written before a kill, and what was synced before a power loss, is there
-//! at its offset; whatever is served is what was appended there; a producer's last batch is still its last, and those before
-//! it are still known.
+//! What must hold after every restart: what was written before a kill, and what was synced before a power
+//! loss, is there at its offset; whatever is served is what was appended there; a producer's last batch is
+//! still its last, and those before it are still known.
 
 mod support;
 
@@ -36,10 +37,10 @@ struct World {
     written: Offset,
     /// Everything below was synced.
     synced: Offset,
-    /// What the checkpoint files would say.
+    /// The simulated checkpoint values.
     recovery_point: Offset,
     log_start: Offset,
-    /// What lay below was given up, though no checkpoint says so yet.
+    /// Records below this offset are deleted, but that is not checkpointed yet.
     deleted: Offset,
     /// Next sequence of each producer.
     sequences: [i32; PRODUCERS as usize],
@@ -265,7 +266,7 @@ impl World {
                 bytes.get(..header.size as usize).is_some_and(|whole| header.crc_matches(whole))
             });
             let Some(header) = sound else {
-                // What a cold read does about bytes that are no batch, or whose checksum is wrong.
+                // Handles a corrupt batch as a cold read does.
                 let from = header.map_or(offset, |header| header.base);
                 let survey = self.log.scan_corruption(segment, at, from).unwrap();
                 let hole = perform::scan_corruption(&self.disk, &survey).unwrap().expect("the batch is bad");

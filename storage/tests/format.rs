@@ -1,5 +1,6 @@
-//! The layout that `FORMAT.md` describes, held against directories that Apache Kafka 4.4, 4.0 and 3.9 wrote: every name is one
-//! of the page's, and every small file and every record of a coordinator is read and written again byte for byte.
+//! The layout that `FORMAT.md` describes, held against directories that Apache Kafka 4.4, 4.0 and 3.9 wrote:
+//! every name is one of the page's, and every small file and every record of a coordinator is read and
+//! written again byte for byte.
 
 mod support;
 
@@ -30,7 +31,7 @@ const NODES: [&str; 8] = [
     "damaged-logs-unmarked",
 ];
 
-/// Those that Kafka alone has written.
+/// The archives that only Kafka has written.
 fn untouched() -> impl Iterator<Item = (&'static str, Archive)> {
     NODES[..6].iter().map(|name| (*name, Archive::open(name)))
 }

@@ -35,7 +35,7 @@ fn a_log_that_is_written_quickly_is_copied_all_the_same() {
     panic!("it never comes near");
 }
 
-/// Nobody can write to the log meanwhile, and each file is a sync.
+/// Appends are paused during the final step, and each file costs a sync.
 #[test]
 fn little_is_left_for_the_end_of_a_log_of_many_small_segments() {
     let (disk, from) = (MemDisk::default(), Path::new("/a/t-0"));

@@ -1,5 +1,5 @@
-//! Directories of Apache Kafka with bytes changed, files cut, grown, lost or swapped at random: opening and reading never
-//! panics and comes to an end, and what is served with a right checksum is what was there.
+//! Directories of Apache Kafka with bytes changed, files cut, grown, lost or swapped at random: opening and
+//! reading never panics and comes to an end, and what is served with a right checksum is what was there.
 
 mod support;
 

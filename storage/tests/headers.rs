@@ -1,4 +1,4 @@
-//! Damage to the bytes that say where a batch lies: it costs that batch and no other, whoever meets it.
+//! A corrupt offset or length in a header loses only that batch, on every read path.
 
 mod support;
 
@@ -40,7 +40,8 @@ fn sound() -> Vec<u8> {
     batches((0..90).step_by(3))
 }
 
-/// `sound` with each bit flipped in turn of the base offset, length, format and last offset of the batch 9 to 11.
+/// `sound` with each bit flipped in turn of the base offset, length, format and last offset of the batch 9 to
+/// 11.
 fn flips() -> impl Iterator<Item = (String, Vec<u8>)> {
     let sound = sound();
     (0..12).chain([16]).chain(23..27).flat_map(|at| (0..8).map(move |bit| (at, bit))).map(move |(at, bit)| {

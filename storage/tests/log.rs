@@ -150,7 +150,7 @@ fn a_look_up_in_a_large_index_reads_pages_of_its_file() {
         let (bytes, lookups) = read(&mut log, &disk, Offset(offset), 1, true).unwrap();
         assert_eq!(i64::from_be_bytes(bytes[..8].try_into().unwrap()), offset / 2 * 2);
         assert!(lookups <= 1);
-        // Asked again, memory knows.
+        // The second read uses the cached position.
         assert_eq!(read(&mut log, &disk, Offset(offset), 1, true).unwrap().1, 0);
     }
     for time in (1000..4000).step_by(61) {
@@ -284,7 +284,7 @@ fn a_crash_after_deleting_all_segments_reuses_no_offset() {
     assert_eq!((log.log_start(), log.end()), (Offset(40), Offset(40)));
 }
 
-/// What is deleted last leaves an empty segment behind, which must not need the room that the deletion is to make.
+/// Deleting the last segment creates an empty one, which must not need the space that the deletion frees.
 #[test]
 fn all_segments_can_be_deleted_on_a_full_disk() {
     let disk = MemDisk::default();
@@ -316,7 +316,7 @@ fn a_renaming_that_failed_is_done_with_the_next_one_so_that_no_gap_is_left() {
     let before = log.segments_count();
     assert!(log.delete_old_segments(now(last - 5)).by_time > 0);
     assert!((2..before).contains(&log.segments_count()), "some of them go");
-    // The disk refuses it; the next round gives up the rest, and works again.
+    // The rename fails. The next retention check deletes the rest and succeeds.
     let failed = log.next_work();
     assert!(matches!(failed, Some(storage::work::Work::Delete(_))), "{failed:?}");
     assert!(log.delete_old_segments(now(2000)).by_time > 0);
@@ -343,7 +343,7 @@ fn a_superseded_deletion_is_no_longer_pending() {
     let storage::work::Work::Delete(delete) = &second else { unreachable!("it was looked for") };
     storage::jobs::perform::rename_deleted(&disk, delete).unwrap();
     log.deleted(delete);
-    // Done now, it would make the segment anew that was empty between the two.
+    // Running it now would recreate the segment that was empty between the two deletions.
     assert!(!log.is_pending(&first));
 }
 
@@ -531,7 +531,7 @@ fn a_flush_is_due_by_count_and_by_time() {
     assert!(log.sync_plan().is_none());
 }
 
-/// Without a sync that anybody asked for, as by default.
+/// With the default configs, which force no flush.
 #[test]
 fn a_start_after_a_kill_reads_no_segment_that_was_finished() {
     let disk = MemDisk::default();
@@ -653,7 +653,7 @@ fn what_was_appended_before_the_last_two_ages_is_not_taken_for_resident() {
     assert_eq!(resident(&mut log), [0; 0]);
 }
 
-/// A loss of power may take the end of one segment and the beginning of the next, and leave what lies behind.
+/// A power loss may take the end of one segment and the beginning of the next, and leave what lies behind.
 #[test]
 fn sound_batches_behind_a_hole_that_spans_two_segments_are_kept() {
     let disk = MemDisk::default();
@@ -677,7 +677,7 @@ fn sound_batches_behind_a_hole_that_spans_two_segments_are_kept() {
     assert_eq!(holes, [(second.0 - 5, second.0), (second.0, second.0 + 5)]);
 }
 
-/// As the metadata log is opened after a loss of power.
+/// As the metadata log is opened after a power loss.
 #[test]
 fn a_segment_that_was_never_synced_may_be_torn_between_two_batches() {
     for is_synced in [false, true] {

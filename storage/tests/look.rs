@@ -1,4 +1,4 @@
-//! Logs that were closed cleanly: what a look at one costs, and when it is not enough.
+//! The cost of opening a cleanly closed log, and when it needs recovery.
 
 mod support;
 
@@ -14,7 +14,7 @@ use support::{append, batch, close, log_of, options};
 
 const DIR: &str = "/data/t-0";
 
-/// One record, and a clean stop behind it.
+/// One record, and a clean shutdown behind it.
 fn closed() -> (MemDisk, LogConfig) {
     let (disk, config) = (MemDisk::default(), LogConfig::default());
     create_partition(&disk, Path::new(DIR), None, Offset(0)).unwrap();

@@ -1,4 +1,4 @@
-//! Partitions made many at once: what is in their directories, and what a stop anywhere leaves of them.
+//! Bulk creation of partitions, and crashes during it.
 
 mod support;
 
@@ -35,7 +35,7 @@ fn disk() -> MemDisk {
 fn partitions_of_a_topic_share_the_files_that_say_the_same() {
     let (disk, new) = (disk(), partitions(100));
     let taken = Path::new("/data/t1-7/something");
-    disk.put(taken, b"of somebody else".to_vec());
+    disk.put(taken, b"of another topic".to_vec());
     let before = disk.operations();
     let made = create_partitions(&disk, Path::new(ROOT), &new);
     assert!(disk.operations() - before < 5 * 200, "no partition costs a sync");
@@ -127,7 +127,7 @@ impl Disk for Starved<'_> {
     }
 }
 
-/// Who finds the directory there takes it for another topic's, and waits for it to go.
+/// A retry would take a leftover directory for another topic's, and wait for its deletion.
 #[test]
 fn creation_without_descriptors_leaves_no_directory() {
     for opened in 0..8 {

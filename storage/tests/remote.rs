@@ -64,7 +64,8 @@ fn lineage(epochs: &Epochs, log_start: i64, end: i64) -> Lineage<'_> {
     Lineage { epochs, log_start: Offset(log_start), high_watermark: Offset(end), end: Offset(end) }
 }
 
-/// `local` has the base offset and size of each local segment. Returns the log start and the number of slices.
+/// `local` has the base offset and size of each local segment. Returns the log start and the number of
+/// slices.
 fn start_by_size(
     lineage: Lineage<'_>,
     log: &RemoteLog,

@@ -1,4 +1,5 @@
-//! The memory of the index of remote segments. It is measured for the whole process, so this file holds one test only.
+//! The memory of the index of remote segments. It is measured for the whole process, so this file holds one
+//! test only.
 
 use protocol::{LeaderEpoch, Offset, Rng, Timestamp, Uuid};
 use storage::epochs::EpochStart;

@@ -1,5 +1,5 @@
-//! What is sent again across a start: all five batches in flight are answered with their first offsets, whatever lies between
-//! them, and looking for them costs a start little.
+//! Producer retries across a restart: all five in-flight batches get their original offsets, whatever is
+//! between them, at a bounded startup cost.
 
 mod support;
 
@@ -18,7 +18,7 @@ use support::{close, log_of, now, options, perform};
 
 const DIR: &str = "/data/t-0";
 const THEN: i64 = 900_000;
-/// What a start may read beyond what it reads anyway, in pages.
+/// The extra pages that a startup may read.
 const PAGES_MAX: u64 = 512 + 16;
 
 struct Life {
@@ -50,7 +50,7 @@ impl Life {
         self.append(Origin::Client, batch.bytes()).unwrap()
     }
 
-    /// The offset a duplicate is answered with; none if it is refused.
+    /// The offset returned for a duplicate; `None` if it is rejected.
     fn resend(&mut self, batch: Batch) -> Option<i64> {
         match self.append(Origin::Client, batch.bytes()) {
             Err(AppendError::Duplicate(seen)) => Some(seen.first_offset().0),
@@ -301,7 +301,7 @@ fn a_start_reads_two_mebibytes_at_most_in_search_of_batches() {
     let (mut life, five, offsets) = five_among_others(400, THEN);
     let pages = life.restart(true);
     assert!((256..PAGES_MAX).contains(&pages), "{pages} pages");
-    // What was not found is answered as Kafka does, and the last one is in the snapshot.
+    // A batch that was not found is rejected, as in Kafka. The last batch is in the snapshot.
     assert_eq!(life.resend(five[0]), None);
     assert_eq!(life.resend(five[4]), Some(offsets[4]));
     let end = life.log.end();
@@ -318,7 +318,8 @@ fn small_batches_and_an_index_without_entries_cost_no_more() {
         for n in 0..40_000 {
             life.write(batch(2, n, 1));
         }
-        // The tail's check reads all of a segment without index entries, as the last one's batches must be seen.
+        // The tail's check reads all of a segment without index entries, as the last one's batches must be
+        // seen.
         let walked = if index_interval_bytes == 4096 { 0 } else { life.log.size_bytes() / 4096 + 100 };
         let pages = life.restart(true);
         assert!(pages < PAGES_MAX + walked, "{pages} pages");

@@ -1,5 +1,5 @@
-//! Transactions and idempotent producers over a disk in memory: what readers may see, what retries are answered, what a
-//! restart remembers.
+//! Transactions and idempotent producers over a disk in memory: what readers may see, what retries are
+//! answered, what a restart remembers.
 
 mod support;
 
@@ -57,7 +57,8 @@ fn aborted(log: &Log) -> Vec<(i64, i64, i64)> {
     log.aborted(Offset(0), log.end()).map(|txn| (txn.producer_id.0, txn.first.0, txn.last.0)).collect()
 }
 
-/// A producer's transactions of one record each, closed; then the format byte of the batch at `damaged` changes.
+/// A producer's transactions of one record each, closed; then the format byte of the batch at `damaged`
+/// changes.
 fn damaged_transactions(commits: &[bool], damaged: usize) -> MemDisk {
     let disk = MemDisk::default();
     let mut log = fresh(&disk, &LogConfig::default());

@@ -1,7 +1,9 @@
-//! The doorbell of a core: how a thread that has put something where the core will look wakes it, if it sleeps.
+//! The doorbell of a core: how a thread that has put something where the core will look wakes it, if it
+//! sleeps.
 //!
-//! The sleeper announces itself, looks once more, and sleeps; the ringer puts its message down, then looks whether
-//! somebody sleeps. Both sides have a full fence between the two steps, so one of them sees the other.
+//! The receiver announces its sleep, checks for work again, and sleeps. The sender enqueues its message and
+//! then checks whether the receiver sleeps. Both have a full fence between the two steps, so one of them sees
+//! the other.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -9,7 +11,8 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering, fence};
 
 use crate::sys::wait;
 
-/// A core's doorbell, shared by everybody who may ring it. Its core writes it in every turn, so it has its cache lines to itself.
+/// A core's doorbell, shared by everybody who may ring it. Its core writes it in every turn, so it has its
+/// cache lines to itself.
 #[repr(align(128))]
 pub struct Bell {
     sleeping: AtomicBool,
@@ -19,7 +22,7 @@ pub struct Bell {
 }
 
 impl Bell {
-    /// A bell nobody sleeps behind.
+    /// A bell whose core is awake.
     pub fn new() -> io::Result<Self> {
         Ok(Self { sleeping: AtomicBool::new(false), event: wait::eventfd()?, ring: AtomicI32::new(-1) })
     }
@@ -53,7 +56,7 @@ impl Bell {
         wait::raise(self.event.as_fd());
     }
 
-    /// What the core polls.
+    /// The eventfd that the core polls.
     pub fn event(&self) -> BorrowedFd<'_> {
         self.event.as_fd()
     }

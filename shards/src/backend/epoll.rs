@@ -1,4 +1,5 @@
-//! The backend for kernels and containers without io_uring: readiness by epoll, file operations by a small pool.
+//! The backend for kernels and containers without io_uring: readiness by epoll, file operations by a small
+//! pool.
 //!
 //! Knows nothing of what the loop does with either. A wake-up of another core costs a call of its own here.
 

@@ -1,8 +1,10 @@
-//! Threads that do file operations for cores without a ring. For a ring they open files, and step in when the kernel gives it no worker.
+//! Threads that do file operations for cores without a ring. For a ring they open files, and step in when the
+//! kernel gives it no worker.
 //!
-//! The shards share one pool for each device and the quorum has its own, so a disk that hangs blocks only its own operations. All
-//! threads are started with the node: a task limit that is reached later does not affect them. An operation is moved in with
-//! everything it owns and moved out again through the core's own list; the pool keeps nothing.
+//! The shards share one pool for each device and the quorum has its own, so a disk that hangs blocks only its
+//! own operations. All threads are started with the node: a task limit that is reached later does not affect
+//! them. An operation is moved in with everything it owns and moved out again through the core's own list;
+//! the pool keeps nothing.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,12 +28,12 @@ impl Finished {
         Arc::new(Self { list: Mutex::new(Vec::new()), any: AtomicBool::new(false), bell })
     }
 
-    /// Whether something waits.
+    /// Whether a finished operation is queued.
     pub fn any(&self) -> bool {
         self.any.load(Ordering::Acquire)
     }
 
-    /// Moves what waits to the end of `into`, which should come in empty so that the two lists only change places.
+    /// Appends the finished operations to `into`. If that is empty, the two lists are just swapped.
     pub fn take(&self, into: &mut Vec<(FileTask, Result<usize, i32>)>) {
         if self.any.swap(false, Ordering::AcqRel) {
             let mut list = self.list.lock().unwrap_or_else(PoisonError::into_inner);
@@ -53,8 +55,8 @@ impl Finished {
 /// An operation, and where its result goes.
 type Order = (FileTask, Arc<Finished>);
 
-/// The pools that a core uses, by device. The first also serves files on other devices. Dropping them waits for the
-/// operations that they have.
+/// The pools that a core uses, by device. The first also serves files on other devices. Dropping them waits
+/// for the operations that they have.
 pub struct FilePools(Vec<(u64, Workers<Order>)>);
 
 impl FilePools {
@@ -90,7 +92,7 @@ fn work(orders: Tasks<Order>) {
     }
 }
 
-/// A file that its log has given up is not found, without a call having failed.
+/// Opening a deleted segment fails as not found without an OS error.
 pub fn errno(error: &io::Error) -> i32 {
     error.raw_os_error().unwrap_or(if error.kind() == io::ErrorKind::NotFound {
         libc::ENOENT

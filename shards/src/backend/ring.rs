@@ -1,15 +1,16 @@
-//! The backend on io_uring: one multishot poll per socket, file operations through the ring, other cores woken by a
-//! message from ring to ring, and one `io_uring_enter` per turn that submits, waits and carries the deadline.
+//! The backend on io_uring: one multishot poll per socket, file operations through the ring, other cores
+//! woken by a message from ring to ring, and one `io_uring_enter` per turn that submits, waits and carries
+//! the deadline.
 //!
 //! Knows nothing of what the loop does with any of it.
 //!
 //! Invariants:
-//! - the ring is used by the thread that made it and by no other (`SINGLE_ISSUER`), and completions appear only inside
-//!   `enter` (`DEFER_TASKRUN`);
-//! - whatever the kernel may touch lies in a slot of `slots` until its completion is seen, and the ring is dropped only
-//!   when no slot is in use;
-//! - a file operation never ends in `ECANCELED`. The kernel cancels, without beginning it, what it cannot start a worker thread for
-//!   (`pids.max`, `RLIMIT_NPROC`); the [`Reserve`] does such an operation instead.
+//! - the ring is used by the thread that made it and by no other (`SINGLE_ISSUER`), and completions appear
+//!   only inside `enter` (`DEFER_TASKRUN`);
+//! - whatever the kernel may touch lies in a slot of `slots` until its completion is seen, and the ring is
+//!   dropped only when no slot is in use;
+//! - a file operation never ends in `ECANCELED`. The kernel cancels, without beginning it, what it cannot
+//!   start a worker thread for (`pids.max`, `RLIMIT_NPROC`); the [`Reserve`] does such an operation instead.
 
 use std::io;
 use std::os::fd::{AsRawFd, BorrowedFd};
@@ -92,9 +93,7 @@ fn sysctl() -> Option<u8> {
 /// How many submissions fit before an extra call is needed, and how many completions.
 #[derive(Clone, Copy, Debug)]
 pub struct RingSize {
-    /// Submissions.
     pub submissions: u32,
-    /// Completions.
     pub completions: u32,
 }
 
@@ -114,11 +113,11 @@ pub struct Reserve {
     pub on_use: Arc<dyn Fn() + Send + Sync>,
 }
 
-/// Something the kernel works on. The index of the slot travels as user data.
+/// An in-flight operation. The index of the slot travels as user data.
 #[derive(Default)]
 struct Slot {
     task: Option<FileTask>,
-    /// What a vectored write points to; kept so that its memory is used again.
+    /// The iovecs of a vectored write, kept for reuse.
     iovecs: Vec<libc::iovec>,
 }
 
@@ -202,7 +201,8 @@ impl Ring {
                 return;
             }
             self.calls.other += 1;
-            // The kernel takes nothing while it has no room for completions, so a failure is answered by taking those.
+            // The kernel takes nothing while it has no room for completions, so a failure is answered by
+            // taking those.
             if self.ring.submit().is_err() {
                 let mut early = std::mem::take(&mut self.early);
                 self.reap(&mut early);
@@ -212,7 +212,7 @@ impl Ring {
         }
     }
 
-    /// Takes out what has completed.
+    /// Drains the completion queue.
     fn reap(&mut self, ready: &mut Vec<Ready>) {
         loop {
             let Some(entry) = self.ring.completion().next() else { return };
@@ -352,8 +352,9 @@ impl Backend for Ring {
     }
 
     fn unwatch(&mut self, key: WatchKey) {
-        // A poll holds the socket open in the kernel, so it has to be taken off for the close to take effect. PollRemove
-        // does not do: it gives up (EALREADY) when the poll is just about to report, and the poll would stay for ever.
+        // A poll holds the socket open in the kernel, so it has to be taken off for the close to take effect.
+        // PollRemove does not do: it gives up (EALREADY) when the poll is just about to report, and the poll
+        // would stay for ever.
         let cancel = opcode::AsyncCancel::new(KIND_POLL | key.0).build();
         self.push(cancel.flags(squeue::Flags::SKIP_SUCCESS).user_data(NOTHING));
     }
@@ -386,8 +387,8 @@ impl Backend for Ring {
                 let want = free.len().min(*len - have) as u32;
                 let read =
                     opcode::Read::new(fd, free.as_mut_ptr().cast(), want).offset(*position + have as u64);
-                // What is not cached on a kernel thread from the first: begun here, it may wait for memory or for room in the disk's
-                // queue.
+                // An uncached read goes straight to a kernel worker. Started inline, it could block on memory
+                // or the disk's queue.
                 let flags = if *is_cached { squeue::Flags::empty() } else { squeue::Flags::ASYNC };
                 read.build().flags(flags)
             }
@@ -423,7 +424,8 @@ impl Backend for Ring {
         let wait = if self.early.is_empty() && !self.has_reserved_results() { wait } else { Wait::No };
         if let Err(error) = self.enter_once(wait) {
             match error.raw_os_error() {
-                // The deadline, a signal, or no room for the moment: what is there is taken, and the next turn tries again.
+                // The deadline, a signal, or no room for the moment: what is there is taken, and the next
+                // turn tries again.
                 Some(libc::ETIME | libc::EINTR | libc::EBUSY | libc::EAGAIN) => {}
                 _ => return Err(error),
             }
@@ -442,7 +444,8 @@ impl Backend for Ring {
 
 impl Drop for Ring {
     fn drop(&mut self) {
-        // The kernel may still write into what the slots own; waiting here keeps that memory alive until it is done.
+        // The kernel may still write into what the slots own; waiting here keeps that memory alive until it
+        // is done.
         let mut ready = Vec::new();
         while self.in_flight > 0 && self.enter(Wait::Until(Mono::NEVER), &mut ready).is_ok() {
             ready.clear();

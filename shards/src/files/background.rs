@@ -1,9 +1,10 @@
 //! File work without a completion, on one thread per device: starting write-back, and closing files.
 //!
-//! The last close of a deleted segment frees its pages and blocks, which takes up to 200 ms a GiB, and on NFS every close flushes.
-//! A slow reader can leave that close to any core, so a core passes all its closes here.
+//! The last close of a deleted segment frees its pages and blocks, which takes up to 200 ms a GiB, and on NFS
+//! every close flushes. A slow reader can leave that close to any core, so a core passes all its closes here.
 //!
-//! Invariant: no caller waits for a queue. If one is full, write-back is left to the kernel and the caller closes the file itself.
+//! Invariant: no caller waits for a queue. If one is full, write-back is left to the kernel and the caller
+//! closes the file itself.
 
 use std::cell::OnceCell;
 use std::ops::Range;
@@ -23,7 +24,8 @@ pub(super) enum Task {
     Close(fs::File),
 }
 
-/// The queues by device. The first also serves files on other devices. The threads end with it and are not waited for.
+/// The queues by device. The first also serves files on other devices. The threads end with it and are not
+/// waited for.
 pub struct Background(Vec<(u64, Workers<Task>)>);
 
 thread_local! {

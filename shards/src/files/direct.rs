@@ -1,11 +1,13 @@
-//! Reads past the page cache, for what lies on the disk alone.
+//! Direct I/O for data that is not in the page cache.
 //!
-//! Somebody who catches up reads much, and once. Through the page cache every byte of it costs a fresh page, which is taken from
-//! what others still need; past it a disk fills memory that is there. But not where the kernel cannot say what it has
-//! (before 6.5), where the filesystem refuses, and where the disk is slow: there it is worth more that the next reader finds it.
+//! A lagging consumer reads much data, once. Buffered reads would evict pages that other readers need, while
+//! direct I/O reuses its buffers. Direct I/O is not used if the kernel cannot report cached pages (before
+//! 6.5), if the filesystem rejects it, or if the disk is so slow that caching for the next reader matters
+//! more.
 //!
-//! Nothing here waits but for the disk: not for room in its queue, and not for pages that are to be written first, which would hold up
-//! whoever appends to the file. What cannot begin at once, or comes short, is read through the page cache.
+//! Nothing here waits but for the disk: not for space in its queue, and not for pages that are to be written
+//! first, which would hold up appends to the file. What cannot begin at once, or comes short, is read through
+//! the page cache.
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -19,20 +21,21 @@ use storage::FileRef;
 use crate::sys::aligned_buffers::{ALIGNED_BUFFER_SIZE, AlignedBuffer, AlignedBuffers};
 use crate::sys::file::{self, cached, open_direct, read_direct};
 
-/// Direct reads begin and end at multiples of this, which suits every sector size. The kernel's pages may be larger.
+/// Direct reads begin and end at multiples of this, which suits every sector size. The kernel's pages may be
+/// larger.
 const PAGE_SIZE: u64 = 4096;
-/// What is cached goes on for so much more. Less is what the kernel has read ahead of a small read, and whoever takes that has it read
-/// on and on.
+/// A range counts as cached only if this much more is cached after it. Less is just the read-ahead of a small
+/// read, and using it would keep triggering read-ahead.
 const AHEAD_SIZE: u64 = 2 << 20;
-/// Files that are kept open for it.
+/// The most files kept open for direct I/O.
 const FILES_MAX: usize = 64;
-/// How long they are after the last read, and with them the memory.
+/// How long files and buffers are kept after the last read.
 const KEPT: Duration = Duration::from_secs(2);
-/// A disk that takes longer for its share of what is under way is slow.
+/// A disk is slow if it takes longer than this per in-flight read.
 const SLOW_NS: u64 = 500_000;
 /// So many slow reads one after the other are not chance.
 const SLOW_COUNT: u32 = 32;
-/// How long nothing is read past the page cache then.
+/// How long direct I/O is suspended on a slow disk.
 const REST: Duration = Duration::from_secs(5);
 
 /// How a range is best read.
@@ -41,11 +44,11 @@ pub enum ReadMethod {
     Cached,
     /// By a kernel thread, through the page cache.
     Kernel,
-    /// Past it.
+    /// With direct I/O.
     Direct(DirectRead),
 }
 
-/// A read under way.
+/// A read in flight.
 pub struct DirectRead {
     file: Arc<OwnedFd>,
     /// Its key among those that are open.
@@ -56,7 +59,7 @@ pub struct DirectRead {
     /// Where the file ended when it began.
     end: u64,
     began: Mono,
-    /// Reads that were under way with it.
+    /// Reads that were in flight with it.
     beside: u64,
 }
 
@@ -66,7 +69,7 @@ impl DirectRead {
         self.file.as_raw_fd()
     }
 
-    /// What was asked for: where it begins, and how much it is.
+    /// The requested position and length.
     pub fn range(&self) -> (u64, usize) {
         (self.position, self.len)
     }
@@ -84,7 +87,7 @@ impl DirectRead {
         read_direct(fd, place, len, position)
     }
 
-    /// What was asked for, if the kernel has filled so much.
+    /// The requested bytes, if the kernel has read enough.
     fn take(self, filled: usize) -> Option<Bytes> {
         let skip = (self.position % PAGE_SIZE) as usize;
         let len = self.end.saturating_sub(self.position).min(self.len as u64) as usize;
@@ -117,14 +120,14 @@ enum Location {
 }
 
 struct Opened {
-    /// Keeps its address from being another's.
+    /// Prevents reuse of the handle's address.
     _file: FileRef,
-    /// Nothing where the filesystem refuses.
+    /// `None` if the filesystem rejects direct I/O.
     direct: Option<Arc<OwnedFd>>,
     used_at: Mono,
 }
 
-/// What a core has for such reads.
+/// A core's direct I/O state.
 #[derive(Default)]
 pub struct Direct {
     places: AlignedBuffers,
@@ -136,7 +139,7 @@ pub struct Direct {
     looks_at: Mono,
     /// The kernel does not say what lies in its page cache.
     is_blind: bool,
-    /// How many have brought what they were for.
+    /// The number of successful direct reads.
     pub count: u64,
 }
 
@@ -181,7 +184,8 @@ impl Direct {
         matches!(self.locate(fd, position, len as u64), Location::Cached)
     }
 
-    /// Whether `sendfile` can send a range without waiting. Pages count as cached while the kernel is still reading them ahead.
+    /// Whether `sendfile` can send a range without waiting. Pages count as cached while the kernel is still
+    /// reading them ahead.
     pub fn is_sendable(&mut self, fd: i32, position: u64, len: usize) -> bool {
         self.is_cached(fd, position, len + AHEAD_SIZE as usize)
             && !file::would_block(fd, position + (len as u64).saturating_sub(1))
@@ -209,7 +213,7 @@ impl Direct {
         }
     }
 
-    /// What a read has brought; nothing if it has to be done through the page cache.
+    /// The bytes read; `None` if the read must be retried through the page cache.
     pub fn completed(&mut self, read: DirectRead, outcome: Result<usize, i32>, now: Mono) -> Option<Bytes> {
         self.in_flight -= 1;
         if matches!(outcome, Err(libc::EINVAL | libc::EOPNOTSUPP))

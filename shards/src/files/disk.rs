@@ -31,8 +31,8 @@ pub struct RealDisk {
 
 #[derive(Debug)]
 struct LogDir {
-    /// Open since before anything was written there. What the kernel could not write it tells once to everybody who was there
-    /// before; who comes later may not hear of it. Two log dirs may lie on one filesystem.
+    /// Opened before any write, because the kernel reports a write-back error once to each descriptor that
+    /// was already open, and may not report it to later ones. Two log dirs may share a filesystem.
     open: fs::File,
     lock: BootNote,
     is_marked: AtomicBool,
@@ -45,7 +45,8 @@ impl LogDir {
         sys::file::sync_filesystem(self.open.as_raw_fd()).inspect_err(|_| self.sync_failed())
     }
 
-    /// Done by the thread that gets the error, before anybody can end the process over it: the kernel will not tell the next one.
+    /// Done by the thread that gets the error, before anybody can end the process over it: the kernel will
+    /// not tell the next one.
     fn sync_failed(&self) {
         if !self.is_marked.load(Ordering::Relaxed) && self.lock.mark_failed_sync(&StdDisk).is_ok() {
             self.is_marked.store(true, Ordering::Relaxed);
@@ -53,7 +54,6 @@ impl LogDir {
     }
 }
 
-/// A file of it.
 struct RealFile {
     /// Taken when it is dropped.
     file: Option<fs::File>,
@@ -102,7 +102,8 @@ pub fn device_of(file: &FileRef) -> u64 {
     volume_of(file).map_or(0, |volume| volume.device)
 }
 
-/// Whether a worker thread may hold the file's inode lock for `access`, on a file system where that blocks the opposite access.
+/// Whether a worker thread may hold the file's inode lock for `access`, on a file system where that blocks
+/// the opposite access.
 pub fn is_locked_for(file: &FileRef, access: Access) -> bool {
     real(file).and_then(|file| file.lock_users.as_ref()).is_some_and(|users| users.has(access))
 }
@@ -163,7 +164,8 @@ impl File for RealFile {
 }
 
 impl RealDisk {
-    /// With the log dirs of these locks. Whoever uses one that cannot be opened finds out what is wrong with it.
+    /// A disk with the log dirs of these locks. If a log dir cannot be opened, its first use reports the
+    /// error.
     #[must_use]
     pub fn with(locks: &[BootNote]) -> Self {
         let log_dirs = locks.iter().filter_map(|lock| {
@@ -251,7 +253,7 @@ impl Disk for RealDisk {
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         match (StdDisk.sync_dir(path), self.log_dir_of(path)) {
-            // Without a descriptor for it, what is open already does as well, if for more.
+            // Without a free descriptor, the open log dir is synced instead, although that covers more.
             (Err(error), Some(dir)) if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE)) => {
                 dir.sync()
             }

@@ -1,7 +1,7 @@
 //! File effects that wait while a file thread opens their file.
 //!
-//! Creating a segment waits for the directory's lock and the journal, and opening an old one may read the disk, so a file
-//! thread does both.
+//! Creating a segment waits for the directory's lock and the journal, and opening an old one may read the
+//! disk, so a file thread does both.
 //!
 //! Invariant: the effects on one file come back in submission order, and no later effect overtakes them.
 

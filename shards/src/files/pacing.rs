@@ -1,8 +1,9 @@
 //! Decides which appended bytes are written back now.
 //!
-//! Left alone, the kernel lets gigabytes of dirty pages gather and then writes them at the disk's full speed. Meanwhile journal
-//! commits queue behind that data, appends wait for the commits, and a roll syncs a whole segment. So each chunk of a segment is
-//! written back as soon as an append completes it. The chunk at the tail is left alone, so no append waits for a stable page.
+//! Left alone, the kernel lets gigabytes of dirty pages gather and then writes them at the disk's full speed.
+//! Meanwhile journal commits queue behind that data, appends wait for the commits, and a roll syncs a whole
+//! segment. So each chunk of a segment is written back as soon as an append completes it. The chunk at the
+//! tail is left alone, so no append waits for a stable page.
 //!
 //! This promises no durability, and reports no error: the next sync does both.
 //!

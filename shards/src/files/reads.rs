@@ -1,7 +1,8 @@
-//! Reads of one core: small ones first, and each in the way that costs least: out of the page cache, past it, or by a thread of the
-//! kernel that may wait for the disk.
+//! A core's file reads. Small ones go first, and each uses the cheapest method: the page cache, direct I/O,
+//! or a kernel thread that may block on the disk.
 //!
-//! Invariant: every read ends in exactly one event, or one entry of `loaded` if it is for a connection, with as many bytes as the file has there.
+//! Invariant: every read ends in exactly one event, or one entry of `loaded` if it is for a connection, with
+//! as many bytes as the file has there.
 
 use std::collections::VecDeque;
 use std::io;
@@ -18,23 +19,19 @@ use crate::backend::{Backend, FileOp, FileTask};
 use crate::buffers::{Budget, Buffers};
 use crate::files::direct::{Direct, ReadMethod};
 
-/// A read that is wanted.
+/// A queued read.
 pub struct Read {
     /// Comes back with the event.
     pub token: Token,
     /// Set where the read replaces a `sendfile` to this connection.
     pub conn: Option<ConnId>,
-    /// The file.
     pub file: FileRef,
-    /// Where to begin.
     pub position: u64,
-    /// How much.
     pub len: usize,
 }
 
-/// See the module's comment.
 pub struct Reads {
-    /// Where reads land. What is read does not count as a request's.
+    /// Read buffers, which do not count against the request budget.
     buffers: Buffers,
     direct: Direct,
     small: VecDeque<Read>,
@@ -50,7 +47,7 @@ const READS_MAX: usize = 64;
 const SMALL_SIZE_MAX: usize = (16 << 10) + HEADER_BYTES;
 /// Large reads that begin in one turn. Bytes that lie in the page cache are copied as the kernel is entered.
 const LARGE_PER_TURN_MAX: usize = 4;
-/// Room a read begins with; what is asked for beyond it is made room for as bytes come.
+/// The largest initial read buffer. It grows as more bytes arrive.
 const ROOM_MAX: usize = (256 << 10) + HEADER_BYTES;
 
 impl Default for Reads {
@@ -196,7 +193,7 @@ impl Reads {
         self.small.is_empty() && self.large.is_empty()
     }
 
-    /// Gives back what was not used for a while. Called once a turn.
+    /// Frees idle buffers and descriptors. Called once a turn.
     pub fn expire(&mut self, now: Mono) {
         self.direct.expire(now);
     }
@@ -206,7 +203,7 @@ impl Reads {
         self.buffers.held_by_node() + self.direct.memory() as u64
     }
 
-    /// How many went past the page cache.
+    /// The number of direct reads.
     pub fn direct_count(&self) -> u64 {
         self.direct.count
     }

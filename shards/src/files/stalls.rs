@@ -1,11 +1,13 @@
 //! Decides from the duration of writes which devices a core must not append to inline.
 //!
-//! The kernel throttles writers by device, so one stalled write moves the appends to all files of that device to worker threads.
-//! Those writes are the probe: the device stays *held* until they have been quick for a while. A hold lasts a multiple of the stall
-//! that caused it, which bounds the share of its time that a core spends finding out that a disk is still slow.
+//! The kernel throttles writers by device, so one stalled write moves the appends to all files of that device
+//! to worker threads. Those writes are the probe: the device stays *held* until they have been quick for a
+//! while. A hold lasts a multiple of the stall that caused it, which bounds the share of its time that a core
+//! spends finding out that a disk is still slow.
 //!
-//! A write also looks slow when the thread was preempted or its container ran out of CPU quota. Telling these apart takes a system
-//! call before the write, so a first slow write only starts a period in which writes are *watched*.
+//! A write also looks slow when the thread was preempted or its container ran out of CPU quota. Telling these
+//! apart takes a system call before the write, so a first slow write only starts a period in which writes are
+//! *watched*.
 //!
 //! Pure.
 
@@ -28,9 +30,11 @@ impl Default for StallThresholds {
     }
 }
 
-/// Multiple of `write_ns_max` above which preemption is no likely cause: by default one period of a CPU quota.
+/// Multiple of `write_ns_max` above which preemption is no likely cause: by default one period of a CPU
+/// quota.
 const CERTAIN_FACTOR: u64 = 50;
-/// Multiple of `write_ns_max` above which a write through the backend is slow. Its time includes two thread switches.
+/// Multiple of `write_ns_max` above which a write through the backend is slow. Its time includes two thread
+/// switches.
 const BACKEND_FACTOR: u64 = 10;
 /// A hold lasts this multiple of the stall, so a core is stalled for about 5% of its time at most.
 const HOLD_FACTOR: u32 = 20;
@@ -70,7 +74,8 @@ impl Stalls {
         now.0.saturating_sub(began.0) > self.slowness.write_ns_max.saturating_mul(BACKEND_FACTOR)
     }
 
-    /// `has_slept` is whether the thread slept in the kernel during the write; `None` if the write was not watched.
+    /// `has_slept` is whether the thread slept in the kernel during the write; `None` if the write was not
+    /// watched.
     pub fn on_slow_inline_write(&mut self, device: u64, began: Mono, now: Mono, has_slept: Option<bool>) {
         let is_certain = now.0 - began.0 > self.slowness.write_ns_max.saturating_mul(CERTAIN_FACTOR);
         let until = self.end_of_hold(began, now);

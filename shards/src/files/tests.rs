@@ -1,4 +1,5 @@
-//! File effects on file systems and disks that a test machine may not have, against a backend whose operations end on command.
+//! File effects on file systems and disks that a test machine may not have, against a backend whose
+//! operations end on command.
 
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;

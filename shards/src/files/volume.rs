@@ -1,9 +1,10 @@
 //! What the cores need to know of the file system under a log dir, and who holds a file's inode lock there.
 //!
-//! XFS takes the inode lock for every buffered read, `sendfile` included, and exclusively for a write; it keeps the lock while it
-//! waits for the disk. A core must therefore not touch a file inline while a worker thread may be waiting with the opposite kind of
-//! access. The appending core and the reading core are often different, so the counts are atomics in the open file. They are hints:
-//! a lost race costs one wait and no correctness.
+//! XFS takes the inode lock for every buffered read, `sendfile` included, and exclusively for a write; it
+//! keeps the lock while it waits for the disk. A core must therefore not touch a file inline while a worker
+//! thread may be waiting with the opposite kind of access. The appending core and the reading core are often
+//! different, so the counts are atomics in the open file. They are hints: a lost race costs one wait and no
+//! correctness.
 
 use std::fs;
 use std::io;

@@ -1,13 +1,14 @@
-//! The acceptor: one thread that accepts for all listeners and hands each connection to the core with the fewest. It opens and closes
-//! listeners as the broker's config has them.
+//! The acceptor: one thread that accepts for all listeners and hands each connection to the core with the
+//! fewest. It opens and closes listeners as the broker's config has them.
 //!
-//! Keeps the counts of connections, since it is the only one who sees all of them; cores tell it which have ended.
-//! Connections of a controller listener go to the quorum's core. Knows nothing of what is spoken on a connection.
+//! Keeps the counts of connections, since it is the only one who sees all of them; cores tell it which have
+//! ended. Connections of a controller listener go to the quorum's core. Knows nothing of what is spoken on a
+//! connection.
 //!
 //! Invariants:
 //! - a listener that may not accept is not polled, so waiting connections stay in the kernel's backlog;
-//! - one descriptor is kept in reserve: when none are left, it is spent on accepting and closing one connection, so that
-//!   a client learns of it, and then accepting pauses.
+//! - one descriptor is kept in reserve: when none are left, it is spent on accepting and closing one
+//!   connection, so that a client learns of it, and then accepting pauses.
 
 use std::io;
 use std::net::IpAddr;
@@ -49,7 +50,7 @@ pub struct Host {
 #[derive(Default)]
 pub struct Load {
     connections: AtomicU32,
-    /// Of these, so many did not come in by the listener between brokers.
+    /// The connections that are not on the inter-broker listener.
     clients: AtomicU32,
 }
 
@@ -67,7 +68,7 @@ impl Load {
     }
 }
 
-/// What others tell the acceptor.
+/// State through which other threads control the acceptor.
 pub struct Controls {
     /// Wakes the acceptor.
     pub bell: Arc<Bell>,
@@ -77,7 +78,7 @@ pub struct Controls {
     pub is_stopping: AtomicBool,
     /// Accept no more.
     pub is_stopped: AtomicBool,
-    /// What to take over of the broker's config.
+    /// The next broker config to apply.
     pub configured: Mutex<Option<Configured>>,
     /// The names of the listeners, by number.
     pub listeners: Mutex<Vec<String>>,
@@ -85,16 +86,16 @@ pub struct Controls {
     pub rejected_connections: RejectedConnections,
 }
 
-/// Connections that a limit has cost.
+/// Connections rejected or closed because of a limit.
 #[derive(Default)]
 pub struct RejectedConnections {
-    /// Their address had enough.
+    /// Over `max.connections.per.ip`.
     pub of_address: AtomicU64,
     /// Their address connected too often.
     pub over_rate: AtomicU64,
     /// The process had no descriptor for them.
     pub without_descriptor: AtomicU64,
-    /// They had to make room for others.
+    /// Evicted to stay within `max.connections`.
     pub evicted: AtomicU64,
 }
 
@@ -120,34 +121,30 @@ impl Secured {
     }
 }
 
-/// The acceptor.
 pub struct Acceptor {
-    /// The listeners.
     pub listeners: Listeners,
     /// One for each open listener, unless `stores` follows no config.
     pub secured: Vec<Secured>,
     pub stores: Arc<Stores>,
-    /// The shards.
     pub shards: Vec<Host>,
     /// The quorum's core.
     pub quorum: Option<Host>,
     /// Counts and limits of the broker's listeners.
     pub quotas: Quotas,
-    /// Those of the controller's, which Kafka counts apart.
+    /// The quotas of controller listeners, which Kafka counts separately.
     pub controller_quotas: Quotas,
     /// How fast addresses may connect, to any listener.
     pub rates: AddressRates,
-    /// The listener between brokers.
+    /// The inter-broker listener.
     pub inter_broker: Option<ListenerId>,
     /// Connections that have ended.
     pub releases: Arc<Releases>,
-    /// What others tell.
     pub controls: Arc<Controls>,
     /// `socket.send.buffer.bytes`; `None` leaves it to the kernel.
     pub send_buffer: Option<i32>,
     /// Descriptors from this number on are kept for files.
     pub descriptor_max: i32,
-    /// Who is told of trouble.
+    /// Receives log messages.
     pub notify: Notify,
 }
 
@@ -155,7 +152,7 @@ pub struct Acceptor {
 const ACCEPTS_PER_ROUND_MAX: usize = 64;
 /// How long accepting pauses when no descriptor is left.
 const PAUSE: Duration = Duration::from_millis(100);
-/// How often that is said at most.
+/// The shortest interval between log messages about that pause.
 const SAY_EVERY: Duration = Duration::from_secs(10);
 
 impl Acceptor {
@@ -176,7 +173,7 @@ impl Acceptor {
             for (listener, address) in ended.drain(..) {
                 self.quotas_of(listener).released(listener, address);
             }
-            // Asked before the limits: those that were there first hold for the first client.
+            // Read before the limits, so that limits set before readiness apply to the first client.
             let is_node_ready = self.controls.is_ready.load(Ordering::Acquire);
             let configured = self.controls.configured.lock().unwrap_or_else(PoisonError::into_inner).take();
             if let Some(configured) = configured {
@@ -186,7 +183,8 @@ impl Acceptor {
             {
                 names.put(newest.clone());
             }
-            // The stores get each config first, so no listener is opened, and no client let in, ahead of its TLS and SASL settings.
+            // The stores get each config first, so no listener is opened, and no client let in, ahead of its
+            // TLS and SASL settings.
             let are_stores_busy = self.stores.is_busy();
             if let Some(props) = self.stores.take_resolved() {
                 self.tell_shards(&SecurityUpdate::Resolved(props));
@@ -249,7 +247,8 @@ impl Acceptor {
         }
     }
 
-    /// Which listeners may accept now, when that may change by itself, and whether one waits for a connection to end.
+    /// Which listeners may accept now, when that may change by itself, and whether one waits for a connection
+    /// to end.
     fn gates(&mut self, now: Mono, paused_until: Mono, is_ready: bool) -> (Vec<ListenerId>, Mono, bool) {
         let (mut open, mut next, mut is_full) = (Vec::new(), Mono::NEVER, false);
         if paused_until > now {
@@ -285,7 +284,7 @@ impl Acceptor {
                         *reserve = std::fs::File::open("/dev/null").ok();
                         return Err(error);
                     }
-                    // What went wrong with that one connection, which is gone already.
+                    // These errors concern one connection, which is already closed.
                     Some(
                         libc::ECONNABORTED
                         | libc::EPERM
@@ -317,7 +316,7 @@ impl Acceptor {
                     self.controls.rejected_connections.of_address.fetch_add(1, Ordering::Relaxed);
                 }
                 Verdict::Admit => {
-                    // The one that is let in is not the one that goes.
+                    // The new connection must not be the one evicted.
                     self.make_room();
                     self.hand_over(id, socket, address);
                 }
@@ -353,7 +352,7 @@ impl Acceptor {
         }
     }
 
-    /// Has connections closed until no more are left than may be.
+    /// Evicts connections above `max.connections`.
     fn make_room(&mut self) {
         let spared = self.protected();
         let of_shards = evict(&self.shards, self.quotas.surplus(), spared);
@@ -368,7 +367,8 @@ impl Acceptor {
     /// next change of the config.
     fn follow(&mut self, wanted: &[ListenerSetup]) {
         let usable = self.stores.listeners();
-        // A listener that was removed and added again is reopened, even if the config between the two was skipped.
+        // A listener that was removed and added again is reopened, even if the config between the two was
+        // skipped.
         self.secured.retain(|Secured { listener, .. }| {
             usable.iter().flatten().any(|known| Arc::ptr_eq(known, listener))
                 && wanted.iter().any(|setup| setup.name == listener.endpoint.name)
@@ -444,8 +444,8 @@ impl Acceptor {
         ordered
     }
 
-    /// The listener that is exempt from the limit of all connections, and whose connections are not closed in favour of others: the
-    /// one between brokers, where clients have another one.
+    /// The listener that is exempt from `max.connections` and from eviction: the inter-broker listener, if
+    /// clients have another.
     fn protected(&self) -> Option<ListenerId> {
         let for_brokers = self.listeners.iter().filter(|(_, listener)| !listener.for_controller).count();
         self.inter_broker.filter(|_| for_brokers > 1)
@@ -461,8 +461,8 @@ impl Acceptor {
     }
 }
 
-/// Has `count` connections closed that did not come in by the listener `spared`, always by the core that has most; how many there
-/// are to be closed.
+/// Evicts `count` connections outside the `spared` listener, each from the core with the most. Returns how
+/// many will be closed.
 fn evict(hosts: &[Host], count: u32, spared: Option<ListenerId>) -> u32 {
     if count == 0 {
         return 0;

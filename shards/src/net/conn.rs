@@ -1,7 +1,8 @@
-//! One connection as the loop sees it: a transport with an input side, an output side, and the state that schedules both.
+//! One connection as the loop sees it: a transport with an input side, an output side, and the state that
+//! schedules both.
 //!
-//! It knows frames only by their length and API key. What is in them, who may send them and in which order responses leave is
-//! decided by the broker.
+//! It knows frames only by their length and API key. What is in them, who may send them and in which order
+//! responses leave is decided by the broker.
 
 use std::net::SocketAddr;
 
@@ -31,16 +32,14 @@ pub enum Ended {
     ShortFile,
 }
 
-/// A connection.
 pub struct Conn {
-    /// Its number.
     pub id: ConnId,
     pub transport: Transport,
     pub input: Input,
     pub output: Output,
     /// Where it was accepted; none where this node has dialed.
     pub listener: Option<ListenerId>,
-    /// Who is at the other end.
+    /// The peer's address.
     pub address: SocketAddr,
     /// The last send was not cut short.
     pub writable: bool,
@@ -54,9 +53,9 @@ pub struct Conn {
     pub finished: bool,
     /// To be closed once everything is sent.
     pub closing: bool,
-    /// Whether it stands in the list of those to read from.
+    /// Whether the connection is in the read list.
     pub to_read: bool,
-    /// Whether it stands in the list of those to send to.
+    /// Whether the connection is in the flush list.
     pub to_flush: bool,
     /// When bytes last moved either way.
     pub active_at: Mono,
@@ -68,7 +67,7 @@ pub struct Conn {
     pub progress_at: Mono,
     /// Bytes since then.
     pub received_since: usize,
-    /// Whether it stands in the list of those with large unsent answers.
+    /// Whether the connection is listed as having large unsent responses.
     pub is_bulky: bool,
 }
 
@@ -111,7 +110,7 @@ impl Conn {
         self.input.may_have_more() && !self.is_held_up()
     }
 
-    /// Whether nothing is read from it whatever it brings.
+    /// Whether reading is suspended, regardless of input.
     pub fn is_held_up(&self) -> bool {
         self.paused || self.is_backpressured || self.finished || self.closing
     }
@@ -132,8 +131,8 @@ impl Conn {
         (size, pieces + usize::from(self.transport.has_unsent()))
     }
 
-    /// Sends what is queued as far as the socket takes it, and `share` bytes at most; takes off `share` what was sent.
-    /// `spare` holds emptied byte lists: one is left there when everything is sent.
+    /// Sends what is queued as far as the socket takes it, and `share` bytes at most; takes off `share` what
+    /// was sent. `spare` holds emptied byte lists: one is left there when everything is sent.
     pub fn flush<B: Backend>(
         &mut self,
         backend: &mut B,

@@ -1,13 +1,14 @@
-//! Who may connect: counts and rates of connections, decided in one place for all listeners of a role.
+//! Connection quotas: counts and rates of connections, decided in one place for all listeners of a role.
 //!
-//! As Kafka decides: at `max.connections`, of all or of a listener, that listener accepts nobody until a connection
-//! ends. The listener between brokers is exempt from the limit of all where there is another one. More connections than
-//! that limit, let in by the exempt listener or left by a limit that was lowered, are closed, those idle longest first.
-//! Above the limit of an address a connection is accepted and closed. Above a creation rate accepting waits.
+//! As Kafka decides: at `max.connections`, of the broker or of a listener, that listener stops accepting
+//! until a connection ends. The inter-broker listener is exempt from the broker-wide limit where there is
+//! another one. More connections than that limit, let in by the exempt listener or left by a limit that was
+//! lowered, are closed, those idle longest first. Above the limit of an address a connection is accepted and
+//! closed. Above a creation rate accepting waits.
 //!
-//! A Corelog broker opens its connections to another broker once per shard, where Kafka opens them once. So that a limit per address
-//! chosen for Kafka does not stop replication, the address of each other broker may have those extra connections on top of the limit,
-//! on the inter-broker listener only.
+//! A Corelog broker opens its connections to another broker once per shard, where Kafka opens them once. So
+//! that a limit per address chosen for Kafka does not stop replication, the address of each other broker may
+//! have those extra connections on top of the limit, on the inter-broker listener only.
 //!
 //! Pure: takes the time and the addresses of hosts, knows no sockets.
 //!
@@ -63,7 +64,7 @@ impl ConnectionLimits {
     }
 }
 
-/// Finds the address of a host. One without an address can connect to nobody, so its limit limits nobody.
+/// Resolves a host. The limit of a host that does not resolve applies to no connection.
 pub type Resolve = fn(&str) -> Option<IpAddr>;
 
 impl Default for ConnectionLimits {
@@ -93,7 +94,7 @@ impl Bucket {
         Self { rate, tokens: f64::from(rate), filled_at: Mono(0) }
     }
 
-    /// Takes another rate, and begins anew with it.
+    /// Changes the rate and resets the measurement.
     fn set_rate(&mut self, rate: u32) {
         if rate != self.rate {
             *self = Self { filled_at: self.filled_at, ..Self::new(rate) };
@@ -102,7 +103,7 @@ impl Bucket {
 
     fn fill(&mut self, now: Mono) {
         let seconds = now.since(self.filled_at).as_secs_f64();
-        // Kafka lets nobody wait longer than a second, whatever the rate.
+        // Kafka delays a connection by at most a second, whatever the rate.
         let rate = f64::from(self.rate.max(1));
         self.tokens = (self.tokens + seconds * rate).min(rate);
         self.filled_at = now;
@@ -123,14 +124,13 @@ struct Listener {
     limits: ListenerLimits,
     count: u32,
     bucket: Bucket,
-    /// The listener between brokers, where there is another one for clients.
+    /// The inter-broker listener, where there is another one for clients.
     is_protected: bool,
 }
 
 /// Whether a listener may accept now.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Gate {
-    /// It may.
     Open,
     /// Not before a connection ends.
     Full,
@@ -138,10 +138,9 @@ pub enum Gate {
     Until(Mono),
 }
 
-/// What becomes of an accepted connection.
+/// Whether an accepted connection is admitted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Verdict {
-    /// It is served.
     Admit,
     /// Its address has too many: it is closed.
     TooManyOfAddress,
@@ -154,11 +153,10 @@ struct AddressCount {
     inter_broker: u32,
 }
 
-/// Connections that a shard may have to one broker, one per API: Fetch, OffsetForLeaderEpoch, ListOffsets, AddPartitionsToTxn and
-/// WriteTxnMarkers.
+/// Connections that a shard may have to one broker, one per API: Fetch, OffsetForLeaderEpoch, ListOffsets,
+/// AddPartitionsToTxn and WriteTxnMarkers.
 const LINKS_PER_SHARD: u32 = 5;
 
-/// The counts.
 pub struct Quotas {
     limits: ConnectionLimits,
     /// The overrides of the limits, by address.
@@ -171,13 +169,13 @@ pub struct Quotas {
     /// Connections of one other broker that do not count against the limit of its address.
     peer_allowance: u32,
     total: u32,
-    /// Of these, so many were told to go.
+    /// The connections that are being evicted.
     leaving: u32,
     bucket: Bucket,
 }
 
 impl Quotas {
-    /// Nobody is connected. There are `listeners` of them.
+    /// Quotas for `listeners` listeners, without connections.
     pub fn new(limits: ConnectionLimits, listeners: usize, resolve: Resolve) -> Self {
         let listener = |place: usize| {
             let limits = limits.listener(place);
@@ -197,24 +195,25 @@ impl Quotas {
         }
     }
 
-    /// Allows for other brokers on `inter_broker`. Their number of shards is not known, and is taken to be this node's.
+    /// Allows for other brokers on `inter_broker`. Their number of shards is not known, and is taken to be
+    /// this node's.
     pub fn with_peers(self, inter_broker: Option<ListenerId>, shards: u16) -> Self {
         Self { inter_broker, peer_allowance: LINKS_PER_SHARD * u32::from(shards.saturating_sub(1)), ..self }
     }
 
-    /// There is a listener more, with the next number.
+    /// Adds a listener with the next id.
     pub fn add(&mut self) {
         let limits = ListenerLimits::default();
         let bucket = Bucket::new(limits.creation_rate_max);
         self.listeners.push(Listener { limits, count: 0, bucket, is_protected: false });
     }
 
-    /// Whether nobody is connected by a listener.
+    /// Whether the listener has no connections.
     pub fn is_idle(&self, listener: ListenerId) -> bool {
         self.listeners.get(usize::from(listener.0)).is_none_or(|entry| entry.count == 0)
     }
 
-    /// Exempts this listener alone from the limit of all.
+    /// Exempts only this listener from `max.connections`.
     pub fn protect(&mut self, protected: Option<ListenerId>) {
         for (place, listener) in self.listeners.iter_mut().enumerate() {
             listener.is_protected = protected == Some(ListenerId(place as u16));
@@ -235,12 +234,12 @@ impl Quotas {
         self.limits = limits;
     }
 
-    /// How many connections have to go for the limit of all to hold. Those that were told already are not counted.
+    /// The connections above `max.connections`, excluding those already being evicted.
     pub fn surplus(&self) -> u32 {
         (self.total - self.leaving).saturating_sub(self.limits.connections_max)
     }
 
-    /// So many connections were told to go.
+    /// Records that `count` connections are being evicted.
     pub fn record_evictions(&mut self, count: u32) {
         self.leaving = (self.leaving + count).min(self.total);
     }

@@ -1,7 +1,7 @@
 //! Opens outbound connections to other brokers and controllers, including the TLS handshake.
 //!
-//! A DNS lookup can block indefinitely, so each attempt runs on its own short-lived thread, and an unreachable node delays no other.
-//! The connected socket is returned through the core's inbox.
+//! A DNS lookup can block indefinitely, so each attempt runs on its own short-lived thread, and an
+//! unreachable node delays no other. The connected socket is returned through the core's inbox.
 //!
 //! Invariant: every attempt ends in exactly one `Command::Dialed`.
 
@@ -70,8 +70,9 @@ fn connect(address: &Address, timeout: Duration) -> Result<(OwnedFd, SocketAddr)
     first_connection(found, |address| open(address, share))
 }
 
-/// Reports `Refused`, which can fence the broker, only if one address refused the connection and the others have no route, as is
-/// common for IPv6. After any other error the broker may be alive, but slow or behind a local firewall rule.
+/// Reports `Refused`, which can fence the broker, only if one address refused the connection and the others
+/// have no route, as is common for IPv6. After any other error the broker may be alive, but slow or behind a
+/// local firewall rule.
 fn first_connection<T>(
     addresses: impl Iterator<Item = SocketAddr>,
     open: impl Fn(SocketAddr) -> io::Result<T>,

@@ -1,5 +1,5 @@
-//! The TLS handshakes of accepted connections. Each TLS listener has a thread for them, so signatures never run on a shard, and a
-//! flood on one listener does not hold up another.
+//! The TLS handshakes of accepted connections. Each TLS listener has a thread for them, so signatures never
+//! run on a shard, and a flood on one listener does not hold up another.
 //!
 //! Invariants:
 //! - every connection is handed to its loop or released in the acceptor's counts;
@@ -28,7 +28,8 @@ use crate::sys;
 const PENDING_COUNT_MAX: usize = 1024;
 /// Counted from the accept.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// While all slots are taken, a handshake that has waited this long for its client gives way to a new connection.
+/// While all slots are taken, a handshake that has waited this long for its client gives way to a new
+/// connection.
 const SLOT_TIME_MIN: Duration = Duration::from_secs(1);
 /// How often timeouts are checked.
 const TICK_MS: i32 = 50;
@@ -66,7 +67,8 @@ struct Worker {
     slots_count: usize,
     /// The oldest first.
     pending: VecDeque<Pending>,
-    /// Everything that clients had sent by then has been handled. Time spent on other handshakes since is not a client's delay.
+    /// Everything that clients had sent by then has been handled. Time spent on other handshakes since is not
+    /// a client's delay.
     polled_at: Instant,
     /// Locked during a hand-over, so that no connection reaches a loop after its listener was removed there.
     is_closed: Arc<Mutex<bool>>,

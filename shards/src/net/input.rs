@@ -1,8 +1,9 @@
 //! The input side of a connection: received bytes that are not yet split into frames.
 //!
 //! Invariants:
-//! - a frame's size prefix never sizes a buffer. A buffer grows by doubling, or by a step of at most 1 MiB that depends on the
-//!   frames received before. A large buffer that is allocated already goes only to a connection whose last frame was large too;
+//! - a frame's size prefix never sizes a buffer. A buffer grows by doubling, or by a step of at most 1 MiB
+//!   that depends on the frames received before. A large buffer that is allocated already goes only to a
+//!   connection whose last frame was large too;
 //! - an idle connection holds no buffer.
 
 use std::io;
@@ -18,8 +19,8 @@ use crate::buffers::{Buffer, Buffers, LARGE_KEPT_SIZE_MAX};
 
 /// The initial receive buffer size.
 pub const RECEIVE_SIZE_MIN: usize = 16 << 10;
-/// Bytes read from one connection per turn, so that it cannot starve the others. Also limits the frames delivered per turn, which
-/// only the last one may exceed.
+/// Bytes read from one connection per turn, so that it cannot starve the others. Also limits the frames
+/// delivered per turn, which only the last one may exceed.
 pub const RECEIVE_SIZE_MAX: usize = 256 << 10;
 /// The largest allocation for a frame of which little has been received.
 pub const FRAME_ALLOCATION_MAX: usize = 1 << 20;
@@ -69,8 +70,8 @@ pub struct Input {
     has_frame: bool,
     /// No frame shares the buffer's allocation, so it can grow in place.
     is_whole: bool,
-    /// The limit of frames delivered per turn. Responses can be much larger than requests, so it grows only while the client
-    /// keeps up with them.
+    /// The limit of frames delivered per turn. Responses can be much larger than requests, so it grows only
+    /// while the client keeps up with them.
     frame_share: usize,
 }
 
@@ -149,7 +150,8 @@ impl Input {
         self.last_frame_size = 0;
     }
 
-    /// Delivers up to `frames_max` complete frames. Reads from the socket once, unless a complete frame is already buffered.
+    /// Delivers up to `frames_max` complete frames. Reads from the socket once, unless a complete frame is
+    /// already buffered.
     pub fn receive<B: Backend>(
         &mut self,
         id: ConnId,
@@ -210,8 +212,9 @@ impl Input {
         }
     }
 
-    /// The buffer size for the next read, if the current buffer is too small. It covers the partial frame, but at most twice the
-    /// bytes received or one step, so received bytes are copied only when the buffer doubles.
+    /// The buffer size for the next read, if the current buffer is too small. It covers the partial frame,
+    /// but at most twice the bytes received or one step, so received bytes are copied only when the buffer
+    /// doubles.
     fn next_buffer(&self) -> Option<usize> {
         let (have, capacity) = self.buffer.as_ref().map_or((0, 0), |b| (b.bytes.len(), b.bytes.capacity()));
         let missing = self.needed.max(4).saturating_sub(have).max(1);
@@ -224,8 +227,9 @@ impl Input {
         (size > capacity && (size >= self.needed || room < self.receive_size)).then_some(size)
     }
 
-    /// The additional memory needed to complete the partial frame, if the next read allocates. It is requested in full: several
-    /// large requests that each held a part could exhaust the budget and never complete.
+    /// The additional memory needed to complete the partial frame, if the next read allocates. It is
+    /// requested in full: several large requests that each held a part could exhaust the budget and never
+    /// complete.
     pub fn memory_wanted(&self) -> usize {
         let capacity = self.buffer.as_ref().map_or(0, |buffer| buffer.bytes.capacity());
         self.next_buffer().map_or(0, |size| size.max(self.needed) - capacity)
@@ -288,7 +292,8 @@ impl Input {
                 return Err(Ended::BadLength);
             }
             if self.unauthenticated_size_max.is_some_and(|max| len > max) {
-                // The preceding frames may complete the authentication, so the size is checked again in the next turn.
+                // The preceding frames may complete the authentication, so the size is checked again in the
+                // next turn.
                 self.has_frame = handed > 0;
                 return if self.has_frame { Ok(()) } else { Err(Ended::BadLength) };
             }
@@ -322,7 +327,8 @@ impl Input {
     }
 }
 
-/// Rounds the size of a large frame up by at most a quarter, so that its buffer also fits a slightly larger one.
+/// Rounds the size of a large frame up by at most a quarter, so that its buffer also fits a slightly larger
+/// one.
 fn reusable_size(size: usize) -> usize {
     if (RECEIVE_SIZE_MAX..LARGE_KEPT_SIZE_MAX).contains(&size) {
         size.next_multiple_of(size.next_power_of_two() / 8)

@@ -13,7 +13,7 @@ use crate::net::connection_quotas::{ConnectionLimits, ListenerLimits};
 use crate::net::names;
 use crate::net::rates::AddressLimits;
 
-/// Reads them. Listeners have the numbers of their places in `listeners`.
+/// Reads the limits. A listener's id is its index in `listeners`.
 pub fn of(layers: &Layers, rates: Vec<AddressRate>, peers: Vec<String>) -> ConnectionLimits {
     let config = BrokerConfig::read(layers);
     // The names of other brokers are looked up only where it matters.
@@ -44,12 +44,13 @@ pub fn of(layers: &Layers, rates: Vec<AddressRate>, peers: Vec<String>) -> Conne
     }
 }
 
-/// The address of a host with a limit of its own. A name may be asked for over the network, so only a start comes here.
+/// The address of a host with a limit of its own. A name may be asked for over the network, so only a start
+/// comes here.
 pub fn resolve(host: &str) -> Option<IpAddr> {
     Some(names::look_up(host).ok()?.ip().to_canonical())
 }
 
-/// The same where names have been looked up before.
+/// Like [`resolve`], for a config whose host names are already resolved.
 pub fn resolved(host: &str) -> Option<IpAddr> {
     Some(names::literal(host).ok()?.ip().to_canonical())
 }

@@ -1,7 +1,8 @@
-//! The sockets that the acceptor listens on: opened at the start, opened and closed as the broker's config changes.
+//! The sockets that the acceptor listens on: opened at the start, opened and closed as the broker's config
+//! changes.
 //!
-//! A listener is its name, as in Kafka: one that stays, under whichever address, keeps the address it was opened on until the next
-//! start. A number goes to another name only when nobody is connected by it any more.
+//! A listener is its name, as in Kafka: one that stays, under whichever address, keeps the address it was
+//! opened on until the next start. A number goes to another name only when it has no connections left.
 //!
 //! Decides nothing about connections.
 
@@ -18,7 +19,6 @@ use crate::sys;
 
 /// A listener as the acceptor sees it.
 pub struct Listening {
-    /// Its name.
     pub name: String,
     /// Absent while it is closed.
     pub socket: Option<OwnedFd>,
@@ -71,18 +71,17 @@ impl Listeners {
         self.all.iter().map(|listener| listener.name.clone()).collect()
     }
 
-    /// One of them.
     pub fn get(&self, id: ListenerId) -> &Listening {
         &self.all[usize::from(id.0)]
     }
 
-    /// Those that listen.
+    /// The open listeners.
     pub fn iter(&self) -> impl Iterator<Item = (ListenerId, &Listening)> {
         let all = self.all.iter().enumerate().map(|(place, listener)| (ListenerId(place as u16), listener));
         all.filter(|(_, listener)| listener.socket.is_some())
     }
 
-    /// Closes those that are not wanted any more, and names them.
+    /// Closes the listeners that are not in `wanted`, and returns their ids.
     pub fn close_others(&mut self, wanted: &[ListenerSetup]) -> Vec<ListenerId> {
         let is_wanted = |name: &str| wanted.iter().any(|listener| listener.name == name);
         let surplus = self.iter().filter(|(_, listener)| !is_wanted(&listener.name));
@@ -105,8 +104,8 @@ impl Listeners {
         self.iter().any(|(_, listener)| listener.name == name)
     }
 
-    /// Opens one that is not open, and whose host has been looked up. Its number, where that did not have this name before. `is_idle` says whether nobody is connected
-    /// by a number.
+    /// Opens a new listener whose host has been resolved. Returns its id, unless the id already had this
+    /// name. `is_idle` reports whether an id has no connections.
     pub fn open_new(
         &mut self,
         wanted: &ListenerSetup,
@@ -170,8 +169,8 @@ impl Sockets {
     }
 }
 
-/// Opens a non-blocking listening socket. As in Java, 0.0.0.0 accepts IPv6 connections too, unless the host has no IPv6 or
-/// another socket has that port for IPv6.
+/// Opens a non-blocking listening socket. As in Java, 0.0.0.0 accepts IPv6 connections too, unless the host
+/// has no IPv6 or another socket has that port for IPv6.
 pub fn listen(address: SocketAddr, backlog: i32, receive_buffer: Option<i32>) -> io::Result<OwnedFd> {
     let bind = |address| sys::net::listen(address, backlog, receive_buffer);
     if address.ip() == Ipv4Addr::UNSPECIFIED

@@ -1,9 +1,10 @@
-//! Names of hosts in the broker's config. A name server may take a minute to answer, so the acceptor asks none: a config with
-//! names goes through a thread of its own, and comes back with addresses in their places.
+//! Resolves host names in the broker's config. DNS can take a minute, so a separate thread replaces the names
+//! with addresses before the acceptor applies the config.
 //!
 //! Invariants:
-//! - the config before holds meanwhile, and configs come out in their order; of those that wait only the newest is kept;
-//! - there is one such thread at most, and nobody waits for its end.
+//! - the config before holds meanwhile, and configs come out in their order; of those that wait only the
+//!   newest is kept;
+//! - there is one such thread at most, and it is never joined.
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -16,14 +17,14 @@ use crate::setup::Configured;
 /// Finds the address of a host, with the port 0.
 pub type Find = fn(&str) -> io::Result<SocketAddr>;
 
-/// Asks the name server, where it is a name.
+/// Resolves a host, using DNS unless it is an IP address.
 pub fn look_up(host: &str) -> io::Result<SocketAddr> {
     // Version 4 where both are there, as Java does.
     let first = (bare(host), 0).to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6);
     first.ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
-/// Asks nobody: a name is not found.
+/// Parses an IP address without DNS; a host name is not found.
 pub fn literal(host: &str) -> io::Result<SocketAddr> {
     let parsed = format!("{host}:0").parse().or_else(|_| format!("[{host}]:0").parse());
     parsed.map_err(|_| io::ErrorKind::NotFound.into())
@@ -33,7 +34,6 @@ fn bare(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
-/// See the module's comment.
 pub struct Names {
     find: Find,
     /// Raised when a config has come back.
@@ -57,7 +57,8 @@ impl Names {
         self.under_way.is_some() || self.waiting.is_some()
     }
 
-    /// The next config that is ready. A name that is left in it has no address, or is of a listener that `is_open` already.
+    /// The next config that is ready. A name that is left in it has no address, or is of a listener that
+    /// `is_open` already.
     pub fn take(&mut self, is_open: impl Fn(&str) -> bool) -> Option<Configured> {
         if let Some(receiver) = self.under_way.take() {
             match receiver.try_recv() {
@@ -88,7 +89,7 @@ impl Names {
             bell.raise();
         });
         self.under_way = thread.is_ok().then_some(receiver);
-        // Without a thread it is as without a name server.
+        // If no thread can be started, the names stay unresolved.
         thread.is_err().then_some(configured)
     }
 }

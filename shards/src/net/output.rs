@@ -1,6 +1,7 @@
 //! The output side of a connection: bytes and file ranges that wait to be sent.
 //!
-//! Without TLS a file range goes out by `sendfile`. With TLS it is read and encrypted in chunks, as the send buffer drains.
+//! Without TLS a file range goes out by `sendfile`. With TLS it is read and encrypted in chunks, as the send
+//! buffer drains.
 //!
 //! Invariant: bytes are sent in the order in which they were queued.
 
@@ -78,7 +79,8 @@ pub enum Flushed {
     Blocked,
     /// A [`FileLoad`] is in flight.
     Loading,
-    /// The file is not open yet, or `sendfile` would wait for a write that holds its lock: continue with [`Output::begin_load`].
+    /// The file is not open yet, or `sendfile` would wait for a write that holds its lock: continue with
+    /// [`Output::begin_load`].
     Locked,
     /// This turn's send budget is spent.
     More,
@@ -152,8 +154,8 @@ impl Output {
         let socket = transport.socket.as_fd();
         let flushed = match &mut transport.tls {
             None if self.has_bytes_after_file() => {
-                // `sendfile` ends its last packet, so the few bytes after each range would be a packet of their own and wake the
-                // client once more. That costs more than these two calls.
+                // `sendfile` ends its last packet, so the few bytes after each range would be a packet of
+                // their own and wake the client once more. That costs more than these two calls.
                 backend.cork(socket, true);
                 let flushed = self.flush_plain(socket, backend, share);
                 backend.cork(socket, false);
@@ -205,8 +207,8 @@ impl Output {
         }
     }
 
-    /// Moves up to `want` bytes from the front of the queue into `plaintext`, and returns why it stopped. A file range is in the
-    /// page cache, as it has to be for `sendfile`.
+    /// Moves up to `want` bytes from the front of the queue into `plaintext`, and returns why it stopped. A
+    /// file range is in the page cache, as it has to be for `sendfile`.
     fn gather(&mut self, plaintext: &mut BytesMut, want: usize) -> Flushed {
         while let Some(front) = self.pieces.front_mut() {
             let room = want - plaintext.len();
@@ -307,8 +309,8 @@ impl Output {
         }
     }
 
-    /// One vectored send of up to `most` bytes from the in-memory pieces at the front. Returns the bytes sent, and whether the
-    /// write was complete.
+    /// One vectored send of up to `most` bytes from the in-memory pieces at the front. Returns the bytes
+    /// sent, and whether the write was complete.
     fn send_memory<B: Backend>(
         &mut self,
         socket: BorrowedFd<'_>,

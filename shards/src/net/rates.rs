@@ -1,11 +1,12 @@
 //! How fast each address may connect (KIP-612): the quotas of ips, for the acceptor.
 //!
-//! Measured as Kafka measures it, over the samples of client quotas. A connection above the rate is accepted and not served; it is
-//! closed when it has waited for as long as it takes until the rate is right again, so that its client does not try again at once.
+//! Measured as Kafka measures it, over the samples of client quotas. A connection above the rate is accepted
+//! and not served; it is closed when it has waited for as long as it takes until the rate is right again, so
+//! that its client does not try again at once.
 //!
 //! Invariants:
-//! - a connection that is turned away does not count, or a client that goes on trying would never get in;
-//! - so many of them are kept waiting at most; those above that are closed at once.
+//! - a connection that is rejected does not count, or a client that goes on trying would never get in;
+//! - a bounded number of them are delayed; the rest are closed at once.
 
 use std::net::IpAddr;
 use std::os::fd::OwnedFd;
@@ -18,10 +19,9 @@ use crate::net::connection_quotas::Resolve;
 
 /// Addresses that are remembered, before those that have not connected for long are forgotten.
 const KNOWN_COUNT_MAX: usize = 10_000;
-/// Connections that wait for their end.
+/// The most throttled connections that wait to be closed.
 const WAITING_COUNT_MAX: usize = 1_000;
 
-/// The limits.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct AddressLimits {
     /// How a rate is measured.
@@ -30,21 +30,20 @@ pub struct AddressLimits {
     pub per_second: Vec<(Option<String>, f64)>,
 }
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct AddressRates {
     window: Window,
     by_address: Map<IpAddr, f64>,
     others: Option<f64>,
     used: Map<IpAddr, Meter>,
-    /// Those that are over are looked for when there are so many.
+    /// Expired entries are removed when the map reaches this size.
     used_count_max: usize,
     /// When each is to be closed, not in order.
     waiting: Vec<(Mono, OwnedFd)>,
 }
 
 impl AddressRates {
-    /// Takes over new limits. Who has connected how often is still known.
+    /// Applies new limits and keeps the measured rates.
     pub fn set_limits(&mut self, limits: &AddressLimits, resolve: Resolve) {
         self.window = limits.window;
         self.others = None;
@@ -57,7 +56,7 @@ impl AddressRates {
         }
     }
 
-    /// An address connects. How long that connection is to wait for its end; `None` where it may be served.
+    /// Records a connection. Returns how long to delay its close, or `None` if it is within the quota.
     pub fn connected(&mut self, now: Mono, address: IpAddr) -> Option<Duration> {
         let per_second = self.by_address.get(&address).copied().or(self.others)?;
         if self.used.len() >= self.used_count_max.max(KNOWN_COUNT_MAX) {
@@ -82,7 +81,7 @@ impl AddressRates {
         }
     }
 
-    /// Closes those whose time has come. When the next one's does.
+    /// Closes the connections that are due, and returns the next deadline.
     pub fn close_due(&mut self, now: Mono) -> Mono {
         self.waiting.retain(|(until, _)| *until > now);
         self.waiting.iter().map(|(until, _)| *until).min().unwrap_or(Mono::NEVER)

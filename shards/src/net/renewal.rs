@@ -1,13 +1,16 @@
-//! Follows the security settings of a running node: resolves config providers, reloads stores when their config or files change,
-//! prepares listeners that are added, and validates a change before it is forwarded to the controller.
+//! Follows the security settings of a running node: resolves config providers, reloads stores when their
+//! config or files change, prepares listeners that are added, and validates a change before it is forwarded
+//! to the controller.
 //!
-//! As in Kafka, an open listener follows only its stores. Its other `ssl.*` settings are those that it was opened with.
+//! As in Kafka, an open listener follows only its stores. Its other `ssl.*` settings are those that it was
+//! opened with.
 //!
 //! Invariants:
-//! - a listener always has stores that loaded; new ones that do not load are logged and leave the old ones in use;
+//! - a listener always has stores that loaded; new ones that do not load are logged and leave the old ones in
+//!   use;
 //! - a listener whose TLS or SASL settings cannot be used is not opened, and is retried;
-//! - the dynamic `ssl.client.auth`, trust store and CRLs apply from the start even if the key store does not load;
-//!   where they cannot, every client is rejected;
+//! - the dynamic `ssl.client.auth`, trust store and CRLs apply from the start even if the key store does not
+//!   load; where they cannot, every client is rejected;
 //! - no response quotes a value that came from a config provider.
 
 use std::os::unix::fs::MetadataExt;
@@ -42,7 +45,8 @@ pub struct Renewal {
     published: Arc<Published>,
     /// `None` until the metadata log has been read.
     layers: Option<Arc<Layers>>,
-    /// The newest config whose providers were resolved; until there is one, the newest with its variables as text.
+    /// The newest config whose providers were resolved; until there is one, the newest with its variables as
+    /// text.
     props: Arc<Props>,
     /// Whether `props` has ever been resolved from `layers`.
     is_dynamic: bool,
@@ -80,7 +84,8 @@ enum Role {
     Https(&'static str),
 }
 
-/// What a context is loaded from: the settings, and each file's identity, size and times, through symbolic links.
+/// What a context is loaded from: the settings, and each file's identity, size and times, through symbolic
+/// links.
 type Version = Result<(Settings, Vec<Option<[i64; 6]>>), String>;
 
 pub fn run(renewal: &Mutex<Renewal>, configs: &Receiver<Arc<Layers>>) {
@@ -151,7 +156,8 @@ impl Renewal {
         Ok(this)
     }
 
-    /// Checks that the stores and added listeners of a change can be used. Stores that it names again are reloaded.
+    /// Checks that the stores and added listeners of a change can be used. Stores that it names again are
+    /// reloaded.
     pub fn validate(&mut self, change: &SecurityChange) -> Result<(), String> {
         let props = self.resolved(&change.proposed)?;
         if let Err(cause) = self.check(change, &props) {
@@ -361,8 +367,9 @@ impl Renewal {
         lock(&self.published.listeners).clone_from(&self.listeners);
     }
 
-    /// The config with the variables of its dynamic security settings replaced. Those of the file were replaced at the start. A
-    /// provider of the file keeps its class and its limits, whatever the dynamic config says about that name.
+    /// The config with the variables of its dynamic security settings replaced. Those of the file were
+    /// replaced at the start. A provider of the file keeps its class and its limits, whatever the dynamic
+    /// config says about that name.
     fn resolved(&self, layers: &Layers) -> Result<Props, String> {
         let (mut props, file) = (layers.originals.clone(), self.file.originals());
         if !layers.has_variables() {

@@ -1,11 +1,12 @@
 //! The connections of one core: which to read from and which to send to in this turn, and when to end one.
 //!
-//! Decides by bytes, budgets and time only. What is asked and answered on a connection is the machine's.
+//! Decides by bytes, budgets and time only. The machine handles requests and responses.
 //!
 //! Invariants:
 //! - a connection stands at most once in each list, and a list may name connections that are gone;
 //! - a turn receives and sends a bounded number of bytes, and what is small does not wait for what is large;
-//! - every connection that was announced by `Accepted`, `Moved` or `Dialed` moves on or ends with one `Closed`; nothing follows;
+//! - every connection that was announced by `Accepted`, `Moved` or `Dialed` moves on or ends with one
+//!   `Closed`; nothing follows;
 //! - requests and unsent answers take a bounded amount of memory ([`pressure`]).
 
 mod moves;
@@ -36,14 +37,14 @@ use crate::net::transport::Transport;
 pub use moves::Moving;
 use pressure::Pressure;
 
-/// What holds for every connection of a node.
+/// Limits that apply to every connection.
 #[derive(Clone, Debug)]
 pub struct SocketLimits {
     /// `socket.request.max.bytes`.
     pub request_size_max: usize,
     /// `connections.max.idle.ms`; `None` for never.
     pub idle: Option<Duration>,
-    /// The listener between brokers, whose connections are counted apart.
+    /// The inter-broker listener, whose connections are counted apart.
     pub inter_broker: Option<ListenerId>,
 }
 
@@ -73,14 +74,14 @@ impl Releases {
         }
     }
 
-    /// Takes what has ended; `waits` says whether to be woken by the next one.
+    /// Takes the closed connections. With `waits`, the next close wakes the acceptor.
     pub fn take(&self, waits: bool, into: &mut Vec<(ListenerId, IpAddr)>) {
         self.waits.store(waits, Ordering::SeqCst);
         into.append(&mut self.list.lock().unwrap_or_else(PoisonError::into_inner));
     }
 }
 
-/// What went over the connections of a listener.
+/// A listener's traffic counters.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Traffic {
     /// Connections that were opened.
@@ -113,7 +114,7 @@ pub struct Sockets {
     idle: BinaryHeap<Reverse<(Mono, ConnId)>>,
     /// Connections that are to be closed once flushed, and when that has taken too long.
     lingering: VecDeque<(Mono, ConnId)>,
-    /// Their listener is there no more.
+    /// Connections of removed listeners.
     leaving: Vec<ConnId>,
     /// How often each listener was closed. All shards count the same closures.
     closures_counts: Map<ListenerId, u32>,
@@ -137,16 +138,16 @@ pub struct Sockets {
 const READS_PER_TURN_MAX: usize = 64;
 /// Connections of a closed listener that end in one turn.
 const CLOSED_PER_TURN_MAX: usize = 64;
-/// Received in one turn before those that bring much wait for the next, and sent in one turn to those that are owed much: a
-/// quarter of a millisecond's work each, behind which a small request may have to wait.
+/// Bytes received, and bytes sent, per turn before busy connections wait for the next. Each is a quarter of a
+/// millisecond's work, which may delay a small request.
 const RECEIVED_PER_TURN_MAX: usize = 512 << 10;
 const SENT_PER_TURN_MAX: usize = 256 << 10;
 /// Frames that are handed over before every connection that has some has had its turn.
 const FRAMES_PER_ROUND: usize = 1024;
-/// Above this much unsent a connection is not read from any more. Kafka reads nothing until an answer is sent; we read on
-/// as long as the client does.
+/// Above this much unsent a connection is not read from any more. Kafka reads nothing until a response is
+/// sent; we read on as long as the client does.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
-/// As above, while the socket takes no more: small answers nobody reads must not add up over many connections.
+/// As above, while the socket takes no more: small unread responses must not add up over many connections.
 const UNSENT_BLOCKED_SIZE_MAX: usize = 32 << 10;
 /// As above, for pieces of any size.
 const UNSENT_PIECES_MAX: usize = 256;
@@ -154,7 +155,6 @@ const UNSENT_PIECES_MAX: usize = 256;
 const LINGER: Duration = Duration::from_secs(30);
 
 impl Sockets {
-    /// No connections yet.
     pub fn new(
         buffers: Buffers,
         limits: Arc<SocketLimits>,
@@ -198,7 +198,7 @@ impl Sockets {
         let Some(conn) =
             self.insert(transport, Some(listener), address, self.limits.request_size_max, now, backend)
         else {
-            // Nobody has heard of it yet, so it goes without an event.
+            // The machine has not seen the connection yet, so it closes without an event.
             return self.release(listener, address.ip());
         };
         self.traffic_of(listener).opened += 1;
@@ -224,7 +224,8 @@ impl Sockets {
         Some(id)
     }
 
-    /// Starts to serve a connection that was just put into the table. False where the kernel will not watch it.
+    /// Starts to serve a connection that was just put into the table. False where the kernel will not watch
+    /// it.
     fn watch<B: Backend>(&mut self, id: ConnId, now: Mono, backend: &mut B) -> bool {
         let conn = self.table.get(id).expect("the caller has inserted it");
         if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
@@ -252,14 +253,15 @@ impl Sockets {
         }
     }
 
-    /// Closes what came in by a listener that is there no more, without sending what is owed. Many take several turns.
+    /// Closes a removed listener's connections without sending their pending responses. That may take several
+    /// turns.
     pub fn leave(&mut self, listener: ListenerId) {
         *self.closures_of(listener) += 1;
         let of_listener = self.table.iter().filter(|conn| conn.listener == Some(listener));
         self.leaving.extend(of_listener.map(|conn| conn.id));
     }
 
-    /// What went over the connections of each listener that has had some.
+    /// The traffic counters of each listener that has had connections.
     pub fn traffic(&self) -> &[Traffic] {
         &self.traffic
     }
@@ -286,7 +288,7 @@ impl Sockets {
         conn.input.hung_up |= change.hung_up;
         conn.writable |= change.writable;
         if change.ended && backend.watch(key, conn.transport.socket.as_fd()).is_err() {
-            // The next read finds out what there is to find out.
+            // The next read reports the socket's state.
             conn.input.readable = true;
         }
         if conn.wants_read() && !conn.to_read {
@@ -299,7 +301,7 @@ impl Sockets {
         }
     }
 
-    /// Reads from whom there is something to read, as far as fairness and the budget go.
+    /// Reads from readable connections, within the fairness and memory limits.
     pub fn read<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         self.buffers.collect();
         let mut over = self.buffers.is_over_budget();
@@ -354,7 +356,7 @@ impl Sockets {
                     self.to_read.push_back(id);
                 }
                 Received::Over(Ended::ByPeer) => {
-                    // It may still wait for answers; who decides knows whether any are owed.
+                    // The client may still expect responses; the machine knows whether any are pending.
                     conn.finish(&mut self.buffers);
                     events.push(Event::InputClosed { conn: id });
                 }
@@ -469,21 +471,21 @@ impl Sockets {
         }
     }
 
-    /// Sends to whom there is something to send, small answers first. Called once, at the end of a turn.
+    /// Sends pending responses, small ones first. Called once, at the end of a turn.
     pub fn flush<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         let mut list = std::mem::take(&mut self.to_flush);
         self.flush_some(&mut list, 0, now, backend, events);
         self.flush_some(&mut list, SENT_PER_TURN_MAX, now, backend, events);
         if std::mem::take(&mut self.pressure.has_more_unsent) && self.recount_unsent() {
-            // Whoever takes his answer is not to be closed for the sake of a short turn.
+            // A client that reads its response must not be disconnected just to keep the turn short.
             self.flush_some(&mut list, usize::MAX, now, backend, events);
             self.end_unread(backend, events);
         }
         self.to_flush = list;
     }
 
-    /// Sends to those who are owed little, and to those who are owed much as long as `share` bytes last. Leaves in the list
-    /// whom there is more to send to.
+    /// Flushes small backlogs, and large ones until `share` bytes are sent. Connections with more to send
+    /// stay in the list.
     fn flush_some<B: Backend>(
         &mut self,
         list: &mut Vec<ConnId>,
@@ -538,7 +540,7 @@ impl Sockets {
             }
         }
         list.truncate(again);
-        // Behind those who had nothing of this turn.
+        // They queue after the connections that sent nothing in this turn.
         list.append(&mut self.put_off);
     }
 
@@ -563,7 +565,8 @@ impl Sockets {
         events.push(Event::Closed { conn: id });
     }
 
-    /// Closes the connection that was idle longest, of those that did not come in by the listener that is spared.
+    /// Closes the connection that was idle longest, of those that did not come in by the listener that is
+    /// spared.
     pub fn evict<B: Backend>(
         &mut self,
         spared: Option<ListenerId>,
@@ -581,8 +584,8 @@ impl Sockets {
         }
     }
 
-    /// Does what is due: ends idle connections, those that will not take their last bytes, and one that holds all
-    /// others up.
+    /// Does what is due: ends idle connections, those that will not take their last bytes, and one that holds
+    /// all others up.
     pub fn tick<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         while let Some(&(due, id)) = self.lingering.front()
             && due <= now
@@ -606,8 +609,8 @@ impl Sockets {
         {
             self.idle.pop();
             let Some(conn) = self.table.get(id) else { continue };
-            // One that was asked something and has not answered yet gets twice the time. A request without an
-            // answer looks the same, so it cannot be spared for ever.
+            // A connection with a pending request gets twice the idle timeout. A request that has no response
+            // looks the same, so the connection cannot be exempt.
             let allowed = if conn.requested_at > conn.responded_at { idle * 2 } else { idle };
             let over_at = conn.active_at.after(allowed);
             if over_at <= now {
@@ -631,8 +634,8 @@ impl Sockets {
         next.min(self.pressure.deadline(&self.buffers, now))
     }
 
-    /// Whether there is more to do in the next turn without waiting for anything. `may_read` says whether that turn may
-    /// read.
+    /// Whether there is more to do in the next turn without waiting for anything. `may_read` says whether
+    /// that turn may read.
     pub fn has_work(&self, may_read: bool) -> bool {
         !self.to_flush.is_empty()
             || !self.leaving.is_empty()

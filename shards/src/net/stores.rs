@@ -1,4 +1,5 @@
-//! The key stores and trust stores of a node's TLS listeners, as the acceptor, the dialers and the admin server use them.
+//! The key stores and trust stores of a node's TLS listeners, as the acceptor, the dialers and the admin
+//! server use them.
 //!
 //! [`super::renewal`] loads and replaces them on a thread of its own. Open connections keep their session.
 //!
@@ -24,7 +25,8 @@ use super::renewal::{self, Renewal};
 use crate::backend::Bell;
 use crate::event_loop::Notify;
 
-/// A listener logs so many failed handshakes in `LOG_WINDOW`; the next message has the number of those left out.
+/// A listener logs so many failed handshakes in `LOG_WINDOW`; the next message has the number of those left
+/// out.
 const LOGGED_COUNT_MAX: u64 = 10;
 const LOG_WINDOW: Duration = Duration::from_secs(10);
 /// How long before a CRL expires the warnings start, and how often they repeat.

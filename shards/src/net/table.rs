@@ -12,7 +12,6 @@ struct Slot {
     conn: Option<Conn>,
 }
 
-/// The table.
 #[derive(Default)]
 pub struct Table {
     slots: Vec<Slot>,
@@ -21,7 +20,7 @@ pub struct Table {
 }
 
 impl Table {
-    /// Puts a connection in under a number nobody has had.
+    /// Inserts a connection under an id that was never used.
     pub fn insert(&mut self, make: impl FnOnce(ConnId) -> Conn) -> ConnId {
         let index = self.free.pop().unwrap_or_else(|| {
             self.slots.push(Slot { generation: 1, conn: None });
@@ -40,7 +39,6 @@ impl Table {
         slot.conn.as_mut().filter(|conn| conn.id == id)
     }
 
-    /// Takes a connection out.
     pub fn remove(&mut self, id: ConnId) -> Option<Conn> {
         self.get(id)?;
         let index = (id.0 & u64::from(u32::MAX)) as u32;
@@ -51,12 +49,10 @@ impl Table {
         slot.conn.take()
     }
 
-    /// All connections.
     pub fn iter(&mut self) -> impl Iterator<Item = &mut Conn> {
         self.slots.iter_mut().filter_map(|slot| slot.conn.as_mut())
     }
 
-    /// How many there are.
     pub fn len(&self) -> usize {
         self.count
     }

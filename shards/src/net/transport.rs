@@ -1,6 +1,7 @@
 //! A connection's socket, with or without TLS. The handshake is complete before a transport exists.
 //!
-//! Invariant: a receive that leaves decrypted bytes behind reports that there is more, since the socket will not.
+//! Invariant: a receive that leaves decrypted bytes behind reports that there is more, since the socket will
+//! not.
 
 use std::cell::RefCell;
 use std::io::{self, IoSlice, Write};
@@ -12,7 +13,8 @@ use tls::Session;
 use super::input::RECEIVE_SIZE_MAX;
 use crate::backend::Backend;
 
-/// The least that a TLS connection receives at once: a whole record, however little of it the caller has room for.
+/// The least that a TLS connection receives at once: a whole record, however little of it the caller has room
+/// for.
 const RECORD_SIZE_MAX: usize = 17 << 10;
 /// The charge for a receive that TLS has cut short at a flood of KeyUpdates: that of the largest receive.
 const DEFERRED_COST: usize = RECEIVE_SIZE_MAX;
@@ -34,7 +36,8 @@ pub struct Arrived {
     pub is_full: bool,
     /// TLS has input, or the end of the stream, for the next receive.
     pub is_pending: bool,
-    /// What is charged to the turn's read budget. With TLS that is the ciphertext, whether or not it holds plaintext.
+    /// What is charged to the turn's read budget. With TLS that is the ciphertext, whether or not it holds
+    /// plaintext.
     pub cost: usize,
 }
 

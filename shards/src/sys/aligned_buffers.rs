@@ -1,9 +1,9 @@
-//! Memory for what a disk brings without the page cache: places of one size in huge pages, used again and again.
+//! Reusable fixed-size buffers in huge pages, for direct I/O.
 //!
-//! A disk fills a place in one piece, where small pages would come to it one by one; and a place that was used before costs
-//! nothing to get, where the page cache asks for fresh pages.
+//! A disk fills such a buffer in one transfer rather than page by page, and reusing it is free, whereas the
+//! page cache allocates fresh pages.
 //!
-//! Invariants: a place has one owner, and its memory lives as long as that; what is read of it was filled.
+//! Invariants: a buffer has one owner, whose lifetime its memory covers; only filled bytes are read.
 
 use std::alloc::{self, Layout};
 use std::ops::Range;
@@ -11,9 +11,9 @@ use std::ptr::NonNull;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Bytes of a place: a piece of 256 KiB that begins anywhere, with a header behind it, lies in so many whole pages.
+/// Enough whole pages for 256 KiB at any alignment, plus the next batch header.
 pub const ALIGNED_BUFFER_SIZE: usize = 264 << 10;
-/// A huge page, and how many places there are in it.
+/// A huge page, and how many buffers there are in it.
 const BLOCK_SIZE: usize = 2 << 20;
 const PLACES: u32 = (BLOCK_SIZE / ALIGNED_BUFFER_SIZE) as u32;
 const LAYOUT: Layout = match Layout::from_size_align(BLOCK_SIZE, BLOCK_SIZE) {
@@ -21,13 +21,13 @@ const LAYOUT: Layout = match Layout::from_size_align(BLOCK_SIZE, BLOCK_SIZE) {
     Err(_) => panic!("the size is a power of two"),
 };
 
-/// A huge page, with a bit for each place that is free.
+/// A huge page, with a bit for each buffer that is free.
 struct Block {
     memory: NonNull<u8>,
     free: AtomicU32,
 }
 
-// SAFETY: the memory is reached through places alone, and each has one owner.
+// SAFETY: the memory is reached through buffers alone, and each has one owner.
 unsafe impl Send for Block {}
 // SAFETY: as above; the bits are atomic.
 unsafe impl Sync for Block {}
@@ -56,12 +56,12 @@ impl Block {
 
 impl Drop for Block {
     fn drop(&mut self) {
-        // SAFETY: allocated with this layout, and no place is left that leads here.
+        // SAFETY: allocated with this layout, and no buffer is left that leads here.
         unsafe { alloc::dealloc(self.memory.as_ptr(), LAYOUT) };
     }
 }
 
-/// The places of one core.
+/// The buffers of one core.
 #[derive(Default)]
 pub struct AlignedBuffers {
     blocks: Vec<Arc<Block>>,
@@ -71,7 +71,7 @@ pub struct AlignedBuffers {
 const BLOCKS_MAX: usize = 8;
 
 impl AlignedBuffers {
-    /// A place, unless all are taken.
+    /// A buffer, unless all are taken.
     pub fn take(&mut self) -> Option<AlignedBuffer> {
         if let Some(place) = self.blocks.iter().find_map(Block::take) {
             return Some(place);
@@ -90,13 +90,13 @@ impl AlignedBuffers {
         self.blocks.len() * BLOCK_SIZE
     }
 
-    /// Gives back the memory of which nothing is held.
+    /// Frees the blocks that have no buffer in use.
     pub fn clear(&mut self) {
         self.blocks.retain(|block| block.free.load(Ordering::Acquire) != (1 << PLACES) - 1);
     }
 }
 
-/// Room for one read; empty at first.
+/// The buffer for one read; empty at first.
 pub struct AlignedBuffer {
     block: Arc<Block>,
     number: u32,
@@ -123,7 +123,8 @@ impl AlignedBuffer {
 
 impl AsRef<[u8]> for AlignedBuffer {
     fn as_ref(&self) -> &[u8] {
-        // SAFETY: the range lies within the place, was filled, and nobody writes to it while it has this owner.
+        // SAFETY: the range lies within the place, was filled, and nothing writes to it while it has this
+        // owner.
         unsafe {
             let begin = self
                 .block

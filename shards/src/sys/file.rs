@@ -1,7 +1,7 @@
 //! File calls the standard library has no name for.
 //!
-//! Descriptors come as numbers, because the file trait hands them out so; whoever calls holds the file open across
-//! the call. A wrong number is an error of the call and nothing worse.
+//! Descriptors come as numbers, because the file trait hands them out so; the caller holds the file open
+//! across the call. A wrong number is an error of the call and nothing worse.
 
 use std::io::{self, IoSlice};
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -25,18 +25,20 @@ pub fn pwritev(file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<u
     })
 }
 
-/// Reads at most `len` bytes behind the end of `bytes`, as far as memory is there; 0 means the end of the file.
+/// Reads at most `len` bytes behind the end of `bytes`, as far as memory is there; 0 means the end of the
+/// file.
 pub fn pread(file: i32, bytes: &mut BytesMut, len: usize, position: u64) -> io::Result<usize> {
     let free = bytes.spare_capacity_mut();
     let len = free.len().min(len);
-    // SAFETY: the pointer and length describe memory that `bytes` owns and nobody reads meanwhile.
+    // SAFETY: the pointer and length describe memory that `bytes` owns and nothing reads meanwhile.
     let got = check(unsafe { libc::pread(file, free.as_mut_ptr().cast(), len, position as libc::off_t) })?;
     // SAFETY: the kernel has just filled `got <= len` bytes behind the old end.
     unsafe { bytes.set_len(bytes.len() + got) };
     Ok(got)
 }
 
-/// Opens an open file once more, for reads past the page cache. A name would not do: another file may have it by now.
+/// Opens an open file once more, for reads past the page cache. A name would not do: another file may have it
+/// by now.
 pub fn open_direct(file: i32) -> io::Result<OwnedFd> {
     let options = libc::O_DIRECT | libc::O_CLOEXEC;
     let path = format!("/proc/self/fd/{file}");
@@ -45,8 +47,8 @@ pub fn open_direct(file: i32) -> io::Result<OwnedFd> {
     Ok(direct.into())
 }
 
-/// Keeps reads of a file that was opened without status flags from updating its access time. With `relatime` the first read after
-/// each append would, and would wait for the file system's journal.
+/// Keeps reads of a file that was opened without status flags from updating its access time. With `relatime`
+/// the first read after each append would, and would wait for the file system's journal.
 pub fn keep_access_time(file: i32) {
     set_status_flags(file, libc::O_NOATIME);
 }
@@ -72,11 +74,10 @@ pub fn page_size() -> u64 {
     u64::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).unwrap_or(4096)
 }
 
-/// Reads into a place past the page cache, `position` and `len` being those of whole pages. Does not wait for whoever writes to
-/// the file.
+/// Reads with direct I/O; `position` and `len` must be page-aligned. Does not wait for writers of the file.
 pub fn read_direct(file: i32, place: &mut AlignedBuffer, len: usize, position: u64) -> io::Result<usize> {
     let slice = libc::iovec { iov_base: place.memory().cast(), iov_len: len.min(ALIGNED_BUFFER_SIZE) };
-    // SAFETY: the slice lies within memory that `place` owns and nobody reads meanwhile.
+    // SAFETY: the slice lies within memory that `place` owns and nothing reads meanwhile.
     check(unsafe { libc::preadv2(file, &raw const slice, 1, position as libc::off_t, libc::RWF_NOWAIT) })
 }
 
@@ -97,7 +98,7 @@ pub struct Cached {
     pub unwritten: u64,
 }
 
-/// What of a range lies in the page cache. An error where the kernel cannot say, before 6.5.
+/// The cached bytes of a range. Fails before Linux 6.5.
 pub fn cached(file: i32, position: u64, len: u64) -> io::Result<Cached> {
     let range = [position, len];
     // Pages that are cached, dirty, being written, evicted, evicted lately.
@@ -112,7 +113,6 @@ pub fn cached(file: i32, position: u64, len: u64) -> io::Result<Cached> {
 /// The same number on all machines.
 const SYS_CACHESTAT: libc::c_long = 451;
 
-/// How long a file is.
 pub fn size(file: i32) -> io::Result<u64> {
     let mut stat = std::mem::MaybeUninit::<libc::stat>::zeroed();
     // SAFETY: `stat` has room for the answer.
@@ -127,28 +127,28 @@ pub fn fdatasync(file: i32) -> io::Result<()> {
     check(unsafe { libc::fdatasync(file) as isize }).map(drop)
 }
 
-/// Starts writing the dirty pages of a range. With a flag that waits, the call would consume the error that the next sync must report.
+/// Starts writing the dirty pages of a range. With a flag that waits, the call would consume the error that
+/// the next sync must report.
 pub fn start_write_back(file: i32, range: std::ops::Range<u64>) {
     let (from, len) = (range.start as libc::off64_t, (range.end - range.start) as libc::off64_t);
     // SAFETY: plain call without pointers.
     unsafe { libc::sync_file_range(file, from, len, libc::SYNC_FILE_RANGE_WRITE) };
 }
 
-/// Makes everything durable that lies on the filesystem of an open file. What could not be written is an error of this call,
-/// unless somebody was told of it before.
+/// Syncs the filesystem of an open file. Returns any write-back error that has not been reported yet.
 pub fn sync_filesystem(file: i32) -> io::Result<()> {
     // SAFETY: plain call without pointers.
     check(unsafe { libc::syncfs(file) as isize }).map(drop)
 }
 
-/// Keeps space without changing the file's length.
+/// Preallocates space without changing the file's length.
 pub fn allocate_keeping_size(file: i32, from: u64, len: u64) -> io::Result<()> {
     let mode = libc::FALLOC_FL_KEEP_SIZE;
     // SAFETY: plain call without pointers.
     check(unsafe { libc::fallocate(file, mode, from as libc::off_t, len as libc::off_t) as isize }).map(drop)
 }
 
-/// How much room there is where `path` lies.
+/// The space of the filesystem that contains `path`.
 pub fn space(path: &std::path::Path) -> io::Result<DiskSpace> {
     use std::os::unix::ffi::OsStrExt;
     let path = std::ffi::CString::new(path.as_os_str().as_bytes())

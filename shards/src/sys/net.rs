@@ -13,12 +13,13 @@ use bytes::BytesMut;
 
 use super::check;
 
-/// Receives at most `max` bytes into what is free in `bytes` behind its end; 0 means the other side has finished.
+/// Receives at most `max` bytes into what is free in `bytes` behind its end; 0 means the other side has
+/// finished.
 pub fn recv(socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
     let free = bytes.spare_capacity_mut();
     let len = free.len().min(max);
     debug_assert!(len > 0, "a receive into a full buffer would look like the end of the stream");
-    // SAFETY: the pointer and length describe memory that `bytes` owns and nobody reads meanwhile.
+    // SAFETY: the pointer and length describe memory that `bytes` owns and nothing reads meanwhile.
     let got =
         check(unsafe { libc::recv(socket.as_raw_fd(), free.as_mut_ptr().cast(), len, libc::MSG_DONTWAIT) })?;
     // SAFETY: the kernel has just filled `got <= len` bytes behind the old end.
@@ -26,7 +27,8 @@ pub fn recv(socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Res
     Ok(got)
 }
 
-/// Sends the slices one behind the other. `more` holds a small packet back because a file range follows at once.
+/// Sends the slices one behind the other. `more` holds a small packet back because a file range follows at
+/// once.
 pub fn send(socket: BorrowedFd<'_>, slices: &[IoSlice<'_>], more: bool) -> io::Result<usize> {
     let flags = libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL | if more { libc::MSG_MORE } else { 0 };
     if let [one] = slices {
@@ -67,7 +69,7 @@ pub fn accept(listener: BorrowedFd<'_>) -> io::Result<(OwnedFd, SocketAddr)> {
             libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC,
         ) as isize
     })?;
-    // SAFETY: accept4 returned a descriptor that nobody else owns.
+    // SAFETY: accept4 returned a descriptor that nothing else owns.
     let socket = unsafe { OwnedFd::from_raw_fd(fd as i32) };
     // SAFETY: zeroed storage is valid for every field, written or not.
     let address = parse_address(unsafe { storage.assume_init_ref() });
@@ -78,7 +80,8 @@ pub fn accept(listener: BorrowedFd<'_>) -> io::Result<(OwnedFd, SocketAddr)> {
 fn parse_address(storage: &libc::sockaddr_storage) -> SocketAddr {
     match i32::from(storage.ss_family) {
         libc::AF_INET => {
-            // SAFETY: the family says which of the two forms the storage holds, and it is large enough for both.
+            // SAFETY: the family says which of the two forms the storage holds, and it is large enough for
+            // both.
             let v4 = unsafe { &*(&raw const *storage).cast::<libc::sockaddr_in>() };
             let ip = Ipv4Addr::from(u32::from_be(v4.sin_addr.s_addr));
             SocketAddr::new(IpAddr::V4(ip), u16::from_be(v4.sin_port))
@@ -93,14 +96,14 @@ fn parse_address(storage: &libc::sockaddr_storage) -> SocketAddr {
     }
 }
 
-/// Opens a listening socket. An IPv6 wildcard takes IPv4 too. `receive_buffer` is set before listening, so that
-/// accepted sockets inherit it; `None` leaves it to the kernel.
+/// Opens a listening socket. An IPv6 wildcard takes IPv4 too. `receive_buffer` is set before listening, so
+/// that accepted sockets inherit it; `None` leaves it to the kernel.
 pub fn listen(address: SocketAddr, backlog: i32, receive_buffer: Option<i32>) -> io::Result<OwnedFd> {
     let family = if address.is_ipv4() { libc::AF_INET } else { libc::AF_INET6 };
     let kind = libc::SOCK_STREAM | libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK;
     // SAFETY: plain call without pointers.
     let fd = check(unsafe { libc::socket(family, kind, 0) as isize })?;
-    // SAFETY: socket() returned a descriptor that nobody else owns.
+    // SAFETY: socket() returned a descriptor that nothing else owns.
     let socket = unsafe { OwnedFd::from_raw_fd(fd as i32) };
     set_option(&socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, 1)?;
     if address.is_ipv6() {
@@ -158,8 +161,8 @@ pub fn local_address(socket: &OwnedFd) -> io::Result<SocketAddr> {
     Ok(parse_address(unsafe { storage.assume_init_ref() }))
 }
 
-/// What every accepted socket gets: no delay for small answers, keep-alive probes, and the send buffer asked for.
-/// The peer may be gone already, so failures are left for the first receive to find.
+/// Configures an accepted socket: `TCP_NODELAY`, keep-alive probes, and the send buffer asked for. The peer
+/// may be gone already, so failures are left for the first receive to find.
 pub fn prepare(socket: &OwnedFd, send_buffer: Option<i32>) {
     let _ = set_option(socket, libc::IPPROTO_TCP, libc::TCP_NODELAY, 1);
     let _ = set_option(socket, libc::SOL_SOCKET, libc::SO_KEEPALIVE, 1);

@@ -1,4 +1,5 @@
-//! What a thread asks of the scheduler, and what the process may have: priority, CPUs, descriptors, locked memory.
+//! What a thread asks of the scheduler, and what the process may have: priority, CPUs, descriptors, locked
+//! memory.
 
 use std::io;
 use std::mem;
@@ -31,19 +32,20 @@ struct Scheduling {
 /// The shortest slice there is, in nanoseconds.
 const SLICE_NS: u64 = 100_000;
 
-/// Has the calling thread run as soon as it wakes, before threads that are in the middle of a longer slice: otherwise it may
-/// wait milliseconds for a neighbour's to end. It gets no more time than before. Kernels before 6.12 take no notice.
+/// Has the calling thread run as soon as it wakes, before threads that are in the middle of a longer slice:
+/// otherwise it may wait milliseconds for a neighbour's to end. It gets no more time than before. Kernels
+/// before 6.12 take no notice.
 pub fn run_as_soon_as_awake() {
     schedule(libc::SCHED_OTHER, 0, SLICE_NS);
 }
 
-/// For a thread that computes for milliseconds on a CPU that it may share with a core: it takes the CPU from nobody when it wakes,
-/// and gives it back soon. Beside a core that never sleeps it still gets a tenth of the time.
+/// For a thread that computes for milliseconds on a CPU that it may share with a core: it preempts no thread
+/// when it wakes, and gives it back soon. Beside a core that never sleeps it still gets a tenth of the time.
 pub fn run_in_background() {
     schedule(libc::SCHED_BATCH, 10, SLICE_NS * 3 / 2);
 }
 
-/// The calling thread takes the CPU from nobody when it wakes, and keeps its share of the time.
+/// The calling thread preempts no thread when it wakes, and keeps its share of the time.
 pub fn run_without_preempting() {
     schedule(libc::SCHED_BATCH, 0, 0);
 }
@@ -63,7 +65,8 @@ fn schedule(policy: i32, nicer: i32, slice_ns: u64) {
     }
 }
 
-/// A set of CPUs for the kernel. `cpu_set_t` ends at 1024, which the kernel rejects on a machine that may have more.
+/// A set of CPUs for the kernel. `cpu_set_t` ends at 1024, which the kernel rejects on a machine that may
+/// have more.
 type CpuMask = [libc::c_ulong; NUMBERS_END / WORD_BITS];
 const WORD_BITS: usize = libc::c_ulong::BITS as usize;
 
@@ -77,7 +80,8 @@ fn usable_cpus() -> Vec<usize> {
     (0..NUMBERS_END).filter(|cpu| mask[cpu / WORD_BITS] >> (cpu % WORD_BITS) & 1 == 1).collect()
 }
 
-/// How many CPUs' worth of time this process may have: the usable ones, or less where a container's quota says so.
+/// How many CPUs' worth of time this process may have: the usable ones, or less where a container's quota
+/// says so.
 pub fn cpu_count() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get)
 }
@@ -93,8 +97,8 @@ pub fn usable() -> Usable {
     Usable { cpus, time: cpu_count(), is_assigned, siblings }
 }
 
-/// Such a pod's CPU set is not its own even if it lacks some of the host's CPUs: the kubelet's static policy gives all such pods
-/// the same shared pool.
+/// Such a pod's CPU set is not its own even if it lacks some of the host's CPUs: the kubelet's static policy
+/// gives all such pods the same shared pool.
 #[must_use]
 pub fn is_pod_without_cpu_limit() -> bool {
     let quota = |name: &str| std::fs::read_to_string(format!("/sys/fs/cgroup/{name}"));
@@ -115,7 +119,8 @@ pub fn set_affinity(cpus: &[usize]) -> io::Result<()> {
         .map(drop)
 }
 
-/// How often the calling thread has slept in the kernel. Being preempted or throttled by a CPU quota does not count.
+/// How often the calling thread has slept in the kernel. Being preempted or throttled by a CPU quota does not
+/// count.
 pub fn sleep_count() -> u64 {
     // SAFETY: an all-zero rusage is valid.
     let mut usage: libc::rusage = unsafe { mem::zeroed() };

@@ -9,7 +9,7 @@ use super::check;
 
 /// What `poll` and epoll report; the numbers are the same in both.
 pub const IN: u32 = libc::EPOLLIN as u32;
-/// Room to send.
+/// The socket is writable.
 pub const OUT: u32 = libc::EPOLLOUT as u32;
 /// The other side has finished sending.
 pub const RDHUP: u32 = libc::EPOLLRDHUP as u32;
@@ -18,11 +18,11 @@ pub const BROKEN: u32 = (libc::EPOLLERR | libc::EPOLLHUP) as u32;
 /// Report changes, not states.
 pub const EDGE: u32 = libc::EPOLLET as u32;
 
-/// A counter that wakes whoever polls it.
+/// A counter that wakes the thread that polls it.
 pub fn eventfd() -> io::Result<OwnedFd> {
     // SAFETY: plain call without pointers.
     let fd = check(unsafe { libc::eventfd(0, libc::EFD_NONBLOCK | libc::EFD_CLOEXEC) as isize })?;
-    // SAFETY: eventfd() returned a descriptor that nobody else owns.
+    // SAFETY: eventfd() returned a descriptor that nothing else owns.
     Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
 }
 
@@ -44,7 +44,7 @@ pub fn lower(event: BorrowedFd<'_>) {
 pub fn epoll() -> io::Result<OwnedFd> {
     // SAFETY: plain call without pointers.
     let fd = check(unsafe { libc::epoll_create1(libc::EPOLL_CLOEXEC) as isize })?;
-    // SAFETY: epoll_create1() returned a descriptor that nobody else owns.
+    // SAFETY: epoll_create1() returned a descriptor that nothing else owns.
     Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
 }
 
@@ -66,11 +66,11 @@ pub fn epoll_remove(set: BorrowedFd<'_>, fd: BorrowedFd<'_>) -> io::Result<()> {
     check(result as isize).map(drop)
 }
 
-/// Room for what one wait reports.
+/// The event buffer of one wait.
 pub struct EpollEvents(Vec<libc::epoll_event>);
 
 impl EpollEvents {
-    /// Room for `count` reports.
+    /// A buffer for `count` events.
     pub fn new(count: usize) -> Self {
         Self(vec![libc::epoll_event { events: 0, u64: 0 }; count])
     }
@@ -94,12 +94,13 @@ impl EpollEvents {
     }
 }
 
-/// Waits until one of the descriptors is readable; says of each whether it is. `timeout_ms` of -1 waits for ever.
+/// Waits until one of the descriptors is readable; says of each whether it is. `timeout_ms` of -1 waits for
+/// ever.
 pub fn poll_readable(fds: &[BorrowedFd<'_>], ready: &mut Vec<bool>, timeout_ms: i32) -> io::Result<()> {
     poll(fds.iter().map(|fd| (*fd, IN)), ready, timeout_ms)
 }
 
-/// The same with [`IN`] or [`OUT`] for each descriptor. A broken connection is always ready.
+/// Like [`poll_readable`], with [`IN`] or [`OUT`] for each descriptor. A broken connection is always ready.
 pub fn poll<'a>(
     fds: impl IntoIterator<Item = (BorrowedFd<'a>, u32)>,
     ready: &mut Vec<bool>,

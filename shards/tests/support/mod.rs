@@ -1,7 +1,8 @@
-//! A machine for tests of the loop: it answers small commands with everything a machine may ask of the edge.
+//! A machine for tests of the loop: it answers small commands with everything a machine may ask of the I/O
+//! layer.
 //!
-//! A frame's first byte says what to do, the rest is its argument; every answer is a frame. Appends of a turn go out
-//! together when the turn ends, as the broker's do.
+//! A frame's first byte says what to do, the rest is its argument; every answer is a frame. Appends of a turn
+//! go out together when the turn ends, as the broker's do.
 
 #![allow(dead_code)]
 
@@ -32,7 +33,7 @@ pub const ALL: [Runtime; 3] = [Runtime::Ring, Runtime::Epoll, Runtime::Glommio];
 
 /// What waits for a completion.
 enum Waiting {
-    /// Answers to appends: who asked, and where its bytes lie.
+    /// Pending append responses: the connection and the file position.
     Appends(Vec<(ConnId, u64)>),
     Reply(ConnId),
 }
@@ -299,8 +300,8 @@ impl Machine for TestMachine {
                 }
             }
             Event::Store { .. } => panic!("no request is sent to the store"),
-            Event::Dialed { .. } => panic!("nobody dials"),
-            Event::CacheChecked { .. } => panic!("nobody asks"),
+            Event::Dialed { .. } => panic!("unexpected dial"),
+            Event::CacheChecked { .. } => panic!("unexpected cache check"),
             Event::PeerRequest { from, token, request } => {
                 assert_eq!(Some(self.seat.core), self.seat.quorum);
                 effects.push(Effect::PeerResponse { to: from, token, result: Ok(request.body) });
@@ -319,7 +320,7 @@ impl Machine for TestMachine {
                     effects.push(Effect::Mesh { to: from, message: Mesh::LogsOpened(number | MESH_ANSWER) });
                 }
             }
-            Event::Mesh { .. } => panic!("nobody says this here"),
+            Event::Mesh { .. } => panic!("unexpected mesh message"),
             Event::Accepted { conn, .. } => assert!(self.open.insert(conn), "opened twice"),
             Event::InputClosed { conn } => effects.push(Effect::Close { conn }),
             Event::Closed { conn } => assert!(self.open.remove(&conn), "closed without being open"),
@@ -379,7 +380,7 @@ pub fn start(runtime: Runtime, shards: u16, change: impl FnOnce(&mut Setup)) -> 
     let notices: Arc<Mutex<Vec<String>>> = Arc::default();
     let sink = notices.clone();
     let notify = Arc::new(move |core: CoreId, notice: Notice| {
-        sink.lock().expect("nobody panicked").push(format!("{} {notice:?}", core.0));
+        sink.lock().expect("no thread panicked").push(format!("{} {notice:?}", core.0));
     });
     let mut setup = Setup::new(Arc::new(RealDisk::default()), notify);
     setup.runtime = Some(runtime);
@@ -444,7 +445,7 @@ impl Client {
         self.reply().expect("the node answers")
     }
 
-    /// Whether the node ends the connection without another answer.
+    /// Whether the node ends the connection without another response.
     pub fn is_closed(&mut self) -> bool {
         self.reply().is_none()
     }
@@ -470,7 +471,7 @@ impl Client {
         }
     }
 
-    /// The next answer; `None` when the connection has ended.
+    /// The next response; `None` when the connection has ended.
     pub fn reply(&mut self) -> Option<Vec<u8>> {
         let mut len = [0; 4];
         self.read(&mut len)?;

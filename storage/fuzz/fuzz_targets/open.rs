@@ -1,5 +1,5 @@
-//! A partition's directory of any bytes: opening, reading, appending and closing come to an end, what was appended is
-//! served, and what was closed opens again with nothing lost.
+//! A partition's directory of any bytes: opening, reading, appending and closing come to an end, what was
+//! appended is served, and what was closed opens again with nothing lost.
 #![no_main]
 
 #[path = "../../tests/support/mod.rs"]

@@ -1,14 +1,15 @@
-//! The content of `.lock`: in which run of the operating system the metadata log was last whole.
+//! The content of `.lock`: the id of the OS boot in which the metadata log was last consistent.
 //!
-//! Nothing is acknowledged from that log before it is synced. After a loss of power, what was not may be missing in any order, and
-//! what lies behind damage was promised to nobody; after a kill damage has another reason. A start that is itself cut short must
-//! not make the next one take the one for the other, so the new run is noted only when the log is whole again. Kafka leaves the
-//! file empty, which says nothing: as if the system had run on.
+//! That log acknowledges nothing before it is synced. After a power loss, unsynced writes may be missing in
+//! any order, and records after the corruption were never acknowledged. After a kill, corruption has another
+//! cause. An interrupted startup must not make the next one confuse the two, so the new boot id is recorded
+//! only after recovery. Kafka leaves the file empty, which counts as no reboot.
 //!
-//! Zeros behind the name say that a sync has failed in that run (see [`unsynced`]). To make a file longer takes no room.
+//! Zeros after the boot id mean that a sync failed in that boot (see [`unsynced`]). Extending a file needs no
+//! free space.
 //!
-//! The file is the one that is locked. Whoever opens it a second time and closes it gives the lock up, so it comes as a handle
-//! that stays open.
+//! Closing a second descriptor of this file would release the lock, so it is passed as a handle that stays
+//! open.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,10 +18,10 @@ use super::perform::is_full;
 use super::unsynced;
 use crate::file::{Disk, FileRef, read_full};
 
-/// The length of `.lock` after a failed sync. The name of a run of the system, a UUID, is shorter.
+/// The length of `.lock` after a failed sync. The name of a OS boot, a UUID, is shorter.
 pub const FAILED_SYNC_LEN: usize = 64;
 
-/// What is to be written into `.lock` once the log is whole: the system was started anew.
+/// The boot id to write to `.lock` once the log has been recovered after a reboot.
 #[derive(Clone, Debug)]
 pub struct BootNote {
     dir: PathBuf,
@@ -29,7 +30,7 @@ pub struct BootNote {
 }
 
 impl BootNote {
-    /// Names the run of the system in the lock of a dir.
+    /// Names the OS boot in the lock of a dir.
     #[must_use]
     pub fn new(dir: &Path, lock: FileRef, boot: &str) -> Self {
         Self { dir: dir.to_owned(), lock, boot: boot.into() }
@@ -41,7 +42,7 @@ impl BootNote {
         &self.dir
     }
 
-    /// Writes it, durable. Without room for it the next start takes this one for one that was cut short.
+    /// Writes and syncs the boot id. If the disk is full, the next startup treats this one as interrupted.
     pub fn write(&self, disk: &dyn Disk) -> io::Result<()> {
         let write = || {
             let file = self.lock.get(disk)?;
@@ -53,7 +54,7 @@ impl BootNote {
         write().or_else(|error| if is_full(&error) { Ok(()) } else { Err(error) })
     }
 
-    /// Whether `.lock` names another run of the system than this one.
+    /// Whether `.lock` names another OS boot than this one.
     pub fn is_pending(&self, disk: &dyn Disk) -> io::Result<bool> {
         let mut bytes = [0; FAILED_SYNC_LEN];
         let len = read_full(self.lock.get(disk)?, &mut bytes, 0)?;
@@ -61,19 +62,21 @@ impl BootNote {
         Ok(!name.is_empty() && name != self.boot.as_bytes())
     }
 
-    /// Tells the next start that a sync has failed. Not durable: it matters only as long as the page cache lasts.
+    /// Tells the next start that a sync has failed. Not durable: it matters only as long as the page cache
+    /// lasts.
     pub fn mark_failed_sync(&self, disk: &dyn Disk) -> io::Result<()> {
         self.lock.get(disk)?.set_len(FAILED_SYNC_LEN as u64)
     }
 
-    /// Whether a sync has failed in this run of the system, and the logs were not written again since.
+    /// Whether a sync has failed in this OS boot, and the logs were not written again since.
     pub fn has_failed_sync(&self, disk: &dyn Disk) -> io::Result<bool> {
         Ok(self.lock.get(disk)?.len()? == FAILED_SYNC_LEN as u64 && !self.is_pending(disk)?)
     }
 }
 
-/// Looks whether the system was started anew since the log was last whole; the note that is owed then. Otherwise the run of the
-/// system is noted at once: from here on the log is written in it. Before that, what a failed sync has left in memory goes to the disk.
+/// Returns the pending note if the OS has rebooted since the log was last consistent. Otherwise rewrites the
+/// data that a failed sync left in the page cache, and records the boot id at once, since the log is written
+/// in this boot from now on.
 pub fn restarted(disk: &dyn Disk, note: BootNote) -> io::Result<Option<BootNote>> {
     if note.is_pending(disk)? {
         return Ok(Some(note));

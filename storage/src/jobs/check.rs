@@ -1,8 +1,9 @@
-//! The cheap check of a segment after a clean stop: sizes, order, the last entries against the log, the last batch.
+//! The cheap check of a segment after a clean shutdown: sizes, order, the last entries against the log, the
+//! last batch.
 //!
-//! Reads a few pages however large the segment is. `None` means that something does not hold and the segment is to be read
-//! whole. What it cannot see (a wrong entry in the middle of a large index, a flipped bit in an old batch) is met by readers:
-//! look-ups do not trust an index, and cold reads check checksums.
+//! Reads a few pages however large the segment is. `None` means that a check failed and the segment needs
+//! recovery. Readers detect what this misses (a wrong entry inside a large index, a flipped bit in an old
+//! batch): look-ups verify the index, and cold reads check CRCs.
 
 use std::io;
 
@@ -75,7 +76,7 @@ pub(super) fn segment(
     if end > limit {
         return Ok(None);
     }
-    // The cleaner asks how long the oldest record of a segment has waited for it.
+    // `max.compaction.lag.ms` needs the first timestamp of each segment.
     if next_base.is_none() || config.has_gaps {
         tip.first_timestamp = first_timestamp(&mut walk)?;
     }
@@ -93,7 +94,8 @@ struct Seen<E> {
     last: Option<E>,
 }
 
-/// Number of entries and the last one; `None` if the file is missing, has an odd size or is not in order as far as looked.
+/// Number of entries and the last one; `None` if the file is missing, has an odd size or is not in order as
+/// far as looked.
 fn read_index<E: Entry>(
     disk: &dyn Disk,
     files: &Files,
@@ -133,8 +135,8 @@ fn read_index<E: Entry>(
     Ok(in_order.then_some(Seen { count, last: Some(last) }))
 }
 
-/// Walks the batches from the last index entry to the end: they must fit, the last one's checksum too, and the indexes must
-/// know their largest timestamp. Answers the segment's end.
+/// Walks the batches from the last index entry to the end: they must fit, the last one's checksum too, and
+/// the indexes must know their largest timestamp. Returns the segment's end.
 fn walk_tail(
     walk: &mut Walk<'_>,
     base: Offset,
@@ -180,7 +182,7 @@ fn walk_tail(
     Ok((sound && known).then_some(end))
 }
 
-/// Whether little but one batch, which may be as large as it likes, lies behind the last index entry.
+/// Whether the bytes after the last index entry are mostly a single batch, which may have any size.
 fn one_batch_to_the_end(log: &dyn File, start: u64, size: u64) -> io::Result<bool> {
     let mut walk = Walk::new(log, start, size);
     let _ = walk.next_header()?;

@@ -1,7 +1,8 @@
 //! Prepares the copy of a closed segment to the remote store: checks its batches, and gathers its files.
 //!
-//! The copy includes the producer snapshot at the segment's end. A roll writes it, but a crash, a full disk or an earlier compaction may
-//! have left none. It is then rebuilt in memory from the newest earlier snapshot and the batch headers after that.
+//! The copy includes the producer snapshot at the segment's end. A roll writes it, but a crash, a full disk
+//! or an earlier compaction may have left none. It is then rebuilt in memory from the newest earlier snapshot
+//! and the batch headers after that.
 
 use std::io::{self, ErrorKind};
 

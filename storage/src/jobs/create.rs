@@ -1,10 +1,10 @@
-//! Making the directories of new partitions, a thousand as quickly as one.
+//! Creates the directories of new partitions in bulk.
 //!
-//! Whoever makes a topic waits for its partitions, and what takes time is to sync, so nothing is synced for each of them.
-//! `partition.metadata` must never be there and empty, since Kafka does not start on that: it is written and synced before it
-//! has its name. The others of the topic, whose file is the same, get a second name of it. Whoever changes such a file puts a
-//! new one in its place, Kafka too. One sync of the log dir makes the new names durable where a filesystem keeps changes in
-//! order; each log's first sync does so everywhere.
+//! CreateTopics waits for the partitions and syncs are slow, so nothing is synced per partition. Kafka does
+//! not start on an empty `partition.metadata`, so that file is synced before it is renamed into place. The
+//! topic's other partitions get hard links to it, which is safe because both Kafka and this broker replace
+//! the file to change it. One sync of the log dir makes the new names durable on filesystems that order
+//! changes; each log's first sync does so on all others.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -16,19 +16,17 @@ use crate::epochs::Epochs;
 use crate::file::{Disk, OpenMode};
 use crate::names;
 
-/// A partition to be made, empty.
+/// An empty partition to create.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NewPartition {
-    /// Its directory.
     pub path: PathBuf,
-    /// Its topic.
     pub topic_id: Uuid,
     /// The epoch of its first leader, if that is known.
     pub epoch: Option<LeaderEpoch>,
 }
 
-/// Makes partitions in the log dir at `root`, which must be there. Says of each whether it was made; one whose directory is
-/// there already is left alone (`AlreadyExists`), and of one that fails nothing is left.
+/// Creates partitions in the existing log dir `root`, with a result for each. An existing directory is left
+/// unchanged (`AlreadyExists`), and a failed creation leaves no files.
 pub fn create_partitions(disk: &dyn Disk, root: &Path, partitions: &[NewPartition]) -> Vec<io::Result<()>> {
     let mut twin: Option<&NewPartition> = None;
     let mut made = Vec::with_capacity(partitions.len());
@@ -59,7 +57,7 @@ fn make(disk: &dyn Disk, partition: &NewPartition, twin: Option<&NewPartition>) 
     let put = |name: &str, text: &[u8]| {
         let path = partition.path.join(name);
         let linked = twin.map(|twin| disk.link(&twin.path.join(name), &path));
-        // Not every filesystem has second names, and none has them without end.
+        // Some filesystems have no hard links, and all limit their number.
         if matches!(linked, Some(Ok(()))) { Ok(()) } else { disk.write_whole(&path, text) }
     };
     let fill = || {
@@ -70,8 +68,8 @@ fn make(disk: &dyn Disk, partition: &NewPartition, twin: Option<&NewPartition>) 
     fill().inspect_err(|_| remove_partial_dir(disk, &partition.path))
 }
 
-/// Half a directory would look like another topic's. Its files go by their names: to list them takes a descriptor, and the lack
-/// of one may be what is wrong.
+/// A partial directory would look like another topic's. Its files are deleted by name, because listing needs
+/// a descriptor and the process may have run out of them.
 fn remove_partial_dir(disk: &dyn Disk, dir: &Path) {
     let log = names::segment_file(Offset::ZERO, names::LOG);
     for name in [names::PARTITION_METADATA, names::LEADER_EPOCHS, &log] {
@@ -80,7 +78,7 @@ fn remove_partial_dir(disk: &dyn Disk, dir: &Path) {
     let _ = disk.remove_dir_all(dir);
 }
 
-/// Whether what is wrong is that the directory is there already.
+/// Whether the error means that the directory already exists.
 #[must_use]
 pub fn is_there(error: &io::Error) -> bool {
     error.kind() == ErrorKind::AlreadyExists

@@ -1,7 +1,7 @@
-//! A log dir as a whole: what lies in it, its identity, its checkpoints, and partition directories made and removed.
+//! Operations on a log dir: listing, identity, checkpoints, and creating and deleting partition directories.
 //!
-//! The lock (`.lock`, taken with fcntl on one descriptor that is held to the end) is the edge's business; it is taken
-//! before anything here is called, and the file is removed last at a clean stop.
+//! The lock (`.lock`, taken with fcntl on one descriptor that is held to the end) is the I/O layer's
+//! business; it is taken before anything here is called, and the file is removed last at a clean shutdown.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -22,29 +22,26 @@ const TEXT_BYTES_MAX: u64 = 256 << 20;
 /// A log dir that this process has locked and identified.
 #[derive(Clone, Debug)]
 pub struct LockedDir {
-    /// Where it lies.
     pub path: PathBuf,
     /// Its id in `meta.properties`; Kafka's `LOST` where its disk has failed.
     pub id: Uuid,
-    /// Owed where the operating system was started anew since the last run that noted it.
+    /// Set if the OS has rebooted since the boot id was last recorded.
     pub restarted: Option<BootNote>,
 }
 
 /// A partition directory.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PartitionDir {
-    /// Where it is.
     pub path: PathBuf,
-    /// What its name says.
     pub name: DirName,
     /// The topic id in `partition.metadata`; none if the file is missing or cannot be read.
     pub topic_id: Option<Uuid>,
 }
 
-/// What was found in a log dir.
+/// The contents of a log dir.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct LogDir {
-    /// `meta.properties`: `None` if missing, `Err` if unreadable. Both refuse the start.
+    /// `meta.properties`: `None` if missing, `Err` if unreadable. Both fail startup.
     pub meta: Option<Result<MetaProperties, String>>,
     /// Partition directories in the order of their names, the metadata partition included.
     pub partitions: Vec<PartitionDir>,
@@ -138,14 +135,16 @@ pub fn open_log_dir(disk: &dyn Disk, dir: &Path) -> io::Result<LogDir> {
     Ok(found)
 }
 
-/// Whether an error at a start says that a log dir cannot be used in this run. The node goes on with the others, as Kafka does.
+/// Whether an error at a start says that a log dir cannot be used in this run. The node goes on with the
+/// others, as Kafka does.
 #[must_use]
 pub fn is_failure(error: &io::Error) -> bool {
     // EIO, ENXIO, EACCES, ENODEV, EROFS, ENOTCONN, ESTALE, EUCLEAN.
     matches!(error.raw_os_error(), Some(5 | 6 | 13 | 19 | 30 | 107 | 116 | 117))
 }
 
-/// Tests whether a log dir takes a new file of `size_bytes`. The file is removed again; `number` keeps concurrent tests apart.
+/// Tests whether a log dir takes a new file of `size_bytes`. The file is removed again; `number` keeps
+/// concurrent tests apart.
 pub fn probe(disk: &dyn Disk, dir: &Path, number: u16, size_bytes: u64) -> io::Result<()> {
     const PIECE_BYTES: usize = 16 << 10;
     let path = dir.join(format!(".probe-{number}.tmp"));
@@ -186,7 +185,7 @@ pub fn write_checkpoint<'a>(
     if needs_copy { log_start::write_copy(disk, dir, &text) } else { Ok(()) }
 }
 
-/// Leaves the mark of a clean stop: last of all, when every log is closed and every checkpoint written.
+/// Writes the clean shutdown marker. Call it last, after closing every log and writing every checkpoint.
 pub fn write_clean_shutdown(disk: &dyn Disk, dir: &Path, broker_epoch: i64) -> io::Result<()> {
     let file = disk.open(&dir.join(names::CLEAN_SHUTDOWN), OpenMode::Truncate)?;
     file.write_at(&checkpoint::encode_clean_shutdown(broker_epoch), 0)?;
@@ -194,13 +193,14 @@ pub fn write_clean_shutdown(disk: &dyn Disk, dir: &Path, broker_epoch: i64) -> i
     disk.sync_dir(dir)
 }
 
-/// Takes the mark away: first of all, before any log changes.
+/// Deletes the clean shutdown marker. Call it before any log changes.
 pub fn remove_clean_shutdown(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     ignore_missing(disk.remove_file(&dir.join(names::CLEAN_SHUTDOWN)))?;
     disk.sync_dir(dir)
 }
 
-/// Makes an empty partition: its directory, `partition.metadata`, an empty log at `start` and an empty epoch file.
+/// Makes an empty partition: its directory, `partition.metadata`, an empty log at `start` and an empty epoch
+/// file.
 pub fn create_partition(
     disk: &dyn Disk,
     dir: &Path,
@@ -226,14 +226,14 @@ pub fn write_partition_metadata(disk: &dyn Disk, dir: &Path, topic_id: Uuid) -> 
     disk.write_atomic(&dir.join(names::PARTITION_METADATA), &checkpoint::encode_partition_metadata(topic_id))
 }
 
-/// The topic a partition directory says it is of; none if it says nothing that can be read.
+/// The topic id in `partition.metadata`; `None` if it is missing or malformed.
 pub fn topic_of(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Uuid>> {
     let text = read_if_there(disk, &dir.join(names::PARTITION_METADATA))?;
     Ok(text.and_then(|text| checkpoint::decode_partition_metadata(&text).ok()))
 }
 
-/// Whether a partition directory is the topic's: it says so, or it says nothing that can be read, which is how damage looks. One
-/// that somebody is making says nothing either, but that has no log yet.
+/// Whether a partition directory belongs to the topic: its topic id matches, or is unreadable because of
+/// corruption. A directory that is still being created has no topic id either, but it also has no log.
 pub fn is_of(disk: &dyn Disk, dir: &Path, topic: Uuid) -> io::Result<bool> {
     match topic_of(disk, dir)? {
         Some(other) => Ok(other == topic),
@@ -245,8 +245,7 @@ pub fn is_of(disk: &dyn Disk, dir: &Path, topic: Uuid) -> io::Result<bool> {
     }
 }
 
-/// Gives a partition directory another name: on its way to deletion, out of the way as a stray, or into its place. `to` is a
-/// name within the same log dir.
+/// Renames a partition directory to `to` in the same log dir: for deletion, as a stray, or to its final name.
 pub fn rename_partition(disk: &dyn Disk, dir: &Path, to: &str) -> io::Result<PathBuf> {
     let parent = dir.parent().ok_or(ErrorKind::InvalidInput)?;
     let renamed = parent.join(to);
@@ -255,7 +254,8 @@ pub fn rename_partition(disk: &dyn Disk, dir: &Path, to: &str) -> io::Result<Pat
     Ok(renamed)
 }
 
-/// Gives empty index files to segments that have none yet. Kafka loads a `-delete` directory as any other, and recovers those.
+/// Gives empty index files to segments that have none yet. Kafka loads a `-delete` directory as any other,
+/// and recovers those.
 pub fn create_missing_indexes(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let files = disk.list(dir)?;
     for base in files.iter().filter_map(|file| names::offset_of(&file.name, names::LOG)) {
@@ -268,8 +268,8 @@ pub fn create_missing_indexes(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes a partition directory that bears its `-delete` name. Nothing is synced: one that is there again after a loss of power
-/// is removed again.
+/// Removes a partition directory that bears its `-delete` name. Nothing is synced: one that is there again
+/// after a power loss is removed again.
 pub fn remove_partition(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     ignore_missing(disk.remove_dir_all(dir))
 }

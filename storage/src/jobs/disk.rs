@@ -1,5 +1,5 @@
-//! The file trait over the standard library: all that tests and tools need. The edge has files of its own, which do what the
-//! standard library has no name for; names and directories it leaves to this one.
+//! The file trait over the standard library: all that tests and tools need. The I/O layer has files of its
+//! own, which do what the standard library has no name for; names and directories it leaves to this one.
 
 use std::fs;
 use std::io::{self, ErrorKind, IoSlice};
@@ -90,7 +90,7 @@ impl Disk for StdDisk {
     }
 
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
-        // An empty one goes without a descriptor.
+        // Removing an empty directory needs no descriptor.
         fs::remove_dir(path).or_else(|_| fs::remove_dir_all(path))
     }
 
@@ -107,7 +107,8 @@ impl Disk for StdDisk {
         for entry in fs::read_dir(path)? {
             let entry = entry?;
             let Ok(name) = entry.file_name().into_string() else { continue };
-            // The listing itself says what is a directory: a log dir may hold ten thousand. A link is what it leads to.
+            // The listing itself says what is a directory: a log dir may hold ten thousand. A link is what it
+            // leads to.
             let metadata = entry.file_type().and_then(|kind| match () {
                 () if kind.is_dir() => Ok(None),
                 () if kind.is_symlink() => entry.path().metadata().map(Some),

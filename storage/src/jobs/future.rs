@@ -1,9 +1,10 @@
-//! A copy of a log in another log dir, in a directory whose name ends in `-future` (KIP-113): made in steps of a few megabytes,
-//! kept up with the log, and in the end put in its place.
+//! A future replica (KIP-113): a copy of a log in a `-future` directory of another log dir. It is copied in
+//! steps of a few megabytes, catches up with the log, and then replaces it.
 //!
-//! Files are copied byte for byte. What retention and the cleaner do to the log meanwhile shows in its parts, by which each step
-//! goes. Of a segment the records come first and the indexes last, so that whoever finds half a copy reads it whole: Kafka goes on
-//! with it, and so does the next run here, from the beginning.
+//! Files are copied byte for byte. What retention and the cleaner do to the log meanwhile shows in its parts,
+//! by which each step goes. Of a segment the records come first and the indexes last, so that a broker that
+//! finds a partial copy recovers it: Kafka goes on with it, and so does the next run here, from the
+//! beginning.
 //!
 //! Invariants:
 //! - a segment is whole only if every byte came from the file that its part names;
@@ -24,56 +25,55 @@ use crate::log::moving::Part;
 use crate::names;
 use crate::segment::SegmentId;
 
-/// What a step copies, about.
+/// Approximate bytes copied per step.
 const STEP_BYTES: u64 = 8 << 20;
-/// What is read and written at once.
+/// Bytes per read and write.
 const BUFFER_BYTES: u64 = 1 << 20;
-/// What is copied between two syncs: the next one, and a stop, wait until that is written.
+/// Bytes copied between syncs. The next sync, and a shutdown, wait for them.
 const UNSYNCED_BYTES_MAX: u64 = 64 << 20;
-/// So much may be left to be copied at the end, when nobody can write to the log, and to be made durable.
+/// The most bytes left to copy and sync in the final step, during which appends are paused.
 const LAST_BYTES: u64 = 1 << 20;
 const LAST_UNSYNCED_BYTES: u64 = 4 << 20;
-/// Likewise: each has up to four files, which are synced one after the other.
+/// The most segments left for the final step. Each has up to four files, which are synced in sequence.
 const LAST_SEGMENTS: usize = 8;
-/// How often it is tried to have no more than that to be made durable. Where more is written during each sync, the log waits for it.
+/// Attempts to get the unsynced bytes below that limit. If appends outpace every sync, they wait for a larger
+/// final one.
 const LAST_SYNCS_MAX: u32 = 3;
-/// So much stays free where a copy is written.
+/// Free space to leave in the destination log dir.
 const SPARE_BYTES: u64 = 64 << 20;
 
-/// See the module's comment.
 pub struct FutureReplica {
     dir: PathBuf,
     segments: BTreeMap<Offset, Copied>,
     buffer: Vec<u8>,
-    /// Bytes written since somebody asked.
+    /// Bytes written since the last `take_moved`.
     moved: u64,
     /// Bytes that may not be durable.
     unsynced: u64,
     /// Syncs when nothing else was left to be done.
     last_syncs: u32,
-    /// The last step has copied nothing though there was something.
+    /// The last step made no progress although data was missing.
     is_stuck: bool,
 }
 
-/// What there is of a segment.
+/// The progress of one segment's copy.
 struct Copied {
     id: SegmentId,
     size: u64,
-    /// With its indexes.
+    /// Whether the indexes are copied too.
     is_whole: bool,
     is_durable: bool,
-    /// Behind the last batch that is there.
+    /// The offset after the last copied batch.
     end: Offset,
     /// Where the next batch begins, and behind which offset; none where the bytes do not say.
     next: Option<(u64, Offset)>,
 }
 
-/// What went wrong, and on which side.
+/// An I/O error in the source or the destination.
 #[derive(Debug)]
 pub struct CopyError {
-    /// What.
     pub error: io::Error,
-    /// Where the log lies; otherwise where its copy does.
+    /// True for the source log dir, false for the destination.
     pub is_of_source: bool,
 }
 
@@ -88,7 +88,8 @@ fn of_source(error: io::Error) -> CopyError {
 }
 
 impl FutureReplica {
-    /// Begins one in the log dir at `root`. The directory has its name only when it says whose it is.
+    /// Creates a future replica in `root`. Its directory gets the final name only after its topic id is
+    /// written.
     pub fn begin(disk: &dyn Disk, root: &Path, draft: &str, name: &str, topic: Uuid) -> io::Result<Self> {
         let draft = root.join(draft);
         disk.create_dir(&draft)?;
@@ -99,7 +100,7 @@ impl FutureReplica {
         Ok(Self::at(dir))
     }
 
-    /// Goes on with one that an earlier run has left: in its directory, and from the beginning.
+    /// Reuses the directory that an earlier run left, and copies from the beginning.
     pub fn take_over(disk: &dyn Disk, dir: PathBuf, topic: Uuid) -> io::Result<Self> {
         write_partition_metadata(disk, &dir, topic)?;
         for entry in disk.list(&dir)?.iter().filter(|entry| entry.name != names::PARTITION_METADATA) {
@@ -113,7 +114,6 @@ impl FutureReplica {
         Self { dir, segments, buffer, moved: 0, unsynced: 0, last_syncs: 0, is_stuck: false }
     }
 
-    /// Where it lies.
     #[must_use]
     pub fn dir(&self) -> &Path {
         &self.dir
@@ -125,13 +125,13 @@ impl FutureReplica {
         self.segments.values().map(|copied| copied.size).sum()
     }
 
-    /// Behind the last batch that is there; none where there is nothing.
+    /// The offset after the last copied batch, if there is one.
     #[must_use]
     pub fn end(&self) -> Option<Offset> {
         self.segments.last_key_value().map(|(_, copied)| copied.end)
     }
 
-    /// How many bytes it has written since this was last asked.
+    /// Bytes written since the last call.
     pub fn take_moved(&mut self) -> u64 {
         std::mem::take(&mut self.moved)
     }
@@ -142,7 +142,7 @@ impl FutureReplica {
         self.is_stuck
     }
 
-    /// Whether so little of these parts is left to be copied and made durable that nobody may write meanwhile.
+    /// Whether so little remains to copy and sync that appends can be paused for it.
     #[must_use]
     pub fn is_near(&self, parts: &[Part]) -> bool {
         let is_durable = !self.has_much_unsynced() || self.last_syncs >= LAST_SYNCS_MAX;
@@ -151,7 +151,7 @@ impl FutureReplica {
         is_durable && uncopied.count() <= LAST_SEGMENTS && self.missing(parts) <= LAST_BYTES
     }
 
-    /// Whether more is not durable than may be left for the end.
+    /// Whether too many bytes are unsynced for the final step.
     fn has_much_unsynced(&self) -> bool {
         let segments = self.segments.values().filter(|copied| copied.is_whole && !copied.is_durable);
         self.unsynced > LAST_UNSYNCED_BYTES || segments.count() > LAST_SEGMENTS
@@ -162,7 +162,7 @@ impl FutureReplica {
         self.is_stuck = false;
         self.drop_old(disk, parts)?;
         let (missing, before) = (self.missing(parts), self.moved);
-        // What is written to the log meanwhile is copied without another sync, so that the copy comes nearer.
+        // New appends are copied without another sync, so that the copy catches up.
         let is_last = missing <= LAST_BYTES;
         if self.unsynced > UNSYNCED_BYTES_MAX || (is_last && self.has_much_unsynced()) {
             disk.sync_below(&self.dir).map_err(never_retried)?;
@@ -205,7 +205,7 @@ impl FutureReplica {
                     }
                 }
             }
-            // It is appended to again if nothing comes of this.
+            // The active segment gets more appends if the move is abandoned.
             (copied.is_whole, copied.is_durable) = (part.is_finished, part.is_finished);
         }
         self.copy_snapshots(disk, from)?;
@@ -234,7 +234,7 @@ impl FutureReplica {
             }
         }
         for base in old {
-            // The records last: they say that there is something.
+            // The `.log` file is deleted last, because it marks the segment's existence.
             for suffix in [names::INDEX, names::TIMEINDEX, names::TXNINDEX, names::LOG] {
                 ignore_missing(disk.remove_file(&names::segment_path(&self.dir, base, suffix)))?;
             }
@@ -243,7 +243,7 @@ impl FutureReplica {
         Ok(())
     }
 
-    /// Copies records of a segment until all are there, which it answers, or so many bytes were moved.
+    /// Copies a segment's records up to the byte limit. Returns whether all are copied.
     fn copy(&mut self, disk: &dyn Disk, from: &Path, part: &Part, upto: u64) -> Result<bool, CopyError> {
         let Self { dir, segments, buffer, moved, unsynced, .. } = self;
         let base = part.id.base;
@@ -253,7 +253,7 @@ impl FutureReplica {
         }
         let open = disk.open(&names::segment_path(from, base, names::LOG), OpenMode::Read);
         let Some(source) = missing_as_none(open).map_err(of_source)? else {
-            // One that nothing was written to has no file yet.
+            // An empty segment may have no file yet.
             let is_empty = size == 0;
             if is_empty {
                 disk.open(&names::segment_path(dir, base, names::LOG), OpenMode::Create)?;
@@ -294,7 +294,8 @@ impl FutureReplica {
         Ok(())
     }
 
-    /// Producer snapshots, which are named by the offset that they are of, and say the same until the log is truncated. So do marks of holes.
+    /// Producer snapshots, which are named by the offset that they are of, and say the same until the log is
+    /// truncated. So do marks of holes.
     fn copy_snapshots(&mut self, disk: &dyn Disk, from: &Path) -> Result<(), CopyError> {
         let snapshots = |dir: &Path| -> io::Result<BTreeMap<String, u64>> {
             let entries = disk.list(dir)?.into_iter();
@@ -342,7 +343,7 @@ impl Copied {
         Self { id, size: 0, is_whole: false, is_durable: false, end: id.base, next: Some((0, id.base)) }
     }
 
-    /// Takes note of the batches in bytes that were copied behind the others.
+    /// Tracks the batch boundaries in newly copied bytes.
     fn pass(&mut self, source: &dyn File, bytes: &[u8]) -> io::Result<()> {
         let from = self.size;
         self.size += bytes.len() as u64;
@@ -356,7 +357,7 @@ impl Copied {
             let mut begin = [0; EXTENT_BYTES];
             match bytes.get((at - from) as usize..).and_then(|rest| rest.first_chunk()) {
                 Some(whole) => begin = *whole,
-                // It is cut by the end of what was read at once.
+                // The header crosses the end of the buffer.
                 None => drop(read_full(source, &mut begin, at)?),
             }
             let place = Place::parse(&begin).ok();
@@ -366,9 +367,10 @@ impl Copied {
     }
 }
 
-/// Puts a copy that is whole in the place of the log in `old`: that gets a name for its removal first, and `in_use` are opened before.
-/// Stopped between the two, it leaves a copy that the metadata places where it lies, and no other: it takes its place at the next
-/// start, here and with Kafka. Answers where the log lies once that is durable; what fails before is undone.
+/// Replaces the log in `old` with its complete future replica. Opens `in_use`, renames the old directory for
+/// deletion, then renames the copy. A crash between the renames leaves only the copy, in the log dir that the
+/// metadata assigns, and both Kafka and this broker promote it at startup. Returns the new path once it is
+/// durable; an earlier failure is rolled back.
 pub fn promote(
     disk: &dyn Disk,
     old: &Path,
@@ -388,13 +390,13 @@ pub fn promote(
         disk.sync_dir(old_root).map_err(of_source)?;
         disk.rename(future, &dir)?;
         disk.sync_dir(root).map_err(|error| {
-            // Two directories of one name would refuse the next start.
+            // Two directories with the same name would fail the next startup.
             let _ = disk.rename(&dir, future).and_then(|()| disk.sync_dir(root));
             error.into()
         })
     };
     if let Err(error) = take_its_place() {
-        // Where this fails too, the next start takes it back. Kafka would remove it.
+        // If this fails too, the next startup restores the directory. Kafka would delete it.
         let undone = disk.rename(removed, old).and_then(|()| disk.sync_dir(old_root));
         undone.map_err(|error| match error.raw_os_error() {
             // Nothing is wrong with the disk.

@@ -1,9 +1,11 @@
 //! Empty files that say where a replica's log has holes, until these are filled.
 //!
-//! Nobody reads a follower's log, and a start looks only at the ends of its segments. Without a mark, a replica that is restarted before
-//! it has fetched a hole again would forget it, and join the ISR without those records.
+//! Normally no client reads a follower's log, and a start looks only at the ends of its segments. Without a
+//! mark, a replica that is restarted before it has fetched a hole again would forget it, and join the ISR
+//! without those records.
 //!
-//! A mark has its segment read whole, and goes if nothing is missing there. At a segment's end it says that the gap is not the cleaner's.
+//! A mark has its segment read whole, and goes if nothing is missing there. At a segment's end it says that
+//! the gap is not the cleaner's.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -25,13 +27,13 @@ pub(super) fn read(files: &Files) -> BTreeSet<Offset> {
 /// Marks a hole of the log in `dir`.
 pub fn add(disk: &dyn Disk, dir: &Path, hole: &Hole) -> io::Result<()> {
     match disk.open(&names::segment_path(dir, hole.from, names::HOLE), OpenMode::Create) {
-        // What can be read is served from a full disk too.
+        // A full disk must not prevent reads.
         Err(error) if is_full(&error) => Ok(()),
         made => ignore_missing(made.and_then(|_| disk.sync_dir(dir))),
     }
 }
 
-/// The same at an opening, if the hole can be filled and is not deleted.
+/// Marks a hole while opening a log, if the hole can be filled and is not deleted.
 pub(super) fn maybe_add(disk: &dyn Disk, files: &Files, rules: &OpenRules, hole: &Hole) -> io::Result<()> {
     let is_new = files.entry(hole.from, names::HOLE).is_none();
     if is_new && is_wanted(rules, hole) { add(disk, &files.dir, hole) } else { Ok(()) }

@@ -1,12 +1,13 @@
 //! Where a log starts, when `log-start-offset-checkpoint` does not say it any more.
 //!
-//! `leader-epoch-checkpoint` is cut whenever the log start moves, so its first line says the same. But it also begins late where it was
-//! once lost, or where the older records have no epochs, and then nothing may be hidden. So it is believed only where the record in front
-//! is of the same epoch: that epoch has begun earlier than its line says.
+//! `leader-epoch-checkpoint` is cut whenever the log start moves, so its first line says the same. But it
+//! also begins late where it was once lost, or where the older records have no epochs, and then nothing may
+//! be hidden. So it is believed only where the record in front is of the same epoch: that epoch has begun
+//! earlier than its line says.
 //!
-//! That leaves a log start on the boundary of two epochs, as after deleting all records and a restart. For this case a copy of the
-//! checkpoint is kept under the name of its temporary file. Kafka replaces that file whenever it writes the checkpoint, so the copy
-//! is never older than the original.
+//! That leaves a log start on the boundary of two epochs, as after deleting all records and a restart. For
+//! this case a copy of the checkpoint is kept under the name of its temporary file. Kafka replaces that file
+//! whenever it writes the checkpoint, so the copy is never older than the original.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -21,13 +22,15 @@ use crate::epochs::Epochs;
 use crate::file::{Disk, OpenMode, read_full, with_suffix};
 use crate::names::{self, DirKind};
 
-/// Writes the copy of the checkpoint that was just written in the log dir `dir`. It is not synced, and is left out on a full disk.
+/// Writes the copy of the checkpoint that was just written in the log dir `dir`. It is not synced, and is
+/// left out on a full disk.
 pub fn write_copy(disk: &dyn Disk, dir: &Path, text: &[u8]) -> io::Result<()> {
     let written = disk.open(&copy_path(dir), OpenMode::Truncate).and_then(|file| file.write_at(text, 0));
     written.or_else(|error| if is_full(&error) { Ok(()) } else { Err(error) })
 }
 
-/// Fills in `found.log_starts` where the checkpoint of the log dir `dir` is corrupt, empty or missing. Changes no file.
+/// Fills in `found.log_starts` where the checkpoint of the log dir `dir` is corrupt, empty or missing.
+/// Changes no file.
 pub fn recover(disk: &dyn Disk, dir: &Path, found: &mut LogDir) -> io::Result<()> {
     if found.log_starts.is_some() && !found.lacks_log_starts {
         return Ok(());
@@ -55,7 +58,8 @@ pub fn recover(disk: &dyn Disk, dir: &Path, found: &mut LogDir) -> io::Result<()
     Ok(())
 }
 
-/// The start of the log in `dir`, if it is known to lie above the base of its first segment. Reads the headers of one segment at most.
+/// The start of the log in `dir`, if it is known to lie above the base of its first segment. Reads the
+/// headers of one segment at most.
 pub fn by_epochs(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Offset>> {
     let epochs = read_epochs(disk, dir)?.unwrap_or_default();
     let Some(first) = epochs.entries().first() else { return Ok(None) };

@@ -1,7 +1,8 @@
-//! File work over the small file trait: opening and recovering logs, finishing segments, removing them, checkpoints.
+//! File work over the small file trait: opening and recovering logs, finishing segments, removing them,
+//! checkpoints.
 //!
-//! Straight-line code that owns its inputs and may take long; it runs on a job thread, or in the simulator on its disk,
-//! which may crash it at any file operation. Decides nothing that the pure part can decide.
+//! Straight-line code that owns its inputs and may take long; it runs on a job thread, or in the simulator on
+//! its disk, which may crash it at any file operation. Decides nothing that the pure part can decide.
 
 pub mod boot;
 mod check;

@@ -1,13 +1,14 @@
-//! Opening one log: what Kafka left, what a kill left, what a damage left.
+//! Opens one log, also after Kafka wrote it, after a kill, or with corruption.
 //!
-//! After a clean stop each segment is checked cheaply (`check`); what does not hold, and after any other stop every segment
-//! from the recovery point on, is read whole and its sidecars are made anew (`recover`). Then producers are brought to the
-//! log end from the newest snapshot that holds.
+//! After a clean shutdown each segment gets a cheap check (`check`). A segment that fails it is read in full
+//! and its indexes are rebuilt (`recover`), as is every segment from the recovery point on after an unclean
+//! shutdown. Producer state is then replayed from the newest valid snapshot.
 //!
-//! Ends with everything it changed synced, so the recovery point is the log end. Run again after a crash in the middle it
-//! comes to the same result.
+//! Ends with everything it changed synced, so the recovery point is the log end. Run again after a crash in
+//! the middle it comes to the same result.
 //!
-//! What a look costs is what a start with ten thousand logs takes: one listing, and each file that is not empty is read once.
+//! With ten thousand logs the cheap check dominates startup, so it takes one listing and reads each non-empty
+//! file once.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -28,10 +29,9 @@ use crate::work::Piece;
 
 const SNAPSHOT_DELETED: &str = ".checkpoint.deleted";
 
-/// What the caller knows about the log.
+/// Settings and checkpointed state for opening a log.
 #[derive(Clone, Debug)]
 pub struct OpenRules {
-    /// Its settings.
     pub config: LogConfig,
     /// The wall clock: producers expire by it.
     pub now: Timestamp,
@@ -41,30 +41,30 @@ pub struct OpenRules {
     pub recovery_point: Offset,
     /// From `log-start-offset-checkpoint`.
     pub log_start: Option<Offset>,
-    /// Whether sound batches behind damage above the recovery point may have been acknowledged. Then they are kept, and the
-    /// damage is a hole. Otherwise it is the torn tail of what nobody was promised.
+    /// Whether valid batches after corruption above the recovery point may have been acknowledged. If so they
+    /// are kept, and the corruption becomes a hole. Otherwise it is a torn tail of unacknowledged writes.
     pub holes_above_recovery_point: bool,
     /// Other replicas can fill a hole, so it is remembered until they have.
     pub is_replicated: bool,
 }
 
-/// What was found and done, for the log line.
+/// The findings and repairs of an open, for logging.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct OpenReport {
     /// Segments read whole.
     pub recovered: Vec<Offset>,
-    /// Segments read whole although the stop was clean, because something about them did not hold.
+    /// Segments recovered despite a clean shutdown, because they failed a check.
     pub distrusted: Vec<Offset>,
     /// Bytes cut off at the end, and from which offset on.
     pub cut: Option<(Offset, u64)>,
-    /// Segments behind a torn tail, given up.
+    /// Segments deleted after a torn tail.
     pub dropped: Vec<Offset>,
     /// The end lies below the recovery point: records that were durable are gone.
     pub lost_below_recovery_point: bool,
-    /// The log start lay above the log end: the log was begun anew there.
+    /// The log start offset was above the log end, so the log was reset to start there.
     pub restarted: bool,
-    /// The log start of the checkpoint has removed offsets that `leader-epoch-checkpoint` still had: the first, and their end.
-    /// Either a crash came between the two files, or a digit of one is damaged.
+    /// The log start of the checkpoint has removed offsets that `leader-epoch-checkpoint` still had: the
+    /// first, and their end. Either a crash came between the two files, or a digit of one is damaged.
     pub unconfirmed_start: Option<(Offset, Offset)>,
     /// The log start of the checkpoint, where it cannot be right and was not followed.
     pub ignored_start: Option<Offset>,
@@ -75,7 +75,7 @@ pub struct OpenReport {
 }
 
 impl OpenReport {
-    /// Whether all that was found is what any kill leaves: segments to be read again, a write that was on its way.
+    /// Whether the findings are normal after a kill: recovered segments and a torn last write.
     #[must_use]
     pub fn is_harmless(&self) -> bool {
         let is_intact = self.distrusted.is_empty() && self.dropped.is_empty() && !self.epochs_rebuilt;
@@ -122,7 +122,7 @@ impl fmt::Display for OpenReport {
     }
 }
 
-/// Files of a partition by what they are.
+/// A partition's files by type.
 pub(super) struct Files {
     pub dir: PathBuf,
     pub entries: Vec<DirEntry>,
@@ -130,11 +130,11 @@ pub(super) struct Files {
     pub bases: Vec<Offset>,
     /// Offsets of `.snapshot` files, rising.
     pub snapshots: BTreeSet<Offset>,
-    /// The snapshot that was read last: more than one question is put to it.
+    /// Caches the last snapshot read, which is needed several times.
     snapshot: Option<(Offset, Vec<u8>)>,
 }
 
-/// Snapshots larger than this are not believed: five million producers.
+/// Snapshots larger than this are rejected: five million producers.
 const SNAPSHOT_BYTES_MAX: u64 = 256 << 20;
 
 impl Files {
@@ -164,7 +164,7 @@ impl Files {
         Some(&self.entries[at])
     }
 
-    /// Reads a small file whole. How long it is stands in the listing.
+    /// Reads a small file, using the length from the listing.
     pub fn read(&self, disk: &dyn Disk, name: &str, len_max: u64) -> io::Result<Vec<u8>> {
         let entry = self.named(name).ok_or(ErrorKind::NotFound)?;
         if entry.len > len_max {
@@ -195,7 +195,7 @@ pub fn open_log(disk: &dyn Disk, dir: &Path, options: &OpenRules) -> io::Result<
     Ok(opened.expect("nothing is given back that may be read"))
 }
 
-/// The same for a log that others wait behind: `None` where more than a look is needed, since something does not hold.
+/// Opens a log without recovery, so that other logs do not wait for it. `None` if it needs recovery.
 pub fn try_open_log_quickly(
     disk: &dyn Disk,
     dir: &Path,
@@ -204,7 +204,7 @@ pub fn try_open_log_quickly(
     open(disk, dir, options, Effort::Look)
 }
 
-/// What may be done to open a log.
+/// How much work an open may do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Effort {
     /// No segment is read whole, and nothing is replayed.
@@ -287,8 +287,8 @@ fn open(
             (walk_epochs(disk, &segments, dir, end)?, false)
         }
     };
-    // The line of an epoch that begins at the end, without records, is dropped by every opening, Kafka's too. To take it out of
-    // the file would cost two syncs for each empty log.
+    // The line of an epoch that begins at the end, without records, is dropped by every opening, Kafka's too.
+    // To take it out of the file would cost two syncs for each empty log.
     let is_beyond = epochs.latest().is_some_and(|latest| latest.start > end);
     epochs_written &= epochs.changes() == 0 && !is_beyond;
     epochs.truncate_from_end(end);
@@ -304,7 +304,8 @@ fn open(
     let replayed = replay::bring_producers_to_end(disk, &mut files, &mut segments, options, effort, range)?;
     let Some(replayed) = replayed else { return Ok(None) };
     report.producers_from = replayed.from;
-    // Only now: the walks above begin at a segment's first byte, and have to pass holes below the log start too.
+    // Only now: the walks above begin at a segment's first byte, and have to pass holes below the log start
+    // too.
     segments.holes.retain(|hole| hole.end > log_start);
     for opened in segments.loaded.iter_mut().filter(|opened| opened.rebuilt) {
         recover::write_txnindex(disk, dir, &mut opened.segment)?;
@@ -342,7 +343,8 @@ fn open(
     Ok(Some((loaded, report)))
 }
 
-/// The log start of the checkpoint, which has no checksum, compared with the leader epochs, which are cut whenever it moves.
+/// The log start of the checkpoint, which has no checksum, compared with the leader epochs, which are cut
+/// whenever it moves.
 fn checked_start(
     options: &OpenRules,
     files: &Files,
@@ -357,7 +359,7 @@ fn checked_start(
     };
     let lower = first.map(|(epoch, base)| if is_tiered { epoch.start } else { epoch.start.max(*base) });
     let Some(lower) = lower.filter(|lower| *lower < start) else { return start };
-    // After a clean stop the recovery point is the log end: two files then speak against one.
+    // After a clean shutdown the recovery point is the log end: two files then speak against one.
     if options.clean && lower < options.recovery_point && options.recovery_point < start {
         report.ignored_start = Some(start);
         return lower;
@@ -369,7 +371,7 @@ fn checked_start(
 /// A segment and its end while the log is being opened.
 pub(super) struct Opened {
     pub segment: LoadedSegment,
-    /// The offset behind its last batch; its base if it has none.
+    /// The offset after its last batch; its base if it has none.
     pub end: Offset,
     /// Its sidecars are new, and `aborted` is still to be found out.
     pub rebuilt: bool,
@@ -377,7 +379,7 @@ pub(super) struct Opened {
     pub noted: Option<Vec<recover::Noted>>,
 }
 
-/// Every segment of a log, and what cannot be read between them and in them.
+/// A log's segments and the holes in and between them.
 #[derive(Default)]
 pub(super) struct Segments {
     pub loaded: Vec<Opened>,
@@ -394,7 +396,7 @@ fn load_segments(
 ) -> io::Result<Option<Segments>> {
     let mut segments = Segments::default();
     let bases = files.bases.clone();
-    // The segment that holds the recovery point, and all behind it.
+    // The segment that holds the recovery point, and all after it.
     let unsafe_from = bases.partition_point(|&base| base <= options.recovery_point).saturating_sub(1);
     let marks = hole_marks::read(files);
     let mut torn = false;
@@ -425,7 +427,7 @@ fn load_segments(
                     next_base,
                     later: &bases[at + 1..],
                     options,
-                    // Damage below the recovery point, or met after a clean stop, is no torn write.
+                    // Damage below the recovery point, or met after a clean shutdown, is no torn write.
                     holes_allowed: options.clean || options.holes_above_recovery_point,
                 };
                 let recovered = recover::segment(disk, files, &task, epochs.as_deref_mut())?;
@@ -446,11 +448,13 @@ fn load_segments(
             && end < next
             && !segments.holes.iter().any(|hole| hole.segment == base && hole.end >= next)
         {
-            // A tail may be torn between two batches. A segment that was synced has left a snapshot at its end.
+            // A tail may be torn between two batches. A segment that was synced has left a snapshot at its
+            // end.
             let was_synced = options.clean || end < options.recovery_point || files.snapshots.contains(&next);
             if options.config.has_gaps {
-                // The cleaner works on what was synced. Where nobody could fill it, any gap is taken for the cleaner's.
-                // A crash in the middle of a replacement takes snapshots, but never the newest.
+                // The cleaner works on what was synced. Where no replica could fill it, any gap is taken for
+                // the cleaner's. A crash in the middle of a replacement takes snapshots, but never the
+                // newest.
                 let is_cleaners =
                     !options.is_replicated || was_synced || files.snapshots.last() > Some(&next);
                 if is_cleaners && !marks.contains(&end) {
@@ -462,7 +466,8 @@ fn load_segments(
                 torn = true;
                 continue;
             }
-            // Otherwise nothing but compaction, or a segment that was lost, leaves offsets out between two segments.
+            // Otherwise nothing but compaction, or a segment that was lost, leaves offsets out between two
+            // segments.
             segments.holes.push(Hole {
                 from: end,
                 end: next,
@@ -472,7 +477,8 @@ fn load_segments(
             });
         }
     }
-    // Segments that were begun, and whose beginning alone reached the disk: nothing follows the gap before them.
+    // Drops trailing segments whose creation reached the disk but whose records did not: no data follows the
+    // gap before them.
     while let [.., before, last] = &segments.loaded[..]
         && !options.clean
         && last.segment.tip.size == 0
@@ -493,8 +499,8 @@ fn load_segments(
     Ok(Some(segments))
 }
 
-/// A missing `.txnindex` looks like a segment without aborted transactions. Where producers have written transactions, and
-/// the log is small enough to be read at every start, its markers are looked for.
+/// A missing `.txnindex` looks like a segment without aborted transactions. Where producers have written
+/// transactions, and the log is small enough to be read at every start, its markers are looked for.
 fn distrust_missing_txnindexes(
     disk: &dyn Disk,
     files: &mut Files,
@@ -528,8 +534,8 @@ fn distrust_missing_txnindexes(
     // Where the cleaner has been, a marker may have outlived all that it aborts.
     let mut begun: Map<ProducerId, ()> = Map::default();
     for opened in loaded.iter_mut().filter(|opened| missing(opened)) {
-        // A marker ends nothing where it was sent twice, or where its transaction wrote nothing here. The snapshot at the segment's
-        // base says which were open.
+        // A marker ends nothing where it was sent twice, or where its transaction wrote nothing here. The
+        // snapshot at the segment's base says which were open.
         let base = opened.segment.base;
         let before = files.read(disk, &names::segment_file(base, names::SNAPSHOT), SNAPSHOT_BYTES_MAX);
         let before = before.ok().and_then(|bytes| crate::snapshot::decode(&bytes)).filter(|_| !has_gaps);
@@ -558,8 +564,8 @@ fn distrust_missing_txnindexes(
     Ok(())
 }
 
-/// Completes or undoes what a compaction or a deletion had begun, by the rules of Kafka's loader.
-/// Answers whether there was anything to do.
+/// Completes or undoes what a compaction or a deletion had begun, by the rules of Kafka's loader. Returns
+/// whether there was anything to do.
 fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::Result<bool> {
     let mut changed = false;
     let ending = |suffix: &'static str| entries.iter().filter(move |e| !e.is_dir && e.name.ends_with(suffix));
@@ -644,8 +650,8 @@ fn read_epochs(disk: &dyn Disk, files: &Files) -> io::Result<Option<Epochs>> {
     }
 }
 
-/// The epochs' file may have been cut to a log start that its checkpoint never got. A leader would take the records in between for those
-/// of any older epoch, and let a follower keep others there.
+/// The epochs' file may have been cut to a log start that its checkpoint never got. A leader would take the
+/// records in between for those of any older epoch, and let a follower keep others there.
 fn restore_first_epochs(
     disk: &dyn Disk,
     segments: &Segments,

@@ -1,4 +1,4 @@
-//! Performs the file work that a log owes.
+//! Performs a log's pending file work.
 //!
 //! Every function may be interrupted anywhere and be run again, by itself or after a restart by the open job.
 
@@ -31,7 +31,8 @@ pub fn finish(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
     }
     log.sync_all().map_err(never_retried)?;
     if !is_cut {
-        // This only frees preallocated space. Before the sync, XFS would write all dirty pages here and lock out readers meanwhile.
+        // This only frees preallocated space. Before the sync, XFS would write all dirty pages here and lock
+        // out readers meanwhile.
         log.set_len(work.log_len)?;
     }
     write_sidecars(disk, &work.sidecars)?;
@@ -41,8 +42,8 @@ pub fn finish(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
     disk.sync_dir(&work.dir)
 }
 
-/// The same at a clean stop, without a sync: whoever closes all logs of a log dir makes them durable together, by
-/// [`Disk::sync_below`].
+/// Like [`finish`] for a clean shutdown, without syncing. The caller syncs all logs of a log dir together
+/// with [`Disk::sync_below`].
 pub fn close(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
     if work.complete || work.log.is_gone() {
         return Ok(());
@@ -85,7 +86,7 @@ pub fn write_snapshot(disk: &dyn Disk, piece: &Piece) -> io::Result<()> {
     file.sync_all()
 }
 
-/// The same where it only spares the next start a replay. Whether there was room for it.
+/// Writes a snapshot that only saves the next startup a replay. Returns false if the disk is full.
 pub(super) fn write_snapshot_unless_full(disk: &dyn Disk, piece: &Piece) -> io::Result<bool> {
     match write_snapshot(disk, piece) {
         Err(error) if is_full(&error) => ignore_missing(disk.remove_file(&piece.path)).map(|()| false),
@@ -93,13 +94,14 @@ pub(super) fn write_snapshot_unless_full(disk: &dyn Disk, piece: &Piece) -> io::
     }
 }
 
-/// Whether there was no room for what was to be written.
+/// Whether the error means that the disk is full.
 #[must_use]
 pub fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
-/// Runs `write`, which replaces a file of `size_bytes` in `dir`. On a full disk it gets space from the reserve.
+/// Runs `write`, which replaces a file of `size_bytes` in `dir`. On a full disk it gets space from the
+/// reserve.
 pub fn replace_with_reserve(
     disk: &dyn Disk,
     dir: &Path,
@@ -135,11 +137,11 @@ pub fn sync(disk: &dyn Disk, plan: &SyncPlan) -> io::Result<()> {
     plan.dir.as_deref().map_or(Ok(()), |dir| disk.sync_dir(dir))
 }
 
-/// Renames the files of segments that were given up, oldest first: stopped anywhere, it leaves a log without a gap.
+/// Renames the files of deleted segments, oldest first, so that a crash leaves no gap.
 pub fn rename_deleted(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> {
     if let Some((log, snapshot)) = &work.begin {
         open_with_reserve(disk, log, OpenMode::Create)?;
-        // On a full disk this is what makes room.
+        // The deletion must proceed on a full disk, because it frees space.
         write_snapshot_unless_full(disk, snapshot)?;
         disk.sync_dir(&work.dir)?;
     }
@@ -158,7 +160,7 @@ pub fn remove_deleted(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> 
     Ok(())
 }
 
-/// Performs any piece of work that a log owes.
+/// Performs one item of pending work.
 pub fn work(disk: &dyn Disk, work: &Work) -> io::Result<()> {
     match work {
         Work::Finish(work) => finish(disk, work),
@@ -168,7 +170,7 @@ pub fn work(disk: &dyn Disk, work: &Work) -> io::Result<()> {
     }
 }
 
-/// Cuts off what a failed write left behind the written end.
+/// Truncates the bytes that a failed write left after the log end.
 pub fn roll_back(disk: &dyn Disk, back: &Rollback) -> io::Result<()> {
     for file in &back.remove {
         ignore_missing(disk.remove_file(file.path()))?;
@@ -196,10 +198,10 @@ pub fn run_lookup(disk: &dyn Disk, lookup: &mut Lookup) -> io::Result<Outcome> {
     }
 }
 
-/// Measures damage: from the bad batch to the next good one, or to the segment's end. `None` if the batch is good after all.
-/// The offset that is missing first is what the headers before it lead to, since whoever met the damage may have come with an
-/// offset far behind it; where they lead elsewhere, the offset given is taken. A wrong offset or length may be noticed
-/// only behind its batch: the hole is then the batch before the position given.
+/// Finds the extent of corruption, up to the next valid batch or the segment's end. `None` if the batch is
+/// valid after all. The first missing offset comes from the preceding headers, since the reader may have
+/// requested a much later one; if they do not lead to this position, the given offset is used. A wrong offset
+/// or length may be detected only after its batch, and the hole is then the batch before the given position.
 pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Option<Hole>> {
     let file = work.file.get(disk)?;
     let (mut position, upto) = (u64::from(work.position), u64::from(work.upto));

@@ -1,11 +1,12 @@
-//! Reading a segment whole: every batch's checksum and offsets, the indexes made anew, a torn tail cut, a hole kept.
+//! Recovers a segment: checks each batch's CRC and offsets, rebuilds the indexes, truncates a torn tail and
+//! keeps holes.
 //!
-//! Torn or hole: behind a torn tail nothing sensible follows. Where a valid batch with fitting offsets follows, here or in a
-//! later segment, and the caller allows it or the damage lies below the recovery point, the bad bytes are a hole: they stay,
-//! and the log goes on behind them.
+//! No valid data follows a torn tail. Corrupt bytes are instead kept as a hole if a valid batch with matching
+//! offsets follows, in this or a later segment, and either the caller allows holes or the corruption is below
+//! the recovery point.
 //!
-//! A full disk takes no indexes, and what can be read without them is owed all the same: look-ups then walk the log, and the
-//! next start, which misses the files, makes them.
+//! On a full disk the indexes cannot be written, but the log must stay readable. Look-ups then scan the
+//! segment, and the next startup rebuilds the missing files.
 
 use std::io;
 use std::path::Path;
@@ -28,22 +29,22 @@ use crate::segment::{Segment, Tip};
 pub(super) struct Task<'a> {
     pub base: Offset,
     pub next_base: Option<Offset>,
-    /// Bases of the segments behind it.
+    /// The base offsets of the later segments.
     pub later: &'a [Offset],
     pub options: &'a OpenRules,
     pub holes_allowed: bool,
 }
 
-/// What became of it.
+/// The result of recovering a segment.
 pub(super) struct Recovered {
     pub opened: Opened,
     pub cut_bytes: u64,
-    /// Segments behind it are to be given up.
+    /// Whether the later segments must be deleted.
     pub torn: bool,
     pub holes: Vec<Hole>,
 }
 
-/// What the replay of producers needs of a batch.
+/// The fields of a batch that the producer state replay needs.
 pub(super) struct Noted {
     pub position: u32,
     pub base: Offset,
@@ -59,13 +60,13 @@ impl Noted {
     }
 }
 
-/// Batches are noted in so many of a log's last segments, if one has no more than so many: about 10 MB each. A kill seldom leaves
-/// more segments to be recovered; the others are read a second time.
+/// Batches are noted in so many of a log's last segments, if one has no more than so many: about 10 MB each.
+/// A kill seldom leaves more segments to be recovered; the others are read a second time.
 const NOTED_SEGMENTS_MAX: usize = 2;
 const NOTED_COUNT_MAX: usize = 1 << 17;
 
-/// Recovers one segment: cuts or keeps, and writes its `.index` and `.timeindex`. `.txnindex` needs the producers and is
-/// written later.
+/// Recovers one segment: cuts or keeps, and writes its `.index` and `.timeindex`. `.txnindex` needs the
+/// producers and is written later.
 pub(super) fn segment(
     disk: &dyn Disk,
     files: &Files,
@@ -91,7 +92,7 @@ pub(super) fn segment(
         let at = walk.position();
         let good = match walk.next_whole_from(end)? {
             Step::End => break,
-            // A follower has given it up, and gone on in the next segment (`Log::maybe_rewind`).
+            // A follower has truncated this batch and continued in the next segment (`Log::maybe_rewind`).
             Step::Batch { header, .. } if next_base == Some(end) && header.base >= end => break,
             // No offset is missing, so this is no hole.
             Step::Bad if next_base == Some(end) => break,
@@ -152,7 +153,7 @@ pub(super) fn segment(
     // Before new indexes hide them from the next look.
     holes.iter().try_for_each(|hole| hole_marks::maybe_add(disk, files, options, hole))?;
     let cut_bytes = len - valid;
-    // Also gives back space that was kept beyond the end.
+    // Also frees preallocated space.
     file.set_len(valid)?;
     file.sync_all().map_err(never_retried)?;
     rebuilt.tip.size = valid as u32;
@@ -265,7 +266,7 @@ fn restore_batches(
     }
 }
 
-/// Whether a batch that holds lies in some segment behind this one. The damage may reach into the next one's beginning.
+/// Whether a later segment has a valid batch. The corruption may extend into the next segment.
 fn has_valid_batch_later(disk: &dyn Disk, files: &Files, later: &[Offset], gaps: bool) -> io::Result<bool> {
     for (at, &base) in later.iter().enumerate() {
         let file = disk.open(&names::segment_path(&files.dir, base, names::LOG), OpenMode::Read)?;

@@ -1,19 +1,22 @@
-//! Giving producers back the batches that a snapshot does not hold.
+//! Restores the recent batches of each producer that a snapshot omits.
 //!
-//! A snapshot keeps the last batch of each producer, as in Kafka, and the replay adds those behind it. A producer may have
-//! five in flight, and whoever sends them again across a start is owed the offsets of all five. The others are found by the
-//! headers of the batches in front of the snapshot: backward, in windows that begin at entries of the offset index.
+//! A snapshot keeps the last batch of each producer, as in Kafka, and the replay adds those after it. A
+//! producer may have five in flight, and if it retries them across a restart it must get the offsets of all
+//! five. The others are found by the headers of the batches in front of the snapshot: backward, in windows
+//! that begin at entries of the offset index.
 //!
-//! What a start may cost: [`READ_BYTES_MAX`] for a partition, each header counted with the 4 KiB read for it. That reaches
-//! back over some 400 batches of any size, eighty producers with five in flight each, in some 500 reads however large the
-//! segments are: under a millisecond from the page cache, some tens from a cold disk. Most starts read one or two windows: the
-//! walk ends when no producer lacks a batch, and one whose first known sequence is 0 lacks none. Beyond
-//! [`NEAR_BYTES`] it goes on for no one who has been silent for [`IN_FLIGHT_MS`]: a snapshot names whoever wrote within a day.
+//! The startup cost is bounded: [`READ_BYTES_MAX`] for a partition, each header counted with the 4 KiB read
+//! for it. That reaches back over some 400 batches of any size, eighty producers with five in flight each, in
+//! some 500 reads however large the segments are: under a millisecond from the page cache, some tens from a
+//! cold disk. Most starts read one or two windows: the walk ends when no producer lacks a batch, and one
+//! whose first known sequence is 0 lacks none. Beyond [`NEAR_BYTES`] it ignores producers that have been idle
+//! for [`IN_FLIGHT_MS`]: a snapshot names every producer that wrote within a day.
 //!
-//! Only hints are lost where the walk gives up (the bound, damage, an index that does not fit): what was not found is answered
-//! as Kafka answers it, out of order. Checksums are not looked at, as in the replay.
+//! If the scan stops early (the limit, corruption, a wrong index), a retry of a batch that was not found gets
+//! OUT_OF_ORDER_SEQUENCE_NUMBER, as in Kafka. As in the replay, CRCs are not checked.
 //!
-//! Invariant: a batch is taken over only if its epoch is the producer's and its sequence leads to the oldest one known.
+//! Invariant: a batch is taken over only if its epoch is the producer's and its sequence leads to the oldest
+//! one known.
 
 use std::io;
 use std::path::Path;
@@ -35,7 +38,8 @@ use crate::producers::{BATCHES_MAX, BatchMetadata, Producers};
 const READ_BYTES_MAX: u64 = 2 << 20;
 /// Up to here every producer that lacks a batch is looked for, whatever its timestamps say.
 const NEAR_BYTES: u64 = 256 << 10;
-/// A batch is given up by its client long before this: twice the longest default among clients (librdkafka, five minutes).
+/// A client stops retrying a batch long before this: twice the longest default among clients (librdkafka,
+/// five minutes).
 const IN_FLIGHT_MS: i64 = 10 * 60 * 1000;
 /// Bytes of log in the first window; each one is twice the last.
 const WINDOW_BYTES: u64 = 64 << 10;
@@ -79,7 +83,7 @@ struct Lacking {
 struct Search<'p> {
     producers: &'p mut Producers,
     lacking: Map<ProducerId, Lacking>,
-    /// The newest timestamp met, if it is none of the future.
+    /// The newest timestamp seen that is not in the future.
     newest: Timestamp,
     now: Timestamp,
     read: u64,
@@ -134,7 +138,7 @@ impl<'p> Search<'p> {
                 return Ok(false);
             }
             let before = self.read;
-            // A start is not refused because of bytes that nothing else would have read: whoever fetches them meets the fault.
+            // Startup does not fail over bytes that only this scan reads. A fetch of them reports the error.
             let Ok(from) = entries.at_or_below(upper.saturating_sub(self.window), &mut self.read) else {
                 return Ok(false);
             };
@@ -142,7 +146,7 @@ impl<'p> Search<'p> {
             let Ok(Some(found)) = self.window(&mut walk, segment.base, holes) else { return Ok(false) };
             self.read += OPEN_BYTES + walk.read_bytes();
             self.restore_batches(&found);
-            // The next one is to cost what is left at most, by what this one did.
+            // Sizes the next window to the remaining budget, using the cost of this one.
             let left = READ_BYTES_MAX.saturating_sub(self.read);
             let affordable = left * (upper - from) / (self.read - before);
             self.window = (2 * self.window).min(affordable).max(1);
@@ -189,7 +193,7 @@ impl<'p> Search<'p> {
         }
     }
 
-    /// Takes over what belongs in front of the batches known, newest first.
+    /// Prepends the found batches to each producer's known ones, newest first.
     fn restore_batches(&mut self, found: &[(ProducerId, ProducerEpoch, BatchMetadata)]) {
         for &(id, epoch, batch) in found.iter().rev() {
             let Some(one) = self.lacking.get_mut(&id) else { continue };
@@ -197,7 +201,7 @@ impl<'p> Search<'p> {
                 continue;
             }
             one.oldest = batch;
-            // What lies in front of another epoch, or of a gap, was forgotten before the stop too.
+            // Batches before an epoch change or a sequence gap were not tracked before the shutdown either.
             if epoch != one.epoch || !self.producers.recall(id, batch) {
                 self.lacking.remove(&id);
             }
@@ -219,8 +223,8 @@ struct Entries {
 }
 
 impl Entries {
-    /// The last position at or below `target` where the index says that a batch begins, else the beginning of the segment.
-    /// Targets fall from call to call.
+    /// The last position at or below `target` where the index says that a batch begins, else the beginning of
+    /// the segment. Targets fall from call to call.
     fn at_or_below(&mut self, target: u64, read: &mut u64) -> io::Result<u64> {
         let Some(file) = &self.file else { return Ok(0) };
         loop {

@@ -1,10 +1,10 @@
-//! A cleaned copy takes the place of the segments it was made of, in Kafka's order: `.cleaned` becomes `.swap`, the old files
-//! become `.deleted`, `.swap` loses its suffix.
+//! A cleaned copy takes the place of the segments it was made of, in Kafka's order: `.cleaned` becomes
+//! `.swap`, the old files become `.deleted`, `.swap` loses its suffix.
 //!
-//! Stopped anywhere, it leaves what Kafka's loader and the open job bring to one of two ends: before all files of the copy are
-//! `.swap` the old segments stay, from then on the copy takes their place. It can be performed again where it failed.
+//! After a crash, both Kafka's loader and the open job keep the old segments unless all files of the copy are
+//! `.swap`, in which case they complete the swap. A failed swap can be retried.
 //!
-//! Readers go on in the old files: these are opened before they lose their names.
+//! The old files are opened before they are renamed, so that readers can continue.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -35,7 +35,7 @@ pub fn replace(disk: &dyn Disk, work: &Replace) -> io::Result<()> {
         rename(base, suffix, names::CLEANED, names::SWAP)?;
     }
     disk.sync_dir(dir)?;
-    // Once the records bear their name, the old ones are gone: what has that name is the copy.
+    // Once the copy's `.log` has its final name, the old segments are gone and that name refers to the copy.
     let swap = with_suffix(&names::segment_path(dir, base, names::LOG), names::SWAP);
     if is_there(disk, &swap)? {
         for &old in bases {
@@ -47,7 +47,8 @@ pub fn replace(disk: &dyn Disk, work: &Replace) -> io::Result<()> {
                 rename(old, names::SNAPSHOT, "", names::DELETED)?;
             }
         }
-        // Filesystems may keep a later name without an earlier one: an old segment would lie beside the copy of its records.
+        // Filesystems may keep a later name without an earlier one: an old segment would lie beside the copy
+        // of its records.
         disk.sync_dir(dir)?;
     }
     for suffix in COPIED {

@@ -1,13 +1,13 @@
-//! Bringing producers to the log end: the newest snapshot that holds, the batches behind it, and those before it that may
-//! still be sent again (`refill`).
+//! Rebuilds producer state at the log end from the newest valid snapshot, the batches after it, and the
+//! earlier batches that may still be retried (`refill`).
 //!
-//! Also finds the aborted transactions of segments whose sidecars are made anew, for which the replay begins at or before
-//! the first of them. Removes snapshots that cannot be right: beyond the end, below the log start, unreadable, or of no
-//! segment (but for the newest, which a clean stop leaves at the end). The one at the log start is all that is known of producers
-//! where every record was deleted.
+//! Also finds the aborted transactions of segments whose sidecars are rebuilt, for which the replay begins at
+//! or before the first of them. Removes snapshots that cannot be right: beyond the end, below the log start,
+//! unreadable, or of no segment (but for the newest, which a clean shutdown leaves at the end). The one at
+//! the log start is all that is known of producers where every record was deleted.
 //!
-//! Nobody is forgotten here for having been silent. What is measured is the time of a producer's records, which may be years
-//! old although it has just sent them, and whoever retries across this start must be recognised; the log forgets later.
+//! No producer expires here. Expiration uses record timestamps, which may be years old in a batch that was
+//! just sent, and a retry across this restart must be deduplicated. The log expires producers later.
 
 use std::io;
 use std::ops::Range;
@@ -35,7 +35,7 @@ pub(super) struct Replayed {
     pub from: Option<Offset>,
 }
 
-/// Loads and replays; `None` where only a look is allowed and no snapshot at the end of the log holds.
+/// Loads and replays producer state. `None` if a quick open finds no valid snapshot at the log end.
 pub(super) fn bring_producers_to_end(
     disk: &dyn Disk,
     files: &mut Files,
@@ -74,8 +74,8 @@ pub(super) fn bring_producers_to_end(
     Ok(Some(Replayed { producers, snapshot_at, removed, from }))
 }
 
-/// The producers of the newest snapshot at or below `upto` that can be read, and its offset; none, and the log start, if
-/// there is no such snapshot.
+/// The producers of the newest snapshot at or below `upto` that can be read, and its offset; none, and the
+/// log start, if there is no such snapshot.
 fn load_newest(
     disk: &dyn Disk,
     files: &mut Files,
@@ -103,7 +103,7 @@ fn load_newest(
     Ok((producers, log_start))
 }
 
-/// Applies the batches from `start` on; answers where the first of them lies.
+/// Applies the batches from `start` on, and returns the position of the first.
 fn replay(
     disk: &dyn Disk,
     files: &Files,

@@ -1,7 +1,8 @@
-//! Cutting a log back, as a follower does to agree with its leader.
+//! Truncates a follower's log to match its leader's.
 //!
-//! Later segments go first, newest first, so that a crash in between leaves a log without a gap. The offset and time indexes of the segment that
-//! is cut are removed before it is, which makes the open job read it whole.
+//! Later segments go first, newest first, so that a crash in between leaves a log without a gap. The offset
+//! and time indexes of the segment that is cut are removed before it is, which makes the open job read it
+//! whole.
 
 use std::io;
 use std::path::Path;
@@ -27,9 +28,9 @@ pub struct RemoteStart {
     pub snapshot: Bytes,
 }
 
-/// Cuts the log in `dir` so that nothing at or above `to` is left, and opens what remains; a batch that holds `to` goes whole. No
-/// write or other work on this log may be under way; hand the result to `Log::reload`, and write the recovery point before
-/// anything is appended.
+/// Truncates the log in `dir` so that nothing at or above `to` is left, and opens what remains; a batch that
+/// holds `to` is removed entirely. No write or other work on this log may be in flight; hand the result to
+/// `Log::reload`, and write the recovery point before anything is appended.
 pub fn truncate_log(
     disk: &dyn Disk,
     dir: &Path,
@@ -51,13 +52,13 @@ pub fn truncate_log(
         ..options.clone()
     };
     let (mut loaded, report) = open_log(disk, dir, &options)?;
-    // Other records will lie where the epochs began that are cut off.
+    // New records will reuse the offsets of the truncated epochs.
     disk.write_atomic(&dir.join(names::LEADER_EPOCHS), &loaded.epochs.encode())?;
     loaded.epochs_written = true;
     Ok((loaded, report))
 }
 
-/// The same where nothing is kept, and the log begins anew at `start`.
+/// Deletes all segments and restarts the log at `start`.
 pub fn restart_log(
     disk: &dyn Disk,
     dir: &Path,
@@ -68,8 +69,9 @@ pub fn restart_log(
     truncate_log(disk, dir, start, &OpenRules { log_start: Some(start), ..options.clone() })
 }
 
-/// The same for a log whose records before `local_start` are in remote storage. Its first segment is created last: until then a crash
-/// leaves an empty log at the old start, which drops the epochs and the snapshot.
+/// Like [`restart_log`], for a log whose records before `local_start` are in remote storage. Its first
+/// segment is created last: until then a crash leaves an empty log at the old start, which drops the epochs
+/// and the snapshot.
 pub fn restart_tiered_log(
     disk: &dyn Disk,
     dir: &Path,
@@ -95,7 +97,7 @@ fn clear(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     disk.sync_dir(dir)
 }
 
-/// Removes the segments that begin at or above `from`. Answers the last one that is left.
+/// Removes the segments that begin at or above `from`. Returns the last one that is left.
 fn remove_from(disk: &dyn Disk, dir: &Path, from: Offset) -> io::Result<Option<Offset>> {
     let mut bases: Vec<Offset> =
         disk.list(dir)?.iter().filter_map(|entry| names::offset_of(&entry.name, names::LOG)).collect();
@@ -126,7 +128,7 @@ fn cut_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io::Res
         walk.seek(position + u64::from(kept.size));
         end = kept.last.plus(1);
     };
-    // The open job writes `.txnindex` anew, and needs the old one for markers in holes.
+    // The open job rebuilds `.txnindex`, and needs the old one for markers in holes.
     for suffix in [names::INDEX, names::TIMEINDEX].into_iter().chain((cut == 0).then_some(names::TXNINDEX)) {
         ignore_missing(disk.remove_file(&names::segment_path(dir, base, suffix)))?;
     }

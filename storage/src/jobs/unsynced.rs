@@ -1,7 +1,7 @@
-//! Bringing to the disk what a failed sync has left in memory alone.
+//! Rewrites data that a failed sync has left only in the page cache.
 //!
-//! Linux reports the failure once, and keeps the pages as if they were written. A later process reads them, and its syncs succeed
-//! with nothing to do. Only to write the same bytes again makes the kernel try again.
+//! Linux reports the failure once, and keeps the pages as if they were written. A later process reads them,
+//! and its syncs succeed with nothing to do. Only to write the same bytes again makes the kernel try again.
 
 use std::io;
 use std::ops::Range;
@@ -16,24 +16,26 @@ use crate::names::{self, DirKind};
 const PIECE_BYTES: u64 = 1 << 20;
 const EIO: i32 = 5;
 
-/// For the error of a sync of records. Want of room or memory would be waited out, and the next try would succeed without them.
+/// Makes a sync error fatal. A lack of space or memory would otherwise be retried, and the retry would
+/// succeed without writing the records.
 #[must_use]
 pub fn never_retried(error: io::Error) -> io::Error {
     if dir::is_failure(&error) { error } else { io::Error::from_raw_os_error(EIO) }
 }
 
-/// Writes every segment of a log dir again that recovery will read. Their sidecars are made anew there in any case.
+/// Writes every segment of a log dir again that recovery will read. Their sidecars are rebuilt there in any
+/// case.
 pub(super) fn write_logs_again(disk: &dyn Disk, log_dir: &Path) -> io::Result<()> {
     let found = dir::open_log_dir(disk, log_dir)?;
     let points = found.recovery_points.iter().flatten();
     let points: Map<_, _> = points.map(|row| ((row.topic.as_str(), row.partition), row.offset)).collect();
-    // The metadata log has no recovery point, and its end is written again after any unclean stop.
+    // The metadata log has no recovery point, and its end is written again after any unclean shutdown.
     for partition in found.partitions.iter().filter(|found| found.name.topic != names::METADATA_TOPIC) {
         let name = &partition.name;
         let again = |point| write_log_again(disk, &partition.path, point).map_err(never_retried);
         match name.kind {
             DirKind::Current => again(points.get(&(name.topic.as_str(), name.partition)).copied())?,
-            // It is durable before it takes the place of a log, and begun anew otherwise.
+            // A future replica is synced before its promotion, and is otherwise copied again.
             DirKind::Future => {}
             // These can become logs again, but are not worth the log dir.
             DirKind::Delete | DirKind::Stray => _ = again(None),

@@ -1,5 +1,5 @@
-//! Walking a segment's log batch by batch, whole batches or only their headers, and finding where batches begin again
-//! behind damage.
+//! Walking a segment's log batch by batch, whole batches or only their headers, and finding where batches
+//! begin again behind damage.
 //!
 //! Invariant: no buffer is larger than the file it reads from.
 
@@ -10,13 +10,14 @@ use protocol::Offset;
 use crate::batch::{Broken, HEADER_BYTES, Header};
 use crate::file::{File, read_full};
 
-/// Read at once where batches are read whole: the kernel copies them without giving up the CPU, which others may wait for.
+/// Read at once where batches are read whole: the kernel copies them without giving up the CPU, which others
+/// may wait for.
 const READ_BYTES: usize = 128 << 10;
 const HEADER_READ_BYTES: usize = 4096;
 /// A header, and all that a marker needs.
 const FIRST_BYTES: usize = HEADER_BYTES + 64;
 
-/// A place in a segment's log.
+/// A cursor over a segment's batches.
 pub struct Walk<'f> {
     file: &'f dyn File,
     len: u64,
@@ -26,18 +27,11 @@ pub struct Walk<'f> {
     read_bytes: u64,
 }
 
-/// What a walk finds.
+/// The result of one step of a scan.
 pub enum Step<'w> {
-    /// A batch that fits into the file; its checksum is not looked at. The bytes are the whole batch, or as much of it as
-    /// was asked for.
-    Batch {
-        /// Where it begins.
-        position: u64,
-        /// Its header.
-        header: Header,
-        /// Its bytes.
-        bytes: &'w [u8],
-    },
+    /// A batch that fits into the file; its checksum is not looked at. The bytes are the whole batch, or as
+    /// much of it as was asked for.
+    Batch { position: u64, header: Header, bytes: &'w [u8] },
     /// The end of the file.
     End,
     /// No batch begins here, or it does not end within the file.
@@ -63,12 +57,13 @@ impl<'f> Walk<'f> {
         self.read_bytes
     }
 
-    /// The next batch, whole, and moves behind it.
+    /// Reads the next batch in full and advances past it.
     pub fn next_whole(&mut self) -> io::Result<Step<'_>> {
         self.next(usize::MAX, READ_BYTES, None)
     }
 
-    /// The same where the batch before ends at `expected`. One whose base offset is too high ([`Header::is_raised`]) is bad.
+    /// Like `next_whole`, where the previous batch ends at `expected`. A batch whose base offset is too high
+    /// ([`Header::is_raised`]) is corrupt.
     pub fn next_whole_from(&mut self, expected: Offset) -> io::Result<Step<'_>> {
         self.next(usize::MAX, READ_BYTES, Some(expected))
     }
@@ -88,8 +83,9 @@ impl<'f> Walk<'f> {
         self.next(FIRST_BYTES, HEADER_READ_BYTES, None)
     }
 
-    /// The same for a walk over a whole segment, where the batch before had this size. Among large batches nothing but their first
-    /// bytes is read; among small ones a read for each would cost more than copying them all.
+    /// Like `next_header`, for a walk over a whole segment, where the batch before had this size. Among large
+    /// batches nothing but their first bytes is read; among small ones a read for each would cost more than
+    /// copying them all.
     pub fn next_header_after(&mut self, size: u32) -> io::Result<Step<'_>> {
         let is_large = size as usize >= HEADER_READ_BYTES;
         self.next(FIRST_BYTES, if is_large { FIRST_BYTES } else { 4 * HEADER_READ_BYTES }, None)
@@ -132,10 +128,11 @@ impl<'f> Walk<'f> {
         Ok(Step::Batch { position, header, bytes: &self.bytes_at(position)[..wanted] })
     }
 
-    /// The first position from `from` on where a format 2 batch begins that is whole, has a right checksum, begins at or above
-    /// `offset_min`, ends below `offset_end`, and is continued by the batch behind it, if that one is sound. The checksum does not
-    /// cover the base offset, so without the last condition a page lost in the middle of it would go unnoticed. With `gaps`, as
-    /// compaction leaves them, the continuation may leave offsets out.
+    /// The first position from `from` on where a format 2 batch begins that is whole, has a right checksum,
+    /// begins at or above `offset_min`, ends below `offset_end`, and is continued by the batch behind it, if
+    /// that one is sound. The checksum does not cover the base offset, so without the last condition a page
+    /// lost in the middle of it would go unnoticed. With `gaps`, as compaction leaves them, the continuation
+    /// may leave offsets out.
     pub fn find_next(
         &mut self,
         from: u64,
@@ -189,8 +186,9 @@ impl<'f> Walk<'f> {
 
     /// As [`Walk::find_next`], behind the bad batch at `position`, which was to begin at `expected`.
     ///
-    /// A record's value may hold batches. So what lies within the length that the bad batch claims counts only where that length is
-    /// seen to be wrong: the checksum fits up to there, or sound batches lead from there to the end of the length or of the file.
+    /// A record's value may hold batches. So what lies within the length that the bad batch claims counts
+    /// only where that length is seen to be wrong: the checksum fits up to there, or sound batches lead from
+    /// there to the end of the length or of the file.
     pub fn find_after(
         &mut self,
         position: u64,

@@ -1,6 +1,6 @@
-//! Appends: offsets given out, the roll decided, and what becomes of it when the write is done or has failed.
+//! Appends: assigns offsets, decides when to roll, and handles completed and failed writes.
 //!
-//! Knows that writes of one log complete in the order they were planned in; the edge sees to that.
+//! Knows that writes of one log complete in the order they were planned in; the I/O layer sees to that.
 
 use protocol::records;
 use protocol::{LeaderEpoch, Now, Offset, Timestamp};
@@ -12,7 +12,7 @@ use crate::producers::{BatchMetadata, Origin, ProducerError};
 use crate::segment::{Segment, Stage};
 use crate::snapshot;
 
-/// Where a batch is to be written, and what to answer once it is.
+/// Where to write a batch, and the offsets for the response.
 #[derive(Clone, Debug)]
 pub struct Placement {
     /// The segment's log.
@@ -32,7 +32,7 @@ pub struct Placement {
 /// Why a batch is not appended. Nothing has changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AppendError {
-    /// It is in the log already; answer with this place.
+    /// The batch is already in the log; respond with these offsets.
     Duplicate(BatchMetadata),
     /// Its sequence does not follow the producer's last one.
     OutOfOrderSequence,
@@ -60,8 +60,8 @@ impl From<ProducerError> for AppendError {
     }
 }
 
-/// What to do after a write that failed: everything planned and not written is forgotten. Cut the file, give the planned
-/// writes behind it up, and answer all of them with an error.
+/// The cleanup after a failed write, which drops all unwritten batches. The caller truncates the file and
+/// fails all later planned writes.
 #[derive(Clone, Debug)]
 pub struct Rollback {
     /// The file that holds the written end.
@@ -70,13 +70,13 @@ pub struct Rollback {
     pub truncate_to: u64,
     /// Files of segments that were never begun; they may not exist.
     pub remove: Vec<FileRef>,
-    /// The cut is to be durable before the log goes on.
+    /// The truncation must be synced before the next append.
     pub must_sync: bool,
 }
 
 impl Log {
-    /// Appends as leader: gives the batch its offsets, stamps them and the epoch into its header, and says where it goes.
-    /// `batch` is a whole, validated format 2 batch; `info` is what its header says.
+    /// Appends as leader: gives the batch its offsets, stamps them and the epoch into its header, and says
+    /// where it goes. `batch` is a whole, validated format 2 batch; `info` is what its header says.
     pub fn plan_append(
         &mut self,
         now: Now,
@@ -91,8 +91,8 @@ impl Log {
         Ok(placement)
     }
 
-    /// Appends a batch that has its offsets and epoch already, as a follower and a quorum's log do. Offsets may leave gaps,
-    /// but not go back. What the leader has taken is never too large.
+    /// Appends a batch that has its offsets and epoch already, as a follower and a quorum's log do. Offsets
+    /// may leave gaps, but not go back. What the leader has taken is never too large.
     pub fn plan_append_as_follower(
         &mut self,
         now: Now,
@@ -172,7 +172,7 @@ impl Log {
         self.assert_order();
     }
 
-    /// A write failed or came up short: whatever is not written is forgotten.
+    /// Drops all unwritten batches after a failed or short write.
     pub fn roll_back(&mut self) -> Rollback {
         let mut remove = Vec::new();
         while self.active().base != self.written_segment {
@@ -190,13 +190,13 @@ impl Log {
         let segment = self.active_mut();
         segment.roll_back(end);
         let (file, truncate_to) = (segment.log.clone(), u64::from(segment.written.size));
-        // Cutting the file gives kept space back.
+        // Truncation frees the preallocated space.
         segment.allocated = truncate_to;
         Rollback { file, truncate_to, remove, must_sync: false }
     }
 
-    /// Rolls the active segment unless it is empty, as retention and a snapshot do. Takes effect once all that is planned is
-    /// written.
+    /// Rolls the active segment unless it is empty, as retention and a snapshot do. Takes effect once all
+    /// that is planned is written.
     pub fn roll(&mut self, now: Now) -> bool {
         if self.is_held || self.active().tip.size == 0 || !self.roll_to(now, self.planned_end) {
             return false;

@@ -1,12 +1,13 @@
-//! What the cleaner may do to a log and when it is worth its while, and copies put in the place of segments.
+//! Decides when and how far a log is compacted, and swaps in cleaned segments.
 //!
-//! Kafka's rules: nothing from the active segment on is touched, nothing at or above the last stable offset, and nothing younger
-//! than `min.compaction.lag.ms`. Here these bounds hold whole segments back. The work itself is done by `jobs::clean`, which
-//! needs nothing of the log until a copy is whole; appends, reads and retention go on meanwhile.
+//! Kafka's rules: nothing from the active segment on is touched, nothing at or above the last stable offset,
+//! and nothing younger than `min.compaction.lag.ms`. Here these bounds hold whole segments back. The work
+//! itself is done by `jobs::clean`, which needs nothing of the log until a copy is whole; appends, reads and
+//! retention go on meanwhile.
 //!
 //! Invariants:
 //! - A segment is replaced only if it is the one that was read.
-//! - While files change their names (`begin_replacement` to `replaced`) no segment is given up.
+//! - While files are renamed (`begin_replacement` to `replaced`) no segment is deleted.
 
 use std::path::PathBuf;
 
@@ -17,10 +18,10 @@ use crate::segment::{SegmentId, Stage};
 use crate::txn_index::AbortedTxn;
 use crate::work::Replace;
 
-/// What a topic's configs say of compaction.
+/// A topic's compaction configs.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct CleanRules {
-    /// Less of a log than this need not be cleaned (`min.cleanable.dirty.ratio`).
+    /// The dirty ratio that triggers compaction (`min.cleanable.dirty.ratio`).
     pub dirty_ratio_min: f64,
     /// Younger records are left alone (`min.compaction.lag.ms`).
     pub lag_ms_min: i64,
@@ -30,19 +31,18 @@ pub struct CleanRules {
     pub delete_retention_ms: i64,
 }
 
-/// How much a log is in want of the cleaner: the greater one goes first.
+/// A log's priority for the cleaner; the highest goes first.
 #[derive(Clone, Copy, PartialEq, PartialOrd, Debug)]
 pub struct Dirtiness {
-    /// What part of what can be cleaned has not been.
+    /// Dirty bytes as a fraction of the cleanable bytes.
     pub ratio: f64,
-    /// A record has waited for as long as it may.
+    /// A record has exceeded `max.compaction.lag.ms`.
     pub is_overdue: bool,
 }
 
 /// A segment to be cleaned.
 #[derive(Clone, Debug)]
 pub struct Source {
-    /// Which one.
     pub id: SegmentId,
     /// Bytes of its records.
     pub size: u32,
@@ -54,7 +54,7 @@ pub struct Source {
     pub modified: Timestamp,
 }
 
-/// What a producer's next batch is measured against, as far as the cleaner may touch it.
+/// A producer's last batch or marker, which the cleaner must retain to validate the next batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LastRecord {
     /// Its last batch ends at this offset.
@@ -63,14 +63,14 @@ pub enum LastRecord {
     Marker(ProducerEpoch),
 }
 
-/// All that a cleaning must know of a log.
+/// The state of a log that a compaction needs.
 #[derive(Clone, Debug)]
 pub struct CleanPlan {
     /// The partition's directory.
     pub dir: PathBuf,
-    /// What is to be cleaned, from the log's first segment on.
+    /// The segments to clean, starting with the log's first.
     pub sources: Vec<Source>,
-    /// Records from here on have not been seen.
+    /// The first dirty offset.
     pub dirty_from: Offset,
     /// The sources end here.
     pub end: Offset,
@@ -78,48 +78,48 @@ pub struct CleanPlan {
     pub aborted: Vec<AbortedTxn>,
     /// Producers whose last batch or marker lies there.
     pub producers: Map<ProducerId, LastRecord>,
-    /// When it begins.
+    /// The start time of the compaction.
     pub now: Timestamp,
     /// As in [`CleanRules`].
     pub delete_retention_ms: i64,
     /// As in the log's settings; small segments become one up to this size.
     pub segment_bytes: u32,
-    /// Likewise.
+    /// `segment.index.bytes`
     pub segment_index_bytes: u32,
-    /// Likewise.
+    /// `index.interval.bytes`
     pub index_interval_bytes: u32,
 }
 
-/// What became of segments while they were cleaned.
+/// Whether the source segments changed during compaction.
 #[derive(Clone, Debug)]
 pub enum Replaceable {
-    /// Nothing: the copy is to take their place.
+    /// They are unchanged, and the copy replaces them.
     Yes(Replace),
-    /// They have been given up, all of them: the copy goes as well.
+    /// All were deleted, so the copy is discarded.
     Gone,
-    /// Some are not what they were: the log is to be cleaned from the beginning.
+    /// Some have changed, so compaction must start again.
     Changed,
 }
 
 impl Log {
-    /// Up to where the cleaner has come; none where it has never been here.
+    /// The first dirty offset; `None` if the log was never compacted.
     #[must_use]
     pub fn cleaned(&self) -> Option<Offset> {
         self.cleaned
     }
 
-    /// The cleaner had come so far when the log was open before.
+    /// Restores the first dirty offset from the cleaner checkpoint.
     pub fn restore_cleaned(&mut self, end: Offset) {
-        // An end that was lost may come again with other records.
+        // Offsets lost from the end may be reused for new records.
         self.cleaned = Some(if end > self.end { self.log_start } else { end });
     }
 
-    /// The cleaner has come so far.
+    /// Sets the first dirty offset.
     pub fn set_cleaned(&mut self, end: Offset) {
         self.cleaned = Some(end.min(self.end));
     }
 
-    /// How much the log is in want of the cleaner; `None` where there is nothing for it, or too little.
+    /// The log's priority for the cleaner; `None` if too little is dirty.
     #[must_use]
     pub fn dirtiness(&self, now: Timestamp, rules: &CleanRules) -> Option<Dirtiness> {
         let (dirty_bytes, Dirtiness { ratio, is_overdue }) = self.dirt(now, rules);
@@ -127,7 +127,7 @@ impl Log {
         is_due.then_some(Dirtiness { is_overdue, ratio })
     }
 
-    /// How many bytes the cleaner has not been over and may go over now, and how dirty that makes the log.
+    /// The cleanable dirty bytes, and the resulting priority.
     #[must_use]
     pub fn dirt(&self, now: Timestamp, rules: &CleanRules) -> (u64, Dirtiness) {
         let dirty_from = self.dirty_from();
@@ -136,7 +136,7 @@ impl Log {
         for at in 0..self.cleanable_count(now, rules) {
             let (segment, next) = (&self.segments[at], self.segments[at + 1].base);
             let size = u64::from(segment.written.size);
-            // One that the last cleaning has left in the middle is of both kinds.
+            // A partly cleaned segment counts as both clean and dirty.
             clean_bytes += if segment.base < dirty_from { size } else { 0 };
             if next > dirty_from {
                 dirty_bytes += size;
@@ -148,18 +148,18 @@ impl Log {
         (dirty_bytes, Dirtiness { is_overdue, ratio })
     }
 
-    /// Rolls the active segment if a record in it has waited for the cleaner as long as it may, since appends alone would roll
-    /// it, and may not come. Records that were old when they came wait from then on, or every one of them would roll it.
+    /// Rolls the active segment if a record in it has exceeded `max.compaction.lag.ms`, since no append may
+    /// come to roll it. Records with old timestamps count from their arrival, or each would cause a roll.
     pub fn roll_for_cleaner(&mut self, now: Now, rules: &CleanRules) -> bool {
         let due = now.wall.0.saturating_sub(rules.lag_ms_max.max(0));
         let active = self.active();
-        // What was here before the log was opened has waited longer than that says.
+        // Records from before the log was opened arrived earlier than `created`.
         let came = if active.origin < 0 { Timestamp::NONE } else { active.created };
         let first = active.tip.first_timestamp;
         first.is_some_and(|first| first.0 > 0 && first.max(came).0 < due) && self.roll(now)
     }
 
-    /// What the cleaner is to do now, if there is anything.
+    /// Plans a compaction, if there is anything to clean.
     #[must_use]
     pub fn plan_cleaning(&self, now: Timestamp, rules: &CleanRules) -> Option<CleanPlan> {
         self.dirtiness(now, rules)?;
@@ -172,7 +172,8 @@ impl Log {
             time_entries: segment.written.time_entries,
             modified: segment.modified,
         });
-        // The marker of a transaction that begins below the last stable offset may lie above it, but not above the watermark.
+        // The marker of a transaction that begins below the last stable offset may lie above it, but not
+        // above the watermark.
         let aborted = self.segments.iter().flat_map(|segment| &segment.aborted);
         let mut aborted: Vec<_> =
             aborted.filter(|txn| txn.first < end && txn.last < self.high_watermark).copied().collect();
@@ -196,8 +197,8 @@ impl Log {
         })
     }
 
-    /// A copy of these segments, which lie one behind the other, is whole. If it may take their place, perform the work and report
-    /// it with [`Log::replaced`]; until then no segment is given up.
+    /// Starts replacing these consecutive segments with their finished copy. Perform the returned work and
+    /// report it with [`Log::replaced`]; no segment is deleted until then.
     pub fn begin_replacement(&mut self, old: &[SegmentId]) -> Replaceable {
         let present = old.iter().filter(|file| self.has_file(**file)).count();
         if present == 0 {
@@ -219,13 +220,13 @@ impl Log {
         })
     }
 
-    /// The copy bears the names of the segments it was made of. Reads that were planned go on in the old files.
+    /// Completes the swap after the renames. Planned reads continue in the old files.
     pub fn replaced(&mut self, copy: LoadedSegment, old: &[SegmentId], now: Timestamp) {
         assert!(std::mem::take(&mut self.is_replacing), "a replacement was begun");
         let first = self.index_of(old[0]).expect("nothing is given up while segments are replaced");
         self.copies += 1;
         let number = self.copies;
-        // It lies in the page cache or not: what matters is that nobody relies on it.
+        // Reads must not assume that the copy is in the page cache.
         let mut segment = self.finished_segment(copy, now, NEVER_RESIDENT);
         segment.copy = number;
         for replaced in self.segments.drain(first..first + old.len()) {
@@ -233,7 +234,7 @@ impl Log {
         }
         self.segments.insert(first, segment);
         let end = self.segments[first + 1].base;
-        // All before it go too: the places that are known must follow one another.
+        // Earlier entries are dropped too, because `recent` must be contiguous.
         let kept_from = self.recent.partition_point(|batch| batch.base < end);
         self.recent.drain(..kept_from);
         self.spots.retain(|spot| !old.contains(&spot.segment));

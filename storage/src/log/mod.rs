@@ -1,15 +1,18 @@
-//! One partition's log: gives out offsets, decides where bytes lie, and keeps what must be known to find them again.
+//! One partition's log: assigns offsets and file positions, and keeps the state needed to locate batches.
 //!
 //! Pure: every file operation is either described (a [`Placement`], a [`Work`]) or asked for (a
-//! [`crate::lookup::Lookup`]). Knows no request, response, group or broker id, no other partition and no clock.
+//! [`crate::lookup::Lookup`]). Knows no request, response, group or broker id, no other partition and no
+//! clock.
 //!
 //! Invariants:
-//! - `synced_end <= end <= planned_end`; `log_start <= local_start <= high_watermark <= end`; readers see nothing at or
-//!   above `end`. The leader epochs describe the log from `log_start` on, also where its segments are only in remote storage.
-//! - Batches lie in the order they were planned in, without gaps; the next one begins where the last one planned ends.
-//! - Of the segments, all but the last planned one are never appended to again; every segment but those with planned
-//!   batches has `tip == written`.
-//! - Nothing is taken back once `written` has named it, but by a follower (`rewind`).
+//! - `synced_end <= end <= planned_end`; `log_start <= local_start <= high_watermark <= end`; readers see
+//!   nothing at or above `end`. The leader epochs describe the log from `log_start` on, also where its
+//!   segments are only in remote storage.
+//! - Batches are stored in the order they were planned in, without gaps; the next one begins where the last
+//!   one planned ends.
+//! - Of the segments, all but the last planned one are never appended to again; every segment but those with
+//!   planned batches has `tip == written`.
+//! - Nothing is rolled back once `written` has named it, but by a follower (`rewind`).
 
 mod append;
 pub mod clean;
@@ -44,7 +47,7 @@ pub use tiered::{ClosedSegment, RemoteSpan, RestoredEpochs};
 pub struct Hole {
     /// First offset that is missing.
     pub from: Offset,
-    /// First offset behind it that is there.
+    /// The first readable offset after the hole.
     pub end: Offset,
     /// Segment in which the bad bytes begin.
     pub segment: Offset,
@@ -57,9 +60,8 @@ pub struct Hole {
 /// A segment as the open job found or rebuilt it. Its index files hold exactly `tip`'s entries.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoadedSegment {
-    /// Its base.
     pub base: Offset,
-    /// What it holds.
+    /// The segment's size, index counts and timestamps.
     pub tip: Tip,
     /// When it was last written.
     pub modified: Timestamp,
@@ -70,7 +72,7 @@ pub struct LoadedSegment {
 }
 
 impl LoadedSegment {
-    /// One whose `.txnindex` holds all its aborted transactions.
+    /// A segment whose `.txnindex` holds all its aborted transactions.
     pub(crate) fn new(base: Offset, tip: Tip, modified: Timestamp, aborted: Vec<AbortedTxn>) -> Self {
         Self { base, tip, modified, aborted_persisted: aborted.len(), aborted }
     }
@@ -97,7 +99,7 @@ pub struct Loaded {
     pub end: Offset,
     /// Everything below is durable.
     pub recovery_point: Offset,
-    /// What cannot be read.
+    /// The unreadable offset ranges.
     pub holes: Vec<Hole>,
     /// Whether the last segment's index files are there and hold all its entries, and no more.
     pub active_complete: bool,
@@ -173,7 +175,7 @@ pub struct Log {
     spots: VecDeque<BatchLocation>,
     producers: Producers,
     snapshot_at: Offset,
-    /// Segments that were given up and whose files may still bear their names.
+    /// Deleted segments whose files may not have been renamed yet.
     pending_deletes: Vec<Offset>,
     /// Producer snapshots of planned rolls, by the new segment's base.
     snapshots: VecDeque<(Offset, Vec<u8>)>,
@@ -184,7 +186,7 @@ pub struct Log {
     holes: Vec<Hole>,
     /// Damage below the log start. Nothing is missing there, but look-ups have to pass it.
     cleared_holes: Vec<(crate::SegmentId, Hole)>,
-    /// Up to where the cleaner has come; none where it has never been here.
+    /// The first dirty offset; `None` if the log was never compacted.
     cleaned: Option<Offset>,
     /// A copy is about to take the place of some segments, which must stay until it has.
     is_replacing: bool,
@@ -270,13 +272,13 @@ impl Log {
         &self.dir
     }
 
-    /// The settings.
     #[must_use]
     pub fn config(&self) -> &LogConfig {
         &self.config
     }
 
-    /// Changes the settings; they hold from the next append on. Gaps between offsets stay whatever becomes of compaction.
+    /// Changes the settings; they hold from the next append on. Gaps between offsets stay whatever becomes of
+    /// compaction.
     pub fn set_config(&mut self, config: LogConfig) {
         let has_gaps = config.has_gaps || self.config.has_gaps;
         self.config = LogConfig { has_gaps, ..config };
@@ -314,9 +316,10 @@ impl Log {
         self.synced_end
     }
 
-    /// What `recovery-point-offset-checkpoint` may say: durable, and so are the sidecars of every segment before the one
-    /// that holds it, which alone is recovered with those behind it. So it stays within the first segment whose sidecars are
-    /// not, and before its end, where the next one will begin. Never goes back.
+    /// What `recovery-point-offset-checkpoint` may say: durable, and so are the sidecars of every segment
+    /// before the one that holds it, which alone is recovered with those behind it. So it stays within the
+    /// first segment whose sidecars are not, and before its end, where the next one will begin. Never goes
+    /// back.
     #[must_use]
     pub fn recovery_point(&self) -> Offset {
         let is_pending =
@@ -326,21 +329,22 @@ impl Log {
         self.synced_end.min(self.segments[at].base.max(Offset(end.0 - 1)))
     }
 
-    /// The high watermark as last told.
+    /// The last high watermark reported to the log.
     #[must_use]
     pub fn high_watermark(&self) -> Offset {
         self.high_watermark
     }
 
-    /// Moves the high watermark; what lies below may be deleted, and transactions that end below become stable.
+    /// Moves the high watermark; what lies below may be deleted, and transactions that end below become
+    /// stable.
     pub fn on_high_watermark(&mut self, hw: Offset) {
         self.high_watermark = hw;
         self.producers.on_high_watermark(hw);
         self.assert_order();
     }
 
-    /// The high watermark of a log that was just opened. No snapshot says which aborted transactions end above it, and the cleaner
-    /// would take them for committed.
+    /// The high watermark of a log that was just opened. No snapshot says which aborted transactions end
+    /// above it, and the cleaner would take them for committed.
     pub fn restore_high_watermark(&mut self, hw: Offset) {
         self.on_high_watermark(hw.max(self.local_start()).min(self.end));
         for segment in &self.segments {
@@ -349,7 +353,7 @@ impl Log {
         }
     }
 
-    /// What stands in this module's head about ends, checked wherever one of them moves.
+    /// Checks the order of offsets that the module's invariants require.
     fn assert_order(&self) {
         assert!(self.high_watermark <= self.end, "readers would see what is not written");
         assert!(self.end <= self.planned_end, "what is written was planned");
@@ -392,18 +396,16 @@ impl Log {
         self.active().base
     }
 
-    /// The producers.
     #[must_use]
     pub fn producers(&self) -> &Producers {
         &self.producers
     }
 
-    /// Forgets producers that have been silent too long.
+    /// Expires producers after `producer.id.expiration.ms`.
     pub fn expire_producers(&mut self, now: Now) {
         self.producers.expire(now.wall, self.config.producer_expiration_ms);
     }
 
-    /// Leader epochs.
     #[must_use]
     pub fn epochs(&self) -> &Epochs {
         &self.epochs
@@ -420,8 +422,8 @@ impl Log {
         self.epochs.assign(epoch, self.planned_end);
     }
 
-    /// To be called before a follower appends: an epoch in which this replica has led and written nothing is forgotten, in the file too.
-    /// What comes may be of an older one.
+    /// To be called before a follower appends: an epoch in which this replica has led and written nothing is
+    /// forgotten, in the file too. What comes may be of an older one.
     pub fn drop_empty_epoch(&mut self) {
         if self.epochs.latest().is_some_and(|latest| latest.start >= self.planned_end) {
             self.epochs.truncate_from_end(self.planned_end);
@@ -431,19 +433,20 @@ impl Log {
         }
     }
 
-    /// The largest known epoch not above `epoch` and its end (KIP-320); `None` where Kafka answers "undefined".
+    /// The largest known epoch not above `epoch` and its end (KIP-320); `None` where Kafka answers
+    /// "undefined".
     #[must_use]
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         self.epochs.end_offset_for(epoch, self.end)
     }
 
-    /// What cannot be read, by rising offsets.
+    /// The unreadable ranges, sorted by offset.
     #[must_use]
     pub fn holes(&self) -> &[Hole] {
         &self.holes
     }
 
-    /// Marks damage that was met while reading.
+    /// Records corruption that a read has found.
     pub fn mark_hole(&mut self, hole: Hole) {
         if hole.end <= self.log_start {
             let cleared = self.segment_index(hole.segment).map(|at| (self.segments[at].id(), hole));
@@ -458,16 +461,16 @@ impl Log {
         self.spots.clear();
     }
 
-    /// Lets go of all files but for I/O under way; whoever reads or writes next opens them again. To be called every so often, or a node
-    /// ends with a descriptor for each segment that was ever written or read. They are closed when the answer is dropped, which may
-    /// take the filesystem a while.
+    /// Releases all files except for in-flight I/O; the next read or write reopens them. Call it
+    /// periodically, or the node keeps a descriptor for every segment it ever used. The files close when the
+    /// result is dropped, which can be slow.
     ///
-    /// A file that is not durable stays open unless the log is lost with its disk: that the kernel could not write something is told to
-    /// who has the file open, and may be forgotten with the last descriptor.
+    /// An unsynced file stays open unless its disk has failed: the kernel reports write-back errors to open
+    /// descriptors, and may forget them on the last close.
     pub fn close_files(&mut self, is_lost: bool) -> Vec<FileRef> {
         let mut closed = Vec::new();
         if self.is_replacing || self.is_held {
-            // Whoever opened one of them again might find the copy under its name, or nothing.
+            // Reopening a file during the swap could find the cleaned copy, or no file.
             return closed;
         }
         let is_settled = self.planned.is_empty() && (is_lost || self.synced_end == self.end);
@@ -505,18 +508,18 @@ impl Log {
         self.segments.back_mut().expect("a log always has a segment")
     }
 
-    /// Place in `segments` of the one that `offset` would lie in.
+    /// The index in `segments` of the segment for `offset`.
     fn segment_index(&self, offset: Offset) -> Option<usize> {
         self.segments.partition_point(|segment| segment.base <= offset).checked_sub(1)
     }
 
-    /// Place in `segments` of the one that has this file still.
+    /// The index in `segments` of the segment that still uses this file.
     fn index_of(&self, file: SegmentId) -> Option<usize> {
         let at = self.segments.binary_search_by_key(&file.base, |segment| segment.base).ok()?;
         (self.segments[at].copy == file.copy).then_some(at)
     }
 
-    /// Whether a segment has this file still: what was found in it, or is wrong with it, is of no use otherwise.
+    /// Whether a segment still uses this file. Otherwise results and errors from the file are stale.
     #[must_use]
     pub fn has_file(&self, file: SegmentId) -> bool {
         self.index_of(file).is_some()

@@ -1,11 +1,11 @@
-//! A log that gets another directory, in another log dir (KIP-113): what a copy of it must hold, and the log once that has taken
-//! the place of the old one.
+//! Moves a log to another log dir (KIP-113): lists what the future replica must copy, and switches to the
+//! copy.
 //!
-//! The copy is made byte for byte (`jobs::future`), so a position in an old file is the same position in the new one, and what was
-//! planned meanwhile goes on there.
+//! The copy is made byte for byte (`jobs::future`), so a position in an old file is the same position in the
+//! new one, and what was planned meanwhile goes on there.
 //!
-//! Invariant: from `hold` to `release` or `moved` no file of the log changes. Batches are planned all the same; whoever writes
-//! them waits.
+//! Invariant: from `hold` to `release` or `moved` no file of the log changes. Batches are planned as usual,
+//! but their writes wait.
 
 use std::path::PathBuf;
 
@@ -15,10 +15,9 @@ use crate::file::FileRef;
 use crate::segment::{SegmentId, Stage};
 use crate::work::{Piece, SidecarWrite, Work};
 
-/// A segment, as a copy must have it.
+/// A segment that the future replica must copy.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Part {
-    /// Which file.
     pub id: SegmentId,
     /// Bytes of records that are written.
     pub size: u32,
@@ -27,7 +26,7 @@ pub struct Part {
 }
 
 impl Log {
-    /// What is written, oldest first.
+    /// The written segments, oldest first.
     #[must_use]
     pub fn parts(&self) -> Vec<Part> {
         let written = self.segments.iter().take_while(|segment| segment.base <= self.written_segment);
@@ -39,7 +38,7 @@ impl Log {
         written.map(part).collect()
     }
 
-    /// Owes no more work and gives no segment up, until it is released or has moved.
+    /// Pauses file work and segment deletion until the log is released or has moved.
     pub fn hold(&mut self) {
         self.is_held = true;
     }
@@ -50,13 +49,12 @@ impl Log {
         self.is_held
     }
 
-    /// It stays where it is.
+    /// Resumes work in the current directory.
     pub fn release(&mut self) {
         self.is_held = false;
     }
 
-    /// A copy that is whole and durable lies in `dir` and is the log from now on. Reads that were planned go on in old files
-    /// that are open.
+    /// Switches to the complete, synced copy in `dir`. Planned reads continue in old files that are open.
     pub fn moved(&mut self, dir: PathBuf) {
         assert!(std::mem::take(&mut self.is_held), "a log that is written to is not copied whole");
         self.copies += 1;
@@ -68,14 +66,14 @@ impl Log {
         work.iter_mut().for_each(|work| self.redirect(work));
         self.work = work;
         self.spots.clear();
-        // It lies in the page cache or not: what matters is that nobody relies on it.
+        // Reads must not assume that the copy is in the page cache.
         let end = segment_origin_end(self.active());
         (self.resident.begin, self.resident.floor) = (end, end);
         self.synced_end = self.end;
         self.assert_order();
     }
 
-    /// Has a piece of work done in the log's new directory that was owed in the old one.
+    /// Redirects pending work from the old directory to the new one.
     pub fn redirect(&self, work: &mut Work) {
         let there = |path: &mut PathBuf| {
             if let Some(name) = path.file_name() {
@@ -113,10 +111,10 @@ impl Log {
         same.map_or(file, |segment| &segment.log).clone()
     }
 
-    /// Files that somebody may be about to read: to be opened before they lose their names.
+    /// Files that readers may be about to use. They must be opened before they are renamed.
     #[must_use]
     pub fn files_in_use(&self) -> Vec<FileRef> {
-        // The newest ones have the most readers; of the others those count that are in somebody's hands.
+        // The newest segments have the most readers. Older ones count only if a reader holds their handle.
         let newest = self.segments.len().saturating_sub(NEWEST_COUNT);
         let is_in_use =
             |(at, log): &(usize, &FileRef)| *at >= newest || std::sync::Arc::strong_count(log) > 1;

@@ -1,8 +1,8 @@
-//! File work the log owes beside its appends: finishing rolled segments, gathered index entries, the epoch file, syncs,
-//! preallocation.
+//! A log's pending file work other than its appends: finishing rolled segments, gathered index entries, the
+//! epoch file, syncs, preallocation.
 //!
-//! The owner asks after every turn in which the log changed; performing may take as long as it takes, since the log does
-//! not depend on it until it is reported back.
+//! The owner asks after every turn in which the log changed; performing may take as long as it takes, since
+//! the log does not depend on it until it is reported back.
 
 use protocol::{Now, Offset};
 
@@ -13,12 +13,12 @@ use crate::snapshot;
 use crate::txn_index::ENTRY_BYTES;
 use crate::work::{Finish, Piece, Preallocate, SidecarWrite, SidecarsDone, SyncPlan, Work};
 
-/// Index entries of the active segment that may gather in memory before they are owed to the file.
+/// Index entries of the active segment that may gather in memory before they must be written.
 const TAIL_ENTRIES_MAX: u32 = 1024;
 
 impl Log {
-    /// The next piece of file work, until there is none. Pieces are independent of each other, but those of one segment are
-    /// to be performed in this order.
+    /// The next piece of file work, until there is none. Pieces are independent of each other, but those of
+    /// one segment are to be performed in this order.
     pub fn next_work(&mut self) -> Option<Work> {
         if self.is_held {
             return None;
@@ -48,7 +48,7 @@ impl Log {
         self.gathered_sidecars().map(Work::Sidecars)
     }
 
-    /// Whether a piece of work that has failed is still to be done: what has taken its place undoes none of it.
+    /// Whether failed work must be retried, because no later work has superseded it.
     #[must_use]
     pub fn is_pending(&self, work: &Work) -> bool {
         match work {
@@ -70,7 +70,8 @@ impl Log {
             })
     }
 
-    /// The active segment's index entries that lie in memory only, however few: at a flush and every so often.
+    /// The active segment's index entries that lie in memory only, however few: at a flush and every so
+    /// often.
     pub fn gathered_sidecars(&mut self) -> Option<SidecarWrite> {
         if self.is_held {
             return None;
@@ -113,11 +114,11 @@ impl Log {
         self.assert_order();
     }
 
-    /// Everything a clean stop writes for this log: the active segment's last index entries, trimmed files, the producer
-    /// snapshot at the end. Nothing may be planned, and rolled segments must be finished first. After it is performed the
-    /// recovery point is the log end.
+    /// Everything a clean shutdown writes for this log: the active segment's last index entries, trimmed
+    /// files, the producer snapshot at the end. Nothing may be planned, and rolled segments must be finished
+    /// first. After it is performed the recovery point is the log end.
     pub fn close(&mut self) -> Finish {
-        assert!(self.planned.is_empty(), "writes under way would be cut off");
+        assert!(self.planned.is_empty(), "writes in flight would be truncated");
         let snapshot_due = self.producers.end() > self.snapshot_at || self.snapshot_at > self.end;
         let snapshot = snapshot_due.then(|| {
             self.snapshot_at = self.end;
@@ -146,7 +147,7 @@ impl Log {
                     && now.mono >= self.last_sync.after_ms(self.config.flush_ms)))
     }
 
-    /// What to sync so that everything written now is durable; `None` if it is. Report with [`Log::synced`].
+    /// The files to sync to make all writes durable; `None` if they already are. Report with [`Log::synced`].
     pub fn sync_plan(&mut self) -> Option<SyncPlan> {
         if self.synced_end >= self.end {
             return None;
@@ -170,8 +171,9 @@ impl Log {
         self.assert_order();
     }
 
-    /// With `preallocate=true`, the rest of the active segment unless it has space already; at most `bytes_max`, the log's share of
-    /// free space. Other logs preallocate only their reserve: `fallocate` holds the file's lock, so appends would wait for it.
+    /// With `preallocate=true`, the rest of the active segment unless it has space already; at most
+    /// `bytes_max`, the log's share of free space. Other logs preallocate only their reserve: `fallocate`
+    /// holds the file's lock, so appends would wait for it.
     pub fn preallocation(&mut self, bytes_max: u64) -> Option<Preallocate> {
         if self.config.reserve_bytes > 0 {
             return self.extend_reserve();
@@ -248,7 +250,8 @@ impl Log {
     }
 }
 
-/// The entries of a segment that lie in memory only and whose batches are written: those of offsets below `end`.
+/// The entries of a segment that lie in memory only and whose batches are written: those of offsets below
+/// `end`.
 fn sidecars(segment: &Segment, end: Offset, last: bool) -> SidecarWrite {
     let path = |suffix: &str| segment.log.path().with_extension(&suffix[1..]);
     let aborted = segment.aborted.partition_point(|txn| txn.last < end);

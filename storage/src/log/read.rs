@@ -1,7 +1,7 @@
-//! Finding bytes: which range of which file answers a fetch, from memory where possible.
+//! Locates the file range for a fetch, from memory where possible.
 //!
-//! Memory knows the last batches appended (`recent`) and the batches that look-ups have found (`spots`), which is where
-//! sequential readers stopped. Everything else takes a [`Lookup`].
+//! Memory knows the last batches appended (`recent`) and the batches that look-ups have found (`spots`),
+//! which is where sequential readers stopped. Everything else takes a [`Lookup`].
 
 use protocol::{Offset, Timestamp};
 
@@ -13,42 +13,44 @@ use crate::segment::SegmentId;
 use crate::txn_index::AbortedTxn;
 use crate::work::CorruptionScan;
 
-/// Places remembered from look-ups, per log.
+/// The most cached look-up results per log.
 const SPOTS_MAX: usize = 32;
-/// The end of a range up to this size is found by a walk from its start, in no more reads than an index search takes.
+/// The end of a range up to this size is found by a walk from its start, in no more reads than an index
+/// search takes.
 const WALK_BYTES_MAX: u32 = 16 << 10;
 
 /// Bytes to send. They begin with a whole batch header; the last batch may be cut.
 #[derive(Clone, Debug)]
 pub struct ReadRange {
-    /// The file.
     pub file: FileRef,
     /// The file of its segment.
     pub segment: SegmentId,
     /// Where to begin.
     pub position: u64,
-    /// How much; never 0.
+    /// Never 0.
     pub len: u32,
     /// How much of it is the first batch; all of it where that is not known.
     pub first_len: u32,
     /// How far the next segment's base lies above that of this one; the largest number if there is none.
     pub segment_span: u32,
-    /// Whether all of it was appended recently enough to lie in the page cache: at or above the resident floor.
+    /// Whether all of it was appended recently enough to lie in the page cache: at or above the resident
+    /// floor.
     pub resident: bool,
-    /// It is not resident, but its CRCs were checked in this run: if it is still cached, it can be sent without being read.
+    /// It is not resident, but its CRCs were checked in this run: if it is still cached, it can be sent
+    /// without being read.
     pub is_checked: bool,
-    /// Whether the limit lies in a later segment. This one will never hold more, so there is nothing to wait for.
+    /// Whether the limit lies in a later segment. This one will never hold more, so there is nothing to wait
+    /// for.
     pub on_older_segment: bool,
 }
 
-/// The answer to a read.
+/// The result of locating an offset.
 #[derive(Clone, Debug)]
 pub enum Located {
     /// Nothing below the limit yet, or no byte asked for.
     Empty,
-    /// These bytes.
     Range(ReadRange),
-    /// Not known: run this, tell `Log::learn`, and ask again.
+    /// The position is unknown: run the look-up, pass its result to `Log::learn`, and retry.
     Lookup(Box<Lookup>),
 }
 
@@ -61,13 +63,13 @@ pub enum UpperBound {
     Loose(Offset),
 }
 
-/// The answer to a question about time.
+/// The result of a search by timestamp.
 #[derive(Clone, Debug)]
 pub enum TimestampSearch {
     /// No record is that late.
     None,
-    /// Run this; the batch it finds holds the first record that is late enough, unless all such records lie below the log
-    /// start or the batch's largest timestamp was wrong: then go on with `Lookup::behind`.
+    /// Run this; the batch it finds holds the first record that is late enough, unless all such records lie
+    /// below the log start or the batch's largest timestamp was wrong: then go on with `Lookup::behind`.
     Lookup(Box<Lookup>),
 }
 
@@ -92,8 +94,9 @@ const PAST: u32 = u32::MAX;
 const DAMAGED: u32 = u32::MAX - 1;
 
 impl Log {
-    /// Which bytes hold the batches from `offset` on, below `limit` (the high watermark, the last stable offset, or the
-    /// log end), at most `max_bytes` of them; with `at_least_one`, the first batch whole however large.
+    /// Which bytes hold the batches from `offset` on, below `limit` (the high watermark, the last stable
+    /// offset, or the log end), at most `max_bytes` of them; with `at_least_one`, the first batch whole
+    /// however large.
     pub fn locate(
         &mut self,
         offset: Offset,
@@ -154,7 +157,7 @@ impl Log {
             upto = upto.min(hole.position);
         }
         let enough = size.filter(|_| at_least_one).map_or(max_bytes, |size| size.max(max_bytes));
-        // The position of the limit matters only if it could cut the answer.
+        // The position of the limit matters only if it could shorten the range.
         if limit < segment_end && upto - start > 0 {
             match self.position_of(at, limit) {
                 Position::Known { at: end, .. } => upto = upto.min(end),
@@ -189,7 +192,8 @@ impl Log {
         })
     }
 
-    /// The whole batches of a range that was just located, if it begins among the recent ones; otherwise none.
+    /// The whole batches of a range that was just located, if it begins among the recent ones; otherwise
+    /// none.
     pub fn recent_batches(&self, range: &ReadRange) -> impl Iterator<Item = BatchLocation> {
         let (segment, end) = (range.segment, range.position + u64::from(range.len));
         let segment_end = Offset(segment.base.0.saturating_add(range.segment_span.into()));
@@ -209,7 +213,7 @@ impl Log {
         })
     }
 
-    /// Takes in what a look-up, or a read of cold bytes, has found.
+    /// Caches the result of a look-up or a cold read.
     pub fn learn(&mut self, outcome: &Outcome) {
         let spot = match *outcome {
             Outcome::Found(spot) => spot,
@@ -233,7 +237,8 @@ impl Log {
         self.spots.push_back(spot);
     }
 
-    /// A cold read has found the batches at these positions valid. A segment remembers one range: the longest without a gap.
+    /// A cold read has found the batches at these positions valid. A segment remembers one range: the longest
+    /// without a gap.
     pub fn mark_checked(&mut self, segment: SegmentId, range: std::ops::Range<u32>) {
         let Some(at) = self.index_of(segment) else { return };
         let known = &mut self.segments[at].checked;
@@ -244,15 +249,16 @@ impl Log {
         }
     }
 
-    /// A cold read has found a corrupt batch, and may have left it in the page cache. Earlier checks of the segment no longer count.
+    /// A cold read has found a corrupt batch, and may have left it in the page cache. Earlier checks of the
+    /// segment no longer count.
     pub fn mark_unchecked(&mut self, segment: SegmentId) {
         if let Some(at) = self.index_of(segment) {
             self.segments[at].forget_checks();
         }
     }
 
-    /// What to do about damage: a look-up that ends in `Outcome::Damaged`, or a cold read whose checksum does not fit, names
-    /// where. Perform it with `jobs::perform::scan_corruption`, tell [`Log::mark_hole`], and ask again.
+    /// Plans a scan of the corruption that `Outcome::Damaged` or a CRC mismatch has reported. Run it with
+    /// `jobs::perform::scan_corruption`, pass the result to [`Log::mark_hole`], and retry the read.
     #[must_use]
     pub fn scan_corruption(&self, segment: SegmentId, position: u32, from: Offset) -> Option<CorruptionScan> {
         let at = self.index_of(segment)?;
@@ -270,8 +276,9 @@ impl Log {
         })
     }
 
-    /// To be called before anything is appended or located, with a number that grows as data passes through the page cache:
-    /// what was appended in that age or the one before counts as resident, up to `resident_bytes` of it.
+    /// To be called before anything is appended or located, with a number that grows as data passes through
+    /// the page cache: what was appended in that age or the one before counts as resident, up to
+    /// `resident_bytes` of it.
     pub fn enter_age(&mut self, age: u64) {
         let resident = &mut self.resident;
         if age != resident.age {
@@ -282,7 +289,8 @@ impl Log {
         }
     }
 
-    /// Where bytes that were appended recently begin, in the count of all bytes of this log since it was opened.
+    /// Where bytes that were appended recently begin, in the count of all bytes of this log since it was
+    /// opened.
     fn resident_floor(&self) -> i64 {
         let end = segment_origin_end(self.active());
         (end - self.config.resident_bytes as i64).max(self.resident.floor)
@@ -363,7 +371,8 @@ impl Log {
         })
     }
 
-    /// Aborted transactions that reach into `from..upto`, in the order of their markers, for a read_committed answer.
+    /// Aborted transactions that reach into `from..upto`, in the order of their markers, for a read_committed
+    /// fetch.
     pub fn aborted(&self, from: Offset, upto: Offset) -> impl Iterator<Item = &AbortedTxn> {
         let at = self.segment_index(from).unwrap_or(0);
         let mut over = false;
@@ -408,8 +417,8 @@ impl Log {
         }
     }
 
-    /// Finds the batch in which `range` ends. Once [`Log::learn`] has it, the range's upper bound is tight, and a sequential reader's
-    /// next fetch needs no look-up for its start.
+    /// Finds the batch in which `range` ends. Once [`Log::learn`] has it, the range's upper bound is tight,
+    /// and a sequential reader's next fetch needs no look-up for its start.
     pub fn look_up_end(&mut self, range: &ReadRange) -> Option<Box<Lookup>> {
         let at = self.index_of(range.segment)?;
         let end = u32::try_from(range.position + u64::from(range.len)).ok()?;
@@ -420,8 +429,8 @@ impl Log {
         }))
     }
 
-    /// A read has come from a gap, which compaction has left, to this segment. If that begins with a hole, the gap is part of it from now on:
-    /// nobody is led past it unawares. Answers whether it does.
+    /// A read has crossed a compaction gap into this segment. If the segment starts with a hole, extends the
+    /// hole over the gap so that no reader skips it silently, and returns true.
     #[cold]
     fn widen_hole(&mut self, at: usize, offset: Offset) -> bool {
         let base = self.segments[at].base;

@@ -1,8 +1,9 @@
-//! What goes: retention by time, size and log start, DeleteRecords, truncation's result.
+//! Deletes segments for retention by time, size and log start offset, for DeleteRecords, and after
+//! truncation.
 //!
-//! Kafka's rules: only whole segments go, oldest first, and only below the high watermark; when the active one is due too,
-//! an empty one takes its place first. In a tiered log, local retention deletes only segments that have a finished copy, and leaves the
-//! log start where it is.
+//! Kafka's rules: only whole segments go, oldest first, and only below the high watermark; when the active
+//! one is due too, an empty one takes its place first. In a tiered log, local retention deletes only segments
+//! that have a finished copy, and leaves the log start where it is.
 
 use std::path::PathBuf;
 
@@ -15,7 +16,7 @@ use crate::segment::Segment;
 use crate::work::{DeleteSegments, Piece, Work};
 use crate::{names, snapshot};
 
-/// Why segments were given up.
+/// The number of deleted segments, by reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Deleted {
     /// Segments that lay below the log start.
@@ -26,7 +27,7 @@ pub struct Deleted {
     pub by_time: usize,
 }
 
-/// Clocks differ by less; what is dated further ahead was dated wrongly, or on purpose.
+/// Clock skew is below this, so a timestamp further ahead is wrong or deliberate.
 const AHEAD_MS: i64 = 86_400_000;
 
 /// DeleteRecords asked for an offset that cannot be the log start.
@@ -34,9 +35,9 @@ const AHEAD_MS: i64 = 86_400_000;
 pub struct AboveHighWatermark;
 
 impl Log {
-    /// Moves the log start up to `offset`, which must not lie above the high watermark. Answers whether it moved: then
-    /// `log-start-offset-checkpoint` is owed before the request is answered. Segments go at the next
-    /// [`Log::delete_old_segments`].
+    /// Moves the log start up to `offset`, which must not lie above the high watermark. Returns whether it
+    /// moved: then `log-start-offset-checkpoint` must be written before the response. Segments are deleted at
+    /// the next [`Log::delete_old_segments`].
     pub fn delete_records(&mut self, offset: Offset) -> Result<bool, AboveHighWatermark> {
         if offset > self.high_watermark {
             return Err(AboveHighWatermark);
@@ -44,7 +45,7 @@ impl Log {
         Ok(self.move_log_start(offset))
     }
 
-    /// Gives up the segments that retention no longer keeps. The file work is in [`Log::next_work`].
+    /// Deletes the segments that retention no longer keeps. The file work is in [`Log::next_work`].
     pub fn delete_old_segments(&mut self, now: Now) -> Deleted {
         let mut deleted = Deleted { below_start: self.delete_below_start(now), ..Deleted::default() };
         if self.config.delete && !self.is_copying() {
@@ -54,8 +55,8 @@ impl Log {
         deleted
     }
 
-    /// Local retention: deletes the segments that are due and have a finished copy. An active segment that is due is rolled, so that
-    /// it can be copied.
+    /// Local retention: deletes the segments that are due and have a finished copy. An active segment that is
+    /// due is rolled, so that it can be copied.
     pub fn delete_copied_segments(&mut self, now: Now, remote: &RemoteLog) -> Deleted {
         let Some(tiering) = self.config.tiering.filter(|it| it.is_copying) else { return Deleted::default() };
         Deleted {
@@ -98,8 +99,8 @@ impl Log {
         self.config.tiering.is_some_and(|tiering| tiering.is_copying)
     }
 
-    /// The first segment with records dated more than a day ahead, and its largest timestamp. By record time nothing is due
-    /// there for as long: it does not roll, and retention stops at it.
+    /// The first segment with records dated more than a day ahead, and its largest timestamp. By record time
+    /// nothing is due there for as long: it does not roll, and retention stops at it.
     #[must_use]
     pub fn dated_ahead(&self, now: Now) -> Option<(Offset, Timestamp)> {
         let latest = now.wall.0.saturating_add(AHEAD_MS);
@@ -107,21 +108,21 @@ impl Log {
         all.find(|(_, timestamp)| timestamp.0 > latest)
     }
 
-    /// Whether segments were given up whose files still bear their names.
+    /// Whether files of deleted segments still have to be renamed.
     #[must_use]
     pub fn has_pending_deletions(&self) -> bool {
         !self.pending_deletes.is_empty()
     }
 
-    /// Gives up the whole log: its directory gets another name, and another log may lie under this one. Plans that were given out
-    /// read on in files that are open.
+    /// Marks all files as deleted, since the directory is renamed and another log may reuse its name. Planned
+    /// reads continue in open files.
     pub fn give_up(&self) {
         self.segments.iter().for_each(Segment::set_gone);
     }
 
-    /// Takes over what `jobs::truncate` left. Nothing may be planned and no work under way.
+    /// Takes over what `jobs::truncate` left. Nothing may be planned and no work in flight.
     pub fn reload(&mut self, loaded: Loaded, now: Now) {
-        assert!(self.planned.is_empty(), "writes under way would land behind the new end");
+        assert!(self.planned.is_empty(), "writes in flight would land after the new end");
         assert!(!self.is_replacing, "the copy would bring back what is cut off");
         self.segments.iter().for_each(Segment::set_gone);
         let hw = self.high_watermark.min(loaded.end).max(loaded.log_start);
@@ -133,10 +134,10 @@ impl Log {
         self.restore_high_watermark(hw);
     }
 
-    /// Replaces the whole log by an empty one that begins at `start`, as a follower does whose leader has nothing before it.
-    /// Nothing may be planned. The file work is in [`Log::next_work`].
+    /// Replaces the whole log by an empty one that begins at `start`, as a follower does whose leader has
+    /// nothing before it. Nothing may be planned. The file work is in [`Log::next_work`].
     pub fn restart_at(&mut self, start: Offset, now: Now) {
-        assert!(self.planned.is_empty(), "writes under way would land in files that are given up");
+        assert!(self.planned.is_empty(), "writes in flight would land in deleted files");
         assert!(!self.is_replacing, "the copy would bring back what is given up");
         let bases: Vec<Offset> = self.segments.iter().map(|segment| segment.base).collect();
         self.segments.iter().for_each(Segment::set_gone);
@@ -192,8 +193,8 @@ impl Log {
         })
     }
 
-    /// Gives up segments from the front while `due` says so; it sees each one and the base of the next. With `remote`, only
-    /// those that have a copy there.
+    /// Deletes segments from the front while `due` says so; it sees each one and the base of the next. With
+    /// `remote`, only those that have a copy there.
     fn delete_while(
         &mut self,
         now: Now,
@@ -202,13 +203,14 @@ impl Log {
     ) -> usize {
         let mut count = 0;
         if self.is_replacing || self.is_held {
-            // The names of their files are changing hands. That is over by the next time.
+            // The cleaner is swapping these files, and finishes before the next retention check.
             return count;
         }
         while let Some(segment) = self.segments.get(count) {
             let next = self.segments.get(count + 1).map(|next| next.base);
             let upper = next.unwrap_or(self.end);
-            // Writes under way may still fail, and then go back into this segment. Or they have yet to make the next one's file.
+            // Writes in flight may still fail, and then go back into this segment. Or they have yet to make
+            // the next one's file.
             let quiet = (segment.base < self.written_segment && upper < self.end) || self.planned.is_empty();
             let empty_last = next.is_none() && segment.tip.size == 0;
             if !quiet || empty_last || self.high_watermark < upper || !due(segment, next) {
@@ -269,13 +271,13 @@ impl Log {
         true
     }
 
-    /// Segments bear other names now.
+    /// Records that the files of deleted segments have been renamed.
     pub fn deleted(&mut self, segments: &DeleteSegments) {
         self.pending_deletes.retain(|base| !segments.bases.contains(base));
     }
 
-    /// Each piece of this work does again what those before it may have failed to do: where an older segment keeps its name,
-    /// so does a newer one, and no gap is left.
+    /// Each deletion repeats the earlier ones that may have failed, so a newer segment is never renamed
+    /// before an older one and no gap is left.
     fn enqueue_delete(&mut self, bases: Vec<Offset>, begin: Option<(PathBuf, Piece)>) {
         let delay_ms = self.config.file_delete_delay_ms;
         self.pending_deletes.extend(bases);

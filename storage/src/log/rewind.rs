@@ -1,12 +1,13 @@
-//! Giving up the last few batches without reading anything, as a follower in sync does that was a little ahead of its new leader.
-//! Produces wait for it meanwhile, and `jobs::truncate` would read its whole segment.
+//! Truncates the last few batches without reads, for an in-sync follower that was slightly ahead of its new
+//! leader. Produce requests wait for that follower, and `jobs::truncate` would read the whole segment.
 //!
-//! For batches above the high watermark it is remembered how segment and producers stood before them. The log goes on in a new segment
-//! once the old one is cut: Kafka would serve both where they overlap. Where all that stays is synced, the cut is synced too: that is
-//! quick, and the next sync would be of the new segment alone. Otherwise it would wait for all of the segment that is only in memory, so it
-//! is left to the roll or the next sync, and the recovery repeats a cut that was lost.
+//! For batches above the high watermark it is remembered how segment and producers stood before them. The log
+//! goes on in a new segment once the old one is cut: Kafka would serve both where they overlap. Where all
+//! that stays is synced, the cut is synced too: that is quick, and the next sync would be of the new segment
+//! alone. Otherwise it would wait for all of the segment that is only in memory, so it is left to the roll or
+//! the next sync, and the recovery repeats a cut that was lost.
 //!
-//! Invariant: nothing is given up here of which a checkpoint, a snapshot or a `.txnindex` speaks.
+//! Invariant: no offset that a checkpoint, a snapshot or a `.txnindex` refers to is truncated here.
 
 use std::collections::VecDeque;
 
@@ -15,20 +16,20 @@ use protocol::{Now, Offset};
 use super::{Log, Rollback};
 use crate::segment::Tip;
 
-/// So many batches can be given up, at some 300 bytes each.
+/// The most batches that can be rewound, at about 300 bytes each.
 const BATCHES_MAX: usize = 1024;
 
 /// Where a log has ended in its active segment, and the tip then; oldest first.
 pub(super) type Ends = VecDeque<(Offset, Tip)>;
 
 impl Log {
-    /// The log has other replicas: what is written from now on can be given up until it is committed.
+    /// Lets a replicated log rewind later appends until they are committed.
     pub fn allow_rewinds(&mut self) {
         self.ends.get_or_insert_default();
     }
 
-    /// Gives up everything from `to` on, if that can be done so. No work on the log may be under way; there is some afterwards.
-    /// Nothing may be appended before the file is cut as the answer says.
+    /// Truncates to `to` if a rewind can reach it. No file work may be in flight, and some is pending
+    /// afterwards. The returned rollback must be performed before the next append.
     pub fn maybe_rewind(&mut self, to: Offset, now: Now) -> Option<Rollback> {
         let &(_, tip) = self.ends.iter().flatten().find(|(end, _)| *end == to)?;
         let segment = self.active();
@@ -55,7 +56,7 @@ impl Log {
         Some(back)
     }
 
-    /// Forgets how to undo what is written, unless it may still be given up.
+    /// Drops the undo state of written batches that can no longer be rewound.
     pub(super) fn confirm(&mut self) {
         let mut upto = self.end;
         if let Some(ends) = &mut self.ends {

@@ -1,7 +1,8 @@
-//! A log whose older segments are in remote storage (KIP-405): which segment is copied next, which remote segment holds an offset,
-//! and the repairs that only the remote metadata makes possible.
+//! A log whose older segments are in remote storage (KIP-405): which segment is copied next, which remote
+//! segment holds an offset, and the repairs that only the remote metadata makes possible.
 //!
-//! Invariant: a remote segment is read, or relied on for local retention, only where its leader epochs are this log's.
+//! Invariant: a remote segment is read, or relied on for local retention, only where its leader epochs are
+//! this log's.
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -70,8 +71,9 @@ impl Log {
         self.log_start.max(self.segments[0].base)
     }
 
-    /// The first segment that ends after `from` and after the log start, if it is rolled and durable, and ends at or below the last
-    /// stable offset. One that compaction has emptied is copied too, so that the remote tier has no gap.
+    /// The first segment that ends after `from` and after the log start, if it is rolled and durable, and
+    /// ends at or below the last stable offset. One that compaction has emptied is copied too, so that the
+    /// remote tier has no gap.
     pub fn closed_segment(&mut self, from: Offset) -> Option<ClosedSegment> {
         let at = self.segment_index(from.max(self.log_start)).unwrap_or(0);
         let (base, end) = (self.segments[at].base, self.segments.get(at + 1)?.base);
@@ -145,8 +147,8 @@ impl Log {
             || (!remote.may_lack_deletions() && self.remote_spans(remote, from).any(|it| it.end >= range.end))
     }
 
-    /// If `leader-epoch-checkpoint` was lost, the local batches give only the later epochs. Takes the earlier ones from the remote
-    /// segments, which would otherwise be unreadable and be deleted (KAFKA-15351).
+    /// If `leader-epoch-checkpoint` was lost, the local batches give only the later epochs. Takes the earlier
+    /// ones from the remote segments, which would otherwise be unreadable and be deleted (KAFKA-15351).
     pub fn restore_remote_epochs(&mut self, remote: &RemoteLog) -> RestoredEpochs {
         let unknown = EpochStart { epoch: LeaderEpoch(i32::MAX), start: self.local_start() };
         let mut first = self.epochs.entries().first().copied().unwrap_or(unknown);
@@ -168,9 +170,10 @@ impl Log {
         if restored_count == 0 { RestoredEpochs::Unchanged } else { RestoredEpochs::Fully }
     }
 
-    /// Remote segments are found by leader epoch, and message formats 0 and 1, or a gap that compaction has left, have none. So a
-    /// leader that copies counts local offsets before its first epoch to that epoch; followers restore it from the copies. It waits
-    /// until the epoch has a committed record, so that every replica has that epoch. Returns whether the epochs have changed.
+    /// Remote segments are found by leader epoch, and message formats 0 and 1, or a gap that compaction has
+    /// left, have none. So a leader that copies counts local offsets before its first epoch to that epoch;
+    /// followers restore it from the copies. It waits until the epoch has a committed record, so that every
+    /// replica has that epoch. Returns whether the epochs have changed.
     pub fn maybe_extend_first_epoch(&mut self) -> bool {
         let (start, Some(&first)) = (self.local_start(), self.epochs.entries().first()) else { return false };
         let is_due = self.is_copying() && start < first.start && first.start < self.high_watermark;
@@ -180,9 +183,9 @@ impl Log {
         is_due
     }
 
-    /// The first offset that either tier may still have. It is above the log start if this replica has missed a deletion by an
-    /// earlier leader. A segment that the index merely lacks is no evidence of that: a deletion leaves records,
-    /// or has truncated the leader epochs.
+    /// The first offset that either tier may still have. It is above the log start if this replica has missed
+    /// a deletion by an earlier leader. A segment that the index merely lacks is no evidence of that: a
+    /// deletion leaves records, or has truncated the leader epochs.
     #[must_use]
     pub fn first_stored(&self, remote: &RemoteLog) -> Offset {
         let local_start = self.local_start();

@@ -1,7 +1,8 @@
 //! The index of one partition's remote segments (KIP-405), built from the records of `__remote_log_metadata`.
 //!
-//! It holds the segments of every lineage and state, and knows nothing of the store or of who leads. Replicas roll at different
-//! offsets, so segments overlap after a change of leader: one is found by leader epoch and offset, and the later copy wins.
+//! It holds the segments of every lineage and state, and knows nothing of the store or of who leads. Replicas
+//! roll at different offsets, so segments overlap after a change of leader: one is found by leader epoch and
+//! offset, and the later copy wins.
 //!
 //! Invariants:
 //! - A segment's state never moves back, so a repeated or late record changes nothing.
@@ -52,14 +53,16 @@ type Position = (Offset, Uuid);
 #[derive(Debug)]
 struct Entry {
     segment: RemoteSegment,
-    /// The highest `last` of this and all earlier entries. A search for an offset goes back only while this reaches it.
+    /// The highest `last` of this and all earlier entries. A search for an offset goes back only while this
+    /// reaches it.
     reach: Offset,
     /// Higher for a copy that finished later, or, if unfinished, started later.
     copy_number: u64,
 }
 
 impl RemoteLog {
-    /// Whether the partition's metadata was read to its end. Until then nothing may be concluded from a missing segment.
+    /// Whether the partition's metadata was read to its end. Until then nothing may be concluded from a
+    /// missing segment.
     #[must_use]
     pub fn is_loaded(&self) -> bool {
         self.is_loaded
@@ -69,13 +72,15 @@ impl RemoteLog {
         self.is_loaded = true;
     }
 
-    /// Whether records that delete finished segments may still be in flight. Local retention then relies on no segment.
+    /// Whether records that delete finished segments may still be in flight. Local retention then relies on
+    /// no segment.
     #[must_use]
     pub fn may_lack_deletions(&self) -> bool {
         self.pending_deletions.is_some()
     }
 
-    /// Tiering was disabled or enabled. The deletions of a disabled tier precede the next finished copy in the metadata topic.
+    /// Tiering was disabled or enabled. The deletions of a disabled tier precede the next finished copy in
+    /// the metadata topic.
     pub fn on_tiering_switched(&mut self) {
         let reason = if self.is_loaded { PendingDeletions::Switched } else { PendingDeletions::BeforeLoad };
         self.pending_deletions = Some(reason);
@@ -86,7 +91,8 @@ impl RemoteLog {
         self.pending_deletions.take_if(|reason| *reason == PendingDeletions::BeforeLoad);
     }
 
-    /// Applies the next record. As in Kafka, one that names an unknown segment or an impossible transition is ignored.
+    /// Applies the next record. As in Kafka, one that names an unknown segment or an impossible transition is
+    /// ignored.
     pub fn apply(&mut self, change: Change) {
         match change {
             Change::Add(segment) => self.add(segment),

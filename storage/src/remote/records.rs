@@ -36,7 +36,8 @@ pub enum Change {
 }
 
 impl<'a> SegmentRecord<'a> {
-    /// Reads a record's value. `None` for the two record types that Kafka defines and never writes to the topic.
+    /// Reads a record's value. `None` for the two record types that Kafka defines and never writes to the
+    /// topic.
     pub fn decode(value: &'a [u8]) -> Result<Option<Self>, Malformed> {
         let (topic, topic_id, partition, change) =
             match Record::decode_framed(value).map_err(|_| Malformed)?.0 {
@@ -124,7 +125,8 @@ impl<'a> SegmentRecord<'a> {
     }
 }
 
-/// The partition of the metadata topic, which has `count` of them, that holds the records of a tiered partition.
+/// The partition of the metadata topic, which has `count` of them, that holds the records of a tiered
+/// partition.
 #[must_use]
 pub fn metadata_partition(topic_id: Uuid, partition: PartitionIndex, count: usize) -> PartitionIndex {
     let id = u128::from_be_bytes(topic_id.0);

@@ -1,7 +1,9 @@
-//! Remote retention as a leader decides it: where the log start may move, and which remote segments may then be deleted.
+//! Remote retention as a leader decides it: where the log start may move, and which remote segments may then
+//! be deleted.
 //!
 //! Invariants:
-//! - Only finished segments of the leader's own lineage move the log start, and never beyond the high watermark.
+//! - Only finished segments of the leader's own lineage move the log start, and never beyond the high
+//!   watermark.
 //! - Each record counts once towards `retention.bytes`, however many copies of it the two tiers hold.
 //! - No call looks at more than [`SLICE_COUNT`] segments.
 
@@ -52,7 +54,8 @@ impl Lineage<'_> {
         expired.fold(self.log_start, |start, segment| start.max(segment.last.plus(1)))
     }
 
-    /// Starts with the local segments, given as base offset and size, that start after the last copied offset.
+    /// Starts with the local segments, given as base offset and size, that start after the last copied
+    /// offset.
     #[must_use]
     pub fn begin_size_walk(
         &self,
@@ -97,8 +100,8 @@ impl Lineage<'_> {
         Walked::Done(self.log_start)
     }
 
-    /// The finished segments to delete, oldest first: those below the log start, and those that are older than
-    /// `limit` and than the log's first epoch. Epochs alone decide nothing: a replica that has lost its
+    /// The finished segments to delete, oldest first: those below the log start, and those that are older
+    /// than `limit` and than the log's first epoch. Epochs alone decide nothing: a replica that has lost its
     /// directory starts a new lineage too.
     pub fn expired<'r>(
         &self,
@@ -118,9 +121,9 @@ impl Lineage<'_> {
             .filter(move |segment| segment.last < log_start || is_outdated(segment))
     }
 
-    /// The segments whose deletion is to be resumed, and copies that died. Another broker may still finish such a copy, and replicas
-    /// would then rely on it, or its COPY_SEGMENT_FINISHED was lost. So it is deleted only when finished
-    /// segments have all of its offsets from the log start on.
+    /// The segments whose deletion is to be resumed, and copies that died. Another broker may still finish
+    /// such a copy, and replicas would then rely on it, or its COPY_SEGMENT_FINISHED was lost. So it is
+    /// deleted only when finished segments have all of its offsets from the log start on.
     pub fn unfinished<'r>(&self, remote: &'r RemoteLog) -> impl Iterator<Item = &'r RemoteSegment> {
         let needed = self.log_start..Offset(i64::MAX);
         let unfinished = remote.unfinished().take(SLICE_COUNT);

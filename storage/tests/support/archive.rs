@@ -1,7 +1,8 @@
-//! Directories that Apache Kafka left, unpacked into memory one partition at a time, and the tables that say what is in
-//! them.
+//! Directories that Apache Kafka left, unpacked into memory one partition at a time, and the tables that say
+//! what is in them.
 //!
-//! Index files of a killed node are sparse and some megabytes large each, so a whole archive is never unpacked at once.
+//! Index files of a killed node are sparse and some megabytes large each, so a whole archive is never
+//! unpacked at once.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -13,7 +14,6 @@ use storage::LogConfig;
 use super::mem::MemDisk;
 use super::tar::{Packed, untar};
 
-/// One archive.
 pub struct Archive {
     folder: PathBuf,
     files: BTreeMap<PathBuf, Packed>,
@@ -96,7 +96,8 @@ impl Archive {
     /// The settings a partition's log had, as far as its layout depends on them.
     pub fn config(&self, partition: &str) -> LogConfig {
         let topic = partition.rsplit_once('-').unwrap().0;
-        // As the nodes were set; the damaged ones carried old record times, by which their producers would be expired.
+        // As the nodes were set; the damaged ones carried old record times, by which their producers would be
+        // expired.
         let producer_expiration_ms =
             if self.folder.to_str().unwrap().contains("damaged") { i64::MAX } else { 2_147_483_647 };
         let mut config = LogConfig { producer_expiration_ms, ..LogConfig::default() };

@@ -1,8 +1,9 @@
 //! A disk in memory that can lose what was not synced, fail, and stop at any file operation.
 //!
-//! Each file has its bytes and those that a crash would leave; names made, changed and removed since the last sync of a
-//! directory are kept in order. A crash leaves of each file the synced bytes and, by chance, some of the later writes
-//! whole or torn; of the changes of names the first few, as a journalling filesystem does, or any.
+//! Each file has its bytes and those that a crash would leave; names made, changed and removed since the last
+//! sync of a directory are kept in order. A crash leaves of each file the synced bytes and, by chance, some
+//! of the later writes whole or torn; of the changes of names the first few, as a journalling filesystem
+//! does, or any.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, IoSlice};
@@ -56,7 +57,7 @@ impl MemDisk {
         self.0.lock().unwrap().operations
     }
 
-    /// What was read, in pages of 4 KiB, every read counted as one at least.
+    /// Pages of 4 KiB read so far, at least one per read.
     pub fn read_pages(&self) -> u64 {
         self.0.lock().unwrap().read_pages
     }
@@ -293,7 +294,7 @@ impl Disk for MemDisk {
         Ok(())
     }
 
-    /// Those above it are made too.
+    /// Also creates the parent directories.
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         let mut state = self.operation()?;
         if state.dirs.contains(path) {

@@ -1,4 +1,4 @@
-//! What the tests of this crate share: batches, a driver that performs the log's work, reading back.
+//! Shared test helpers: batches, a driver that performs the log's work, reading back.
 
 #![allow(dead_code)]
 
@@ -58,7 +58,7 @@ pub fn append(log: &mut Log, disk: &dyn Disk, at: i64, batch: &mut [u8]) -> Resu
     Ok(placement.base)
 }
 
-/// Performs all file work the log owes.
+/// Performs all of the log's pending file work.
 pub fn perform(log: &mut Log, disk: &dyn Disk) -> std::io::Result<()> {
     while let Some(work) = log.next_work() {
         match work {
@@ -102,7 +102,7 @@ pub fn read(
 /// Bytes, number of look-ups, segment and position.
 pub type Got = (Vec<u8>, usize, (SegmentId, u32));
 
-/// The same, and segment and position of the first byte.
+/// Like `read`, and also returns the segment and position of the first byte.
 pub fn read_range(
     log: &mut Log,
     disk: &dyn Disk,

@@ -1,4 +1,5 @@
-//! Reads a tar, GNU sparse entries too: the index files of a killed node are full of holes, and some megabytes large each.
+//! Reads a tar, GNU sparse entries too: the index files of a killed node are full of holes, and some
+//! megabytes large each.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,7 +12,6 @@ pub struct Packed {
 }
 
 impl Packed {
-    /// All of it.
     pub fn bytes(&self) -> Vec<u8> {
         let mut bytes = vec![0; self.size];
         for (at, piece) in &self.pieces {

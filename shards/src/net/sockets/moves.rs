@@ -3,7 +3,8 @@
 //! Invariants:
 //! - the old shard has stopped watching the socket before the new one begins;
 //! - the acceptor counts the connection all the time, and is notified of its close once;
-//! - the machine gets its state back in `Moved` even if the connection is closed on arrival, and releases it on `Closed`.
+//! - the machine gets its state back in `Moved` even if the connection is closed on arrival, and releases it
+//!   on `Closed`.
 
 use std::os::fd::AsFd;
 

@@ -1,11 +1,14 @@
-//! When memory is short: who is read from all the same, who waits, and who is closed for keeping memory from the others.
+//! Memory pressure: which connections are still read, which wait, and which are closed for holding memory.
 //!
-//! - Whoever is between frames is read in small steps, so small requests are always served.
-//! - Of the frames that need more, the node goes on with one, and when its memory is back with the next. So the budget is passed by
-//!   one frame and the smallest buffers, and there is always progress.
-//! - Produces that hold memory may wait for requests of other brokers. Each core reads a few of those beyond the budget.
-//! - While others wait, connections that do not get on with their frames may hold half of the budget. The largest are closed, and all in the reserve.
-//! - Unsent answers may take what requests leave. Beyond that, those who have taken nothing for longest are closed.
+//! - A connection between frames is read in small steps, so small requests are always served.
+//! - Of the frames that need more, the node goes on with one, and when its memory is back with the next. So
+//!   the budget is passed by one frame and the smallest buffers, and there is always progress.
+//! - Produces that hold memory may wait for requests of other brokers. Each core reads a few of those beyond
+//!   the budget.
+//! - While others wait, connections that do not get on with their frames may hold half of the budget. The
+//!   largest are closed, and all in the reserve.
+//! - Unsent responses may take what requests leave. Beyond that, the connections that have read nothing for
+//!   longest are closed.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -26,32 +29,35 @@ const STARVED_LOOK: Duration = Duration::from_millis(10);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may keep memory without progress while others wait.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
-/// The same where it waits for room. It may be silent too, but only the right to pass shows that, for one after the other.
+/// The timeout of a connection that waits for memory. Its client may have stalled too, but only the overdraft
+/// reveals that, one connection at a time.
 pub(super) const STARVED_PATIENCE: Duration = Duration::from_secs(10);
-/// The same where the node itself is slow.
+/// The timeout when the node itself is slow.
 const DISK_PATIENCE: Duration = Duration::from_secs(60);
 /// What counts as progress within a frame.
 const PROGRESS_BYTES: usize = 1 << 20;
-/// Above this, the unsent answers of a connection are counted.
+/// Above this, the unsent responses of a connection are counted.
 const BULKY_SIZE: usize = 64 << 10;
 /// Frames of up to [`FRAME_ALLOCATION_MAX`] in the reserve.
 const RESERVED_COUNT_MAX: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Pressure {
-    /// Readable and in the middle of a frame, but there is no room for more of it. `Conn::to_read` is set for them.
+    /// Readable and in the middle of a frame, but there is no room for more of it. `Conn::to_read` is set for
+    /// them.
     starved: Vec<ConnId>,
-    /// Whether the other cores know that there are some.
+    /// Whether the other cores know that this core has starved connections.
     is_starving: bool,
-    /// Has the node's one right to pass the budget: while its frame comes (`Input::has_overdraft`), and until that memory is back.
+    /// Has the node's one right to pass the budget: while its frame comes (`Input::has_overdraft`), and until
+    /// that memory is back.
     holder: Option<ConnId>,
     /// When it got that right.
     held_since: Mono,
-    /// Whose frames are in the reserve: while they come, and until that memory is back.
+    /// Connections with a frame in the reserve, until its memory is released.
     reserved: Vec<ConnId>,
-    /// The right to pass is free while some starve: look again at once who may read.
+    /// The overdraft is free while connections are starved, so they are checked again at once.
     pub look_again: bool,
-    /// Connections with large unsent answers.
+    /// Connections with large unsent responses.
     bulky: Vec<ConnId>,
     /// Whether these have grown in this turn.
     pub has_more_unsent: bool,
@@ -59,9 +65,10 @@ pub(super) struct Pressure {
 }
 
 impl Pressure {
-    /// Whether a connection is read from although there is no room. If not, it waits for its turn.
+    /// Whether a connection is read from although the budget is exhausted. If not, it waits for its turn.
     pub fn allows_read(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
-        // What this node has asked for is read whatever clients hold: one answer a connection, and they may wait for it.
+        // Responses to this node's requests are always read: there is one per connection, and clients may be
+        // waiting for it.
         if conn.listener.is_none() || conn.input.has_overdraft {
             return true;
         }
@@ -98,7 +105,7 @@ impl Pressure {
         }
     }
 
-    /// An answer was copied into a connection.
+    /// A response was copied into a connection.
     pub fn note_queued(&mut self, conn: &mut Conn) {
         if conn.output.size() > BULKY_SIZE && conn.listener.is_some() {
             self.has_more_unsent = true;
@@ -162,7 +169,7 @@ impl Sockets {
         });
         pressure.starved.retain(|&id| {
             let Some(conn) = table.get(id) else { return false };
-            // That it does not get on is our doing.
+            // The broker, not the client, has caused the lack of progress.
             conn.progress_at = now;
             conn.to_read = conn.wants_read();
             if conn.to_read && try_reserve(&mut pressure.reserved, conn, buffers) {
@@ -180,7 +187,7 @@ impl Sockets {
         }
     }
 
-    /// Takes back the right to pass, and memory that is kept from others.
+    /// Reclaims the overdraft, and memory that other connections need.
     pub(super) fn relieve<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         self.watch_pass(now, backend, events);
         if now >= self.pressure.sweep_at {
@@ -198,7 +205,7 @@ impl Sockets {
         let is_kept = || self.buffers.is_over_budget() && has_large_frame(id, &self.buffers);
         let kept_until = match self.table.get(id) {
             Some(conn) if conn.input.has_overdraft => {
-                // One that we do not read from has done nothing wrong, and may keep a little.
+                // A muted connection is not at fault, and may keep a small buffer.
                 conn.input.has_overdraft = !conn.is_held_up() || conn.input.size() > FRAME_ALLOCATION_MAX;
                 conn.input.has_overdraft.then_some(conn.progress_at.after(PATIENCE))
             }
@@ -226,8 +233,9 @@ impl Sockets {
         }
     }
 
-    /// Stuck is who has sent a part of a frame and no more, or has frames behind a request that waits. Frames that wait for the
-    /// disk are nobody's fault. Unless those take the room, who has starved for long is stuck too.
+    /// A connection is stuck if it stopped in mid-frame, or has frames queued after a delayed request. Frames
+    /// that wait for the disk do not count. Unless those fill the budget, a connection that has long been
+    /// starved is stuck too.
     fn end_stuck<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         self.buffers.shrink();
         let waits_for_disk =
@@ -255,7 +263,7 @@ impl Sockets {
         for (id, size) in sizes {
             held += size;
             if self.table.get(id).is_some_and(|conn| conn.is_held_up()) {
-                // One that we do not read from has done nothing wrong, and loses only its place.
+                // A muted connection is not at fault, and only loses its reserve slot.
                 self.pressure.reserved.retain(|it| *it != id);
             }
             if held > self.buffers.share() / 2 || self.pressure.reserved.contains(&id) {
@@ -265,7 +273,7 @@ impl Sockets {
         }
     }
 
-    /// Counts the large unsent answers anew, for the other cores too. Whether they are too much.
+    /// Recounts the large unsent responses, also for the other cores. Returns whether they exceed the limit.
     pub(super) fn recount_unsent(&mut self) -> bool {
         let mut size = 0;
         self.pressure.bulky.retain(|&id| {
@@ -277,7 +285,7 @@ impl Sockets {
         self.buffers.note_unsent(size)
     }
 
-    /// One answer is sent however large it is.
+    /// One response is sent however large it is.
     pub(super) fn end_unread<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         self.pressure.bulky.sort_by_cached_key(|&id| Reverse(self.table.get(id).map(|conn| conn.active_at)));
         while self.recount_unsent()

@@ -205,7 +205,8 @@ fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
     assert!((1..ids.len()).contains(&closed(&events)), "they wait behind their clients' requests");
 }
 
-/// Lets a connection bring requests of one API for many turns; `kept` keeps their frames. Whether one has come.
+/// Lets a connection bring requests of one API for many turns; `kept` keeps their frames. Whether one has
+/// come.
 fn brings(
     sockets: &mut Sockets,
     backend: &mut Endless,

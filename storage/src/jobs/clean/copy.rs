@@ -14,11 +14,11 @@ use crate::names;
 use crate::segment::Segment;
 use crate::txn_index::{AbortedTxn, ENTRY_BYTES};
 
-/// Bytes that are written at once: the kernel copies them without giving up the CPU, which others may wait for.
+/// Bytes that are written at once: the kernel copies them without giving up the CPU, which others may wait
+/// for.
 const BUFFER_BYTES: usize = 128 << 10;
 const BLOCK_BYTES: u64 = 4 << 10;
 
-/// See the module's comment.
 pub(super) struct Copy {
     dir: PathBuf,
     segment: Segment,
@@ -28,18 +28,18 @@ pub(super) struct Copy {
     buffer: Vec<u8>,
     written: u64,
     interval: u32,
-    /// Whether it is other than what it was copied from.
+    /// Whether the copy differs from its source.
     pub is_changed: bool,
 }
 
 impl Copy {
-    /// An empty one, of segments from `base` on.
+    /// Starts an empty copy of the segments from `base` on.
     pub fn begin(disk: &dyn Disk, dir: &Path, base: Offset, interval: u32) -> io::Result<Self> {
         let log = open_with_reserve(disk, &path(dir, base, names::LOG), OpenMode::Truncate)?;
         Ok(Self { log: Some(log), ..Self::dry_run(dir, base, interval) })
     }
 
-    /// One that writes nothing, and only measures its size.
+    /// A copy that writes nothing and only measures its size.
     pub fn dry_run(dir: &Path, base: Offset, interval: u32) -> Self {
         Self {
             dir: dir.to_owned(),
@@ -69,7 +69,7 @@ impl Copy {
         Ok(true)
     }
 
-    /// An aborted transaction of which something is left, and whose marker lies here.
+    /// Indexes an aborted transaction that still has batches and whose marker is in this segment.
     pub fn put_aborted(&mut self, txn: AbortedTxn) {
         self.segment.aborted.push(txn);
     }
@@ -86,7 +86,7 @@ impl Copy {
         self.size() + indexes + (self.segment.aborted.len() * ENTRY_BYTES) as u64 + 4 * BLOCK_BYTES
     }
 
-    /// Completes it and makes it durable.
+    /// Writes the rest of the segment and syncs it.
     pub fn finish(mut self, disk: &dyn Disk, modified: Timestamp) -> io::Result<LoadedSegment> {
         self.flush()?;
         self.log.as_ref().expect("a dry run is not finished").sync_all()?;

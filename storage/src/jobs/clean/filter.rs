@@ -1,10 +1,13 @@
-//! What is left of one batch, by Kafka's rules.
+//! Filters one batch by Kafka's compaction rules.
 //!
-//! - A record stays if its key has no newer one among those that were read. So does whatever lies behind them.
-//! - A tombstone stays until the delete horizon of its batch has passed, and so does a marker of which the transaction is gone.
-//!   The horizon is set by the first cleaning that finds nothing older than it: attribute bit 6, in the base timestamp's place.
+//! - A record stays if its key has no newer one among those that were read. So does whatever lies behind
+//!   them.
+//! - A tombstone stays until the delete horizon of its batch has passed, and so does a marker of which the
+//!   transaction is gone. The horizon is set by the first cleaning that finds nothing older than it:
+//!   attribute bit 6, in the base timestamp's place.
 //! - A batch that unpacks to too much stays as it is, and so do all tombstones behind it.
-//! - A batch without records stays, with count 0 and base timestamp -1, where its offsets or its last sequence are needed.
+//! - A batch without records stays, with count 0 and base timestamp -1, where its offsets or its last
+//!   sequence are needed.
 //!
 //! Batches of formats 0 and 1 that lose a record or get a horizon are written in format 2.
 
@@ -14,17 +17,17 @@ use protocol::{Offset, Timestamp};
 
 use super::keys::{KeyHash, Keys};
 
-/// What may come out of one batch, since it has to be held as a whole.
+/// The limit on a batch's decompressed size, since the whole batch is held in memory.
 const UNPACKED_BYTES_MAX: u64 = 256 << 20;
 /// Keys that are hashed and prefetched together before they are looked up.
 const GROUP_COUNT: usize = 64;
 
-/// Why the records of a batch cannot be looked at.
+/// Why the records of a batch cannot be read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fault {
-    /// The bytes are no batch.
+    /// The batch is corrupt.
     Unreadable,
-    /// It unpacks to too much.
+    /// The decompressed batch exceeds the limit.
     TooLarge,
 }
 
@@ -46,23 +49,23 @@ impl From<OldError> for Fault {
     }
 }
 
-/// What is to be done with a batch, whatever its records say.
+/// Retention decisions for a whole batch, regardless of its records.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BatchRetention {
     /// None of its records stays.
     pub drops_records: bool,
-    /// It stays, be it empty.
+    /// The batch is retained even if it becomes empty.
     pub keeps_batch: bool,
     /// A marker of which the transaction is gone: it needs a delete horizon.
     pub is_idle_marker: bool,
 }
 
-/// What is left of a batch.
+/// The result of filtering a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Left {
-    /// All of it, byte for byte.
+    /// The batch is unchanged.
     All,
-    /// What was appended to the given bytes.
+    /// The filtered batch was appended to the output.
     Some,
     Nothing,
 }
@@ -76,7 +79,7 @@ pub(super) struct Filter {
     stays: Vec<bool>,
 }
 
-/// When and by what records are judged.
+/// The inputs that decide whether a record is retained.
 pub(super) struct RecordRetention<'k> {
     pub keys: &'k Keys,
     /// The first and the last offset of which the key was read.
@@ -84,7 +87,7 @@ pub(super) struct RecordRetention<'k> {
     pub last_read: Offset,
     pub now: Timestamp,
     pub delete_retention_ms: i64,
-    /// Older values may lie in a batch that nobody has looked into: the tombstones behind it still stand for their keys.
+    /// An earlier batch was skipped and may hold older values, so later tombstones must be retained.
     pub keeps_tombstones: bool,
 }
 
@@ -95,7 +98,8 @@ enum Decision {
 }
 
 impl RecordRetention<'_> {
-    /// Whether a record stays, or the hash of its key if that depends on a lookup. `was_put` if all keys of its batch were.
+    /// Whether a record stays, or the hash of its key if that depends on a lookup. `was_put` if all keys of
+    /// its batch were.
     fn decide(
         &self,
         offset: Offset,
@@ -130,7 +134,8 @@ impl RecordRetention<'_> {
 }
 
 impl Filter {
-    /// Puts the keys of the records from `from` on, and moves `last_read` along. False if there was no room for one.
+    /// Adds the keys from offset `from` on to the offset map and advances `last_read`. False if the map is
+    /// full.
     pub fn put_keys(
         &mut self,
         bytes: &[u8],
@@ -181,7 +186,7 @@ impl Filter {
         }
     }
 
-    /// Appends what is left of the batch to `out`, unless it is all of it.
+    /// Appends the filtered batch to `out`, unless the batch is unchanged.
     pub fn thin(
         &mut self,
         bytes: &[u8],
@@ -334,7 +339,7 @@ fn copy_of(batch: &BatchView<'_>) -> BatchBuilder {
     }
 }
 
-/// What Kafka leaves of a batch whose offsets or last sequence are needed and whose records are not.
+/// The empty batch that Kafka retains to preserve offsets or a producer's last sequence.
 fn emptied(batch: &BatchView<'_>) -> Vec<u8> {
     copy_of(batch).max_timestamp_at_least(batch.max_timestamp()).finish()
 }

@@ -1,16 +1,17 @@
 //! The newest offset of each key, in a table of bounded size.
 //!
-//! Keys are kept as 128 bits of a keyed hash (SipHash-2-4). Two keys with the same hash would cost the older one its record, so
-//! nobody may be able to find such a pair: the hash's own key is random and never leaves the process.
+//! Keys are kept as 128 bits of a keyed hash (SipHash-2-4). Two keys with the same hash would cost the older
+//! one its record, so no client may be able to find such a pair: the hash's own key is random and never
+//! leaves the process.
 //!
-//! 24 bytes a slot. The table grows with the keys, since a log has far fewer of them than records and a small table misses the
-//! CPU's caches less. Invariant: more slots than entries, so every search ends.
+//! 24 bytes a slot. The table grows with the keys, since a log has far fewer of them than records and a small
+//! table misses the CPU's caches less. Invariant: more slots than entries, so every search ends.
 
 use std::ops::Range;
 
 use protocol::{Offset, Rng};
 
-/// Hash, and offset plus one; 0 where nothing is.
+/// The hash and the offset plus one; 0 for an empty slot.
 type Slot = [u64; 3];
 
 const SLOT_BYTES: u64 = size_of::<Slot>() as u64;
@@ -32,7 +33,6 @@ pub struct KeyBudget {
 /// A key as the table knows it.
 pub(super) type KeyHash = [u64; 2];
 
-/// See the module's comment.
 pub(super) struct Keys {
     slots: Vec<Slot>,
     /// The size that the table may grow to, and the keys that it holds then.
@@ -43,8 +43,8 @@ pub(super) struct Keys {
     superseded: Superseded,
 }
 
-/// A bit for each offset from `from` on: a newer record with the same key was put. It spares the second pass over the dirty
-/// records their hashes and lookups.
+/// A bit for each offset from `from` on: a newer record with the same key was put. It spares the second pass
+/// over the dirty records their hashes and lookups.
 struct Superseded {
     from: Offset,
     /// Grows with the offsets put, up to `words_count_max`.
@@ -55,7 +55,7 @@ struct Superseded {
 }
 
 impl Keys {
-    /// Empty, with room for the keys of the `dirty` offsets if the budget allows.
+    /// An empty table with capacity for the keys of the `dirty` offsets if the budget allows.
     pub fn new(budget: KeyBudget, dirty: Range<Offset>, rng: &mut Rng) -> Self {
         let wanted = (dirty.end.0 - dirty.start.0).max(0) as u64;
         let load_factor = budget.load_factor.clamp(0.01, 0.95);
@@ -88,14 +88,14 @@ impl Keys {
         hash(self.secret, key)
     }
 
-    /// Loads the slots of these keys into the CPU's cache. No load depends on another, so the misses overlap, which those of
-    /// one search after the other do not.
+    /// Loads the slots of these keys into the CPU's cache. No load depends on another, so the misses overlap,
+    /// which those of one search after the other do not.
     pub fn prefetch(&self, hashes: impl Iterator<Item = KeyHash>) {
         let slots = hashes.map(|hash| &self.slots[self.home(hash)]);
         std::hint::black_box(slots.fold(0, |sum, slot| sum ^ slot[0] ^ slot[2]));
     }
 
-    /// Remembers that the newest record of a key is at `offset`. False if there is no room for another key.
+    /// Remembers that the newest record of a key is at `offset`. False if the table is full.
     pub fn put(&mut self, hash: KeyHash, offset: Offset) -> bool {
         if 2 * self.count >= self.slots.len() as u64 && self.slots.len() < self.slots_count_max {
             self.grow();
@@ -113,12 +113,12 @@ impl Keys {
         true
     }
 
-    /// Memory that the keys take which are there.
+    /// The memory used by the occupied slots.
     pub fn size_bytes(&self) -> u64 {
         self.count * SLOT_BYTES
     }
 
-    /// Forgets all, and gives the memory back.
+    /// Empties the table and frees its memory.
     pub fn clear(&mut self) {
         self.slots = vec![[0; 3]];
         (self.count, self.count_max, self.slots_count_max) = (0, 0, 1);
@@ -136,7 +136,8 @@ impl Keys {
         Some(self.superseded.words.get(word).is_some_and(|word| word & bit != 0))
     }
 
-    /// A record lies outside the offsets of its batch, so its offset may be that of another one, which is never put.
+    /// A record lies outside the offsets of its batch, so its offset may be that of another one, which is
+    /// never put.
     pub fn distrust_offsets(&mut self) {
         self.superseded.disable();
     }

@@ -1,11 +1,11 @@
 //! Compaction of one log, in steps that each read a few megabytes.
 //!
-//! The keys of the records that no cleaning has seen are read first, as many as there is memory for. Then every segment from the
-//! first one on is copied without what those keys have made old, small ones together; each copy is handed out when it is whole, to
-//! take the place of what it was made of (`Log::begin_replacement`, `jobs::replace`). Nothing of the log changes before that, so a
-//! cleaning can be dropped at any time.
+//! First builds the offset map from as many dirty records as fit in memory. Then copies every segment without
+//! its superseded records, merging small segments. Each finished copy is returned to replace its sources
+//! (`Log::begin_replacement`, `jobs::replace`). The log does not change before that, so a compaction can be
+//! cancelled at any time.
 //!
-//! Knows no clock: time stands still from its plan to its end. Decides what Kafka decides (`filter`, `transactions`).
+//! Uses the time of its plan throughout. Retains the same records as Kafka (`filter`, `transactions`).
 
 mod copy;
 mod filter;
@@ -30,19 +30,19 @@ use crate::names;
 use crate::segment::SegmentId;
 
 use copy::Copy;
-use filter::{Fault, Filter, RecordRetention, Left, BatchRetention};
+use filter::{BatchRetention, Fault, Filter, Left, RecordRetention};
 pub use keys::KeyBudget;
 use keys::Keys;
-use transactions::{TxnStatus, Transactions};
+use transactions::{Transactions, TxnStatus};
 
-/// What a step reads, about.
+/// Approximate bytes read per step.
 const STEP_BYTES: u64 = 4 << 20;
 /// With less free space than this beyond the size of its sources, a copy is measured in a dry run first.
 const SPARE_BYTES: u64 = 64 << 20;
-/// Segments that become one at most: the files of all of them are open for a moment (`jobs::replace`).
+/// The most segments merged into one, since `jobs::replace` opens all their files at once.
 const GROUP_COUNT_MAX: usize = 64;
 
-/// A cleaning under way. See the module's comment.
+/// A compaction in progress.
 pub struct Cleaning {
     plan: CleanPlan,
     keys: Keys,
@@ -50,7 +50,8 @@ pub struct Cleaning {
     last_read: Offset,
     filter: Filter,
     transactions: Transactions,
-    /// Sources that become one segment each, by their places; none while keys are read.
+    /// Index ranges of the sources that are merged into one segment each; `None` while the offset map is
+    /// built.
     groups: Option<VecDeque<Range<usize>>>,
     /// The source that is read, and how far.
     at: usize,
@@ -58,13 +59,13 @@ pub struct Cleaning {
     copy: Option<Copy>,
     /// During a dry run: `transactions` and `has_skipped_batch` as they were at its start.
     dry_run: Option<(Transactions, bool)>,
-    /// A batch was copied as it is because it unpacks to too much.
+    /// A batch was copied unfiltered because its decompressed size exceeds the limit.
     has_skipped_batch: bool,
-    /// A whole copy that has not taken its place.
+    /// A finished copy that has not been swapped in.
     unclaimed: Option<Offset>,
-    /// A batch that has lost something.
+    /// The buffer for a filtered batch.
     thinned: Vec<u8>,
-    /// Bytes read and written since somebody asked.
+    /// Bytes read and written since the last `take_moved`.
     moved: u64,
     totals: Totals,
 }
@@ -76,7 +77,7 @@ pub struct Totals {
     pub before: u64,
     /// Bytes of their copies.
     pub after: u64,
-    /// Memory that the keys took which were told apart.
+    /// Memory used by the distinct keys.
     pub key_bytes: u64,
 }
 
@@ -87,14 +88,14 @@ pub enum Progress {
     More,
     /// A copy of some segments is whole and durable.
     Copied(CleanedCopy),
-    /// All is done: what lies before this offset is clean.
+    /// Compaction has finished, and the log is clean below this offset.
     Done(Offset),
 }
 
-/// Segments and what is left of them.
+/// A cleaned segment and the segments that it replaces.
 #[derive(Clone, Debug)]
 pub struct CleanedCopy {
-    /// One behind the other.
+    /// Consecutive segments.
     pub old: Vec<SegmentId>,
     /// Its files' names end in `.cleaned`.
     pub segment: LoadedSegment,
@@ -112,7 +113,7 @@ pub enum CleanError {
         /// Of the file system.
         free_bytes: u64,
     },
-    /// No sound batch lies there.
+    /// The batch at this position is corrupt.
     Unreadable(SegmentId, u32),
 }
 
@@ -123,7 +124,7 @@ impl From<io::Error> for CleanError {
 }
 
 impl Cleaning {
-    /// Begins one. `rng` hides from everybody how keys are told apart.
+    /// `rng` provides the secret key of the offset map's hash.
     #[must_use]
     pub fn new(plan: CleanPlan, budget: KeyBudget, rng: &mut Rng) -> Self {
         let ends = plan.sources.iter().skip(1).map(|next| next.id.base).chain([plan.end]);
@@ -148,23 +149,22 @@ impl Cleaning {
         }
     }
 
-    /// What it has done.
     #[must_use]
     pub fn totals(&self) -> Totals {
         self.totals
     }
 
-    /// How many bytes it has read and written since this was last asked.
+    /// Bytes read and written since the last call.
     pub fn take_moved(&mut self) -> u64 {
         std::mem::take(&mut self.moved)
     }
 
-    /// The copy that was handed out last has taken its place. Otherwise the next step removes it.
+    /// Records that the last copy was swapped in. Otherwise the next step deletes it.
     pub fn claim(&mut self) {
         self.unclaimed = None;
     }
 
-    /// Goes on for a while.
+    /// Performs one bounded step.
     pub fn step(&mut self, disk: &dyn Disk) -> Result<Progress, CleanError> {
         self.remove_unclaimed(disk)?;
         let upto = self.moved + STEP_BYTES;
@@ -174,7 +174,7 @@ impl Cleaning {
         if self.groups.is_none() || self.moved >= upto { Ok(Progress::More) } else { self.copy(disk, upto) }
     }
 
-    /// Gives it up and removes what it has begun to write.
+    /// Cancels the compaction and deletes its partial files.
     pub fn discard(mut self, disk: &dyn Disk) -> io::Result<()> {
         self.remove_unclaimed(disk)?;
         let begun = self.groups.as_ref().and_then(|groups| groups.front());
@@ -191,7 +191,7 @@ impl Cleaning {
         }
     }
 
-    /// Reads keys until there are no more, or no room for them, or so many bytes were moved.
+    /// Builds the offset map until the dirty records end, the map is full, or the byte limit is reached.
     fn read_keys(&mut self, disk: &dyn Disk, upto: u64) -> Result<(), CleanError> {
         let Self { plan, keys, filter, transactions, last_read, .. } = self;
         let mut is_full = false;
@@ -226,7 +226,7 @@ impl Cleaning {
             *last_read = Offset(plan.end.0 - 1);
         }
         self.totals.key_bytes = keys.size_bytes();
-        // What lies behind the last key that was read is for the next cleaning.
+        // Segments after the last mapped offset are left for the next compaction.
         let count = plan.sources.partition_point(|source| source.id.base <= *last_read);
         self.groups = Some(groups(plan, count));
         let first = plan.sources.first().map_or(plan.end, |source| source.id.base);
@@ -276,12 +276,13 @@ impl Cleaning {
             let old = sources.iter().map(|source| source.id).collect();
             return Ok(Progress::Copied(CleanedCopy { old, segment: copy.finish(disk, modified)? }));
         }
-        // Given back here: it is large, and whoever hears of the end has no time for it.
+        // The offset map is large, so it is freed here rather than on the shard.
         self.keys.clear();
         Ok(Progress::Done(self.last_read.plus(1)))
     }
 
-    /// Begins the real copy if it fits, be it in the reserve. Otherwise the segments are compacted one by one.
+    /// Begins the real copy if it fits, be it in the reserve. Otherwise the segments are compacted one by
+    /// one.
     fn end_dry_run(
         &mut self,
         disk: &dyn Disk,
@@ -344,7 +345,8 @@ impl Cleaning {
                     copy.put_aborted(txn);
                 }
                 thinned.clear();
-                let left = match filter.thin(bytes, orders(plan, &header, bytes, txn_status), &judge, thinned) {
+                let left = match filter.thin(bytes, orders(plan, &header, bytes, txn_status), &judge, thinned)
+                {
                     Ok(left) => left,
                     Err(Fault::TooLarge) => {
                         (*has_skipped_batch, judge.keeps_tombstones) = (true, true);
@@ -392,7 +394,8 @@ fn next_batch<'w>(
 ) -> Result<Option<Batch<'w>>, CleanError> {
     let (source, at) = (&plan.sources[number], walk.position() as u32);
     let offsets = source.id.base..plan.sources.get(number + 1).map_or(plan.end, |next| next.id.base);
-    // Any overlap counts, whichever batch is damaged: by a wrong offset an old record would take the place of a newer one.
+    // Any overlap counts, whichever batch is damaged: by a wrong offset an old record would take the place of
+    // a newer one.
     match walk.next_whole_from(Offset(i64::MIN))? {
         Step::End => Ok(None),
         Step::Batch { header, bytes, .. } if offsets.contains(&header.last) && header.crc_matches(bytes) => {
@@ -406,14 +409,14 @@ fn unreadable(source: &Source, position: u32) -> CleanError {
     CleanError::Unreadable(source.id, position)
 }
 
-/// What is to be done with a batch, by what was decided of its transaction and by who needs it still.
+/// Decides a batch's retention from its transaction's outcome and the producer state.
 fn orders(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: TxnStatus) -> BatchRetention {
     let is_idle_marker = txn_status == TxnStatus::EndsNothing;
     let has_outlived = || {
         let horizon = BatchView::parse(bytes).ok().and_then(|batch| batch.delete_horizon());
         horizon.is_some_and(|horizon| horizon <= plan.now)
     };
-    // Whoever sends the producer's next batch is measured by the last one.
+    // The producer's next batch is validated against its last one.
     let is_last_of_producer = match plan.producers.get(&header.producer_id) {
         Some(LastRecord::Batch(last)) => header.last == *last,
         Some(LastRecord::Marker(epoch)) => header.control() && header.producer_epoch == *epoch,
@@ -421,7 +424,7 @@ fn orders(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: TxnStatus
     };
     BatchRetention {
         drops_records: txn_status == TxnStatus::Aborted || (is_idle_marker && has_outlived()),
-        // The last one says where the log ends, should all behind it be lost.
+        // The last batch preserves the log end offset in case all later ones are lost.
         keeps_batch: is_last_of_producer || header.last.plus(1) == plan.end,
         is_idle_marker,
     }

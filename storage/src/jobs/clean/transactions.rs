@@ -1,7 +1,7 @@
-//! Which batches belong to aborted transactions, and which markers end one of which nothing is left.
+//! Tracks which batches are aborted, and which markers have no batches left.
 //!
-//! Fed with the headers of a log in their order. Everything in it must be decided, so that the aborted transactions are known
-//! beforehand: the cleaner stops at the last stable offset.
+//! Fed with the headers of a log in their order. Everything in it must be decided, so that the aborted
+//! transactions are known beforehand: the cleaner stops at the last stable offset.
 
 use std::collections::VecDeque;
 
@@ -10,27 +10,26 @@ use protocol::{Map, Offset, ProducerId};
 use crate::batch::{Header, Marker};
 use crate::txn_index::AbortedTxn;
 
-/// What is to become of a batch as far as its transaction decides that.
+/// The transactional status of a batch during compaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum TxnStatus {
-    /// Its records count.
+    /// The batch is not aborted.
     Counts,
     /// Its transaction was aborted.
     Aborted,
-    /// A marker of a transaction of which something is left; `Some` if it was aborted.
+    /// A marker whose transaction still has batches; `Some` if it was aborted.
     Ends(Option<AbortedTxn>),
-    /// A marker, and nothing is left of what it ends.
+    /// A marker whose transaction has no batches left.
     EndsNothing,
 }
 
-/// See the module's comment.
 #[derive(Clone)]
 pub(super) struct Transactions {
-    /// To come, by rising first offsets.
+    /// Aborted transactions not reached yet, sorted by first offset.
     aborted: VecDeque<AbortedTxn>,
-    /// Begun and aborted, and whether a batch of it was met.
+    /// Ongoing aborted transactions, and whether a batch of each was seen.
     open_aborted: Map<ProducerId, (AbortedTxn, bool)>,
-    /// Of which a batch was met that is not aborted.
+    /// Producers with a batch in an ongoing transaction that is not aborted.
     open_committed: Map<ProducerId, ()>,
 }
 
@@ -41,7 +40,7 @@ impl Transactions {
         Self { aborted, open_aborted: Map::default(), open_committed: Map::default() }
     }
 
-    /// Takes the next batch in.
+    /// Classifies the next batch.
     pub fn take(&mut self, header: &Header, marker: Option<Marker>) -> TxnStatus {
         while let Some(txn) = self.aborted.pop_front_if(|txn| txn.first <= header.last) {
             self.open_aborted.entry(txn.producer_id).or_insert((txn, false));
