@@ -3,10 +3,11 @@
 //! A download's *weight* is its memory, and at least one connection's share of the capacity.
 //!
 //! Invariants:
-//! - Downloads, leases and uploads take seven eighths of the capacity at most. The rest keeps manifests cached.
+//! - Downloads, leases and uploads take seven eighths of the capacity at most. The rest keeps manifests
+//!   cached.
 //! - One topic takes three quarters at most.
-//! - The downloads of slow segments take half at most. One that turns slow beyond that share runs until another
-//!   download waits for its room, and then starts again within the share.
+//! - The downloads of slow segments take half at most. One that turns slow beyond that share runs until
+//!   another download waits for its room, and then starts again within the share.
 
 use std::collections::HashMap;
 use std::pin::pin;

@@ -1,4 +1,5 @@
-//! Large buffers that are reused. A fresh one is an `mmap` and a page fault for every 4 KiB, which costs more than filling it.
+//! Large buffers that are reused. A fresh one is an `mmap` and a page fault for every 4 KiB, which costs more
+//! than filling it.
 //!
 //! Invariant: the free buffers of the process hold at most [`FREE_BYTES_MAX`].
 

@@ -1,15 +1,19 @@
-//! The store's memory: manifests, indexes and decoded blocks of segments, the least recently used evicted first.
+//! The store's memory: manifests, indexes and decoded blocks of segments, the least recently used evicted
+//! first.
 //!
-//! A load is a task of its own, so it outlives the fetch that started it, and concurrent requests share it. It
-//! holds no memory between its attempts, and starts none once its readers have stopped retrying. A failure is
-//! passed to the waiting requests and is not cached.
+//! A load is a task of its own, so it outlives the fetch that started it, and concurrent requests share it.
+//! It holds no memory between its attempts, and starts none once its readers have stopped retrying. A failure
+//! is passed to the waiting requests and is not cached.
 //!
-//! A loaded entry is *leased* until its reader has passed it, for a few times its download at most. Further loads
-//! wait for that memory, so more readers than the cache has room for take turns and do not evict each other.
+//! A loaded entry is *leased* until its reader has passed it, for a few times its download at most. Further
+//! loads wait for that memory, so more readers than the cache has room for take turns and do not evict each
+//! other.
 //!
 //! Invariants:
-//! - Entries, loads in flight and the parts of uploads together stay within the capacity. A single load that is larger runs alone.
-//! - Blocks that unsent responses refer to take an eighth of the capacity at most, and entries are evicted to make up for them.
+//! - Entries, loads in flight and the parts of uploads together stay within the capacity. A single load that
+//!   is larger runs alone.
+//! - Blocks that unsent responses refer to take an eighth of the capacity at most, and entries are evicted to
+//!   make up for them.
 
 use std::any::Any;
 use std::collections::{BTreeMap, HashMap};
@@ -189,8 +193,8 @@ impl Cache {
         })
     }
 
-    /// `prepare` returns a function for one attempt of the load. That needs `bytes` while it runs, and returns
-    /// the value with the bytes that it keeps. It must not use the cache.
+    /// `prepare` returns a function for one attempt of the load. That needs `bytes` while it runs, and
+    /// returns the value with the bytes that it keeps. It must not use the cache.
     pub fn get<T, A, F>(self: &Arc<Self>, key: Key, bytes: usize, prepare: impl FnOnce() -> A) -> Entry<T>
     where
         T: Send + Sync + 'static,
@@ -245,7 +249,8 @@ impl Cache {
         Reservation { cache: Arc::clone(self), bytes, _permit: permit }
     }
 
-    /// Counts the block of `slice` until the result is dropped. `None` if too many are pinned: the caller copies the slice.
+    /// Counts the block of `slice` until the result is dropped. `None` if too many are pinned: the caller
+    /// copies the slice.
     pub fn pin(&self, slice: &Bytes, block_len: usize) -> Option<Bytes> {
         let before = self.pinned_bytes.fetch_add(block_len, Ordering::Relaxed);
         let pinned =

@@ -1,5 +1,5 @@
-//! The store that `server.properties` describes: `remote.log.storage.manager.class.name` picks the layout, and the keys under
-//! `rsm.config.` are read as that class reads them.
+//! The store that `server.properties` describes: `remote.log.storage.manager.class.name` picks the layout,
+//! and the keys under `rsm.config.` are read as that class reads them.
 //!
 //! Reading loads keys and credentials, but changes no file and sends no request.
 

@@ -1,8 +1,9 @@
-//! Copies a segment to the store: the log as a stream of parts, then its indexes, and in Aiven's layout the manifest last.
+//! Copies a segment to the store: the log as a stream of parts, then its indexes, and in Aiven's layout the
+//! manifest last.
 //!
 //! Invariants:
-//! - The parts and indexes of all copies together take a quarter of the cache at most. A single one that is larger runs alone, and
-//!   leaves the rest of the cache to reads.
+//! - The parts and indexes of all copies together take a quarter of the cache at most. A single one that is
+//!   larger runs alone, and leaves the rest of the cache to reads.
 //! - A copy ends only when none of its requests is in flight, so that a deletion after it leaves no object.
 
 use std::pin::pin;

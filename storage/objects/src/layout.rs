@@ -1,4 +1,5 @@
-//! The keys of a segment's objects in both layouts, and the custom metadata of Aiven's plugin (`storage/FORMAT.md`).
+//! The keys of a segment's objects in both layouts, and the custom metadata of Aiven's plugin
+//! (`storage/FORMAT.md`).
 
 use bytes::Bytes;
 use metadata::topics::name_error;
@@ -87,7 +88,8 @@ impl Layout {
         path.ok_or_else(|| Failure::corrupt("the segment's metadata gives an invalid object key"))
     }
 
-    /// The suffixes of a segment's objects, in the order in which they are written. All but `.txnindex` must exist.
+    /// The suffixes of a segment's objects, in the order in which they are written. All but `.txnindex` must
+    /// exist.
     pub fn suffixes(&self) -> Vec<&'static str> {
         match self {
             Self::Local => [names::LOG].into_iter().chain(INDEX_KINDS.map(local_suffix)).collect(),

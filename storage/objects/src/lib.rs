@@ -1,12 +1,12 @@
-//! The remote store of tiered storage: performs the requests of `storage::store` on objects in S3, Google Cloud Storage, Azure or a
-//! folder, in the layout of Aiven's plugin or of Kafka's `LocalTieredStorage`.
+//! The remote store of tiered storage: performs the requests of `storage::store` on objects in S3, Google
+//! Cloud Storage, Azure or a folder, in the layout of Aiven's plugin or of Kafka's `LocalTieredStorage`.
 //!
-//! [`Config`] is read from `server.properties`; a [`Store`] runs on threads of its own, and submitting a request never blocks. Knows
-//! nothing of leaders, retention or the metadata topic.
+//! [`Config`] is read from `server.properties`; a [`Store`] runs on threads of its own, and submitting a
+//! request never blocks. Knows nothing of leaders, retention or the metadata topic.
 //!
 //! Invariants:
-//! - Everything that comes from a store is checked before it is used, and no allocation is larger than the object that fills it
-//!   or the segment that the metadata describes.
+//! - Everything that comes from a store is checked before it is used, and no allocation is larger than the
+//!   object that fills it or the segment that the metadata describes.
 //! - No key, token or signature reaches a log message or an error.
 
 mod admission;

@@ -1,7 +1,7 @@
 //! Loads the parts of a remote segment through the cache: its format, its indexes, and its log in blocks.
 //!
-//! A block is the unit of a request to the store: some megabytes of the log as it was on the broker, and a whole number of chunks
-//! if those are compressed or encrypted. Knows nothing of batches.
+//! A block is the unit of a request to the store: some megabytes of the log as it was on the broker, and a
+//! whole number of chunks if those are compressed or encrypted. Knows nothing of batches.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,8 +24,8 @@ pub const INDEX_BYTES_MAX: u64 = 256 << 20;
 /// The reservation for an object of unknown size.
 const SMALL_OBJECT_BYTES: usize = 64 << 10;
 
-/// Stands in for a chunk that cannot be decoded. No batch header starts with it, so the reader's checks reject
-/// the batches in that chunk, and the rest of the block stays readable.
+/// Stands in for a chunk that cannot be decoded. No batch header starts with it, so the reader's checks
+/// reject the batches in that chunk, and the rest of the block stays readable.
 const CORRUPT_CHUNK_FILL: u8 = 0xff;
 
 /// How one segment is stored.

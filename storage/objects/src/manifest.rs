@@ -1,6 +1,8 @@
-//! `.rsm-manifest` of Aiven's plugin: where a segment's chunks and indexes are, and how they are encoded (`storage/FORMAT.md`).
+//! `.rsm-manifest` of Aiven's plugin: where a segment's chunks and indexes are, and how they are encoded
+//! (`storage/FORMAT.md`).
 //!
-//! Invariant: a parsed manifest has one stored size for each chunk of the segment, and none is larger than that chunk can become.
+//! Invariant: a parsed manifest has one stored size for each chunk of the segment, and none is larger than
+//! that chunk can become.
 
 use std::ops::Range;
 
@@ -15,7 +17,8 @@ use crate::transform::{Transform, ZSTD_LEVEL};
 /// Sizes of a million chunks fit.
 pub const MANIFEST_BYTES_MAX: u64 = 4 << 20;
 pub const CHUNKS_COUNT_MAX: u32 = 1 << 20;
-/// A manifest has a few dozen JSON values, and one for each leader epoch. Each takes far more memory than text.
+/// A manifest has a few dozen JSON values, and one for each leader epoch. Each takes far more memory than
+/// text.
 const VALUES_COUNT_MAX: usize = 50_000;
 
 /// In the order of `IndexKind`.

@@ -1,4 +1,5 @@
-//! The keys under one prefix of `server.properties`, read by type. An error names the whole key and never its value.
+//! The keys under one prefix of `server.properties`, read by type. An error names the whole key and never its
+//! value.
 
 use std::ops::RangeInclusive;
 

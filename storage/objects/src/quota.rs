@@ -1,5 +1,5 @@
-//! A limit on bytes per second for the whole node. Bytes are counted after they are transferred, and the next transfer is throttled until
-//! the balance is no longer negative.
+//! A limit on bytes per second for the whole node. Bytes are counted after they are transferred, and the next
+//! transfer is throttled until the balance is no longer negative.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};

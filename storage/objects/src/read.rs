@@ -1,7 +1,7 @@
 //! Finds batches in a remote segment, by offset or by timestamp, and checks them.
 //!
-//! In a crowded cache, the retries of a read that crosses a block boundary might never find both blocks at once.
-//! Such a read loads all that it needs as one *span*.
+//! In a crowded cache, the retries of a read that crosses a block boundary might never find both blocks at
+//! once. Such a read loads all that it needs as one *span*.
 //!
 //! Invariants:
 //! - An index entry is trusted only if the log agrees with it; otherwise the walk starts earlier.
@@ -135,7 +135,8 @@ impl<'a> SegmentLog<'a> {
         let (start, first) = self.locate(from, offset).await?;
         let none = |next| Ok(Batches { bytes: Bytes::new(), start, end: start, next });
         let Some(first) = first else { return none(offset.max(self.segment.last.plus(1))) };
-        // A corrupt length must not cause a large allocation, nor a corrupt offset look like the end of what may be read.
+        // A corrupt length must not cause a large allocation, nor a corrupt offset look like the end of what
+        // may be read.
         if first.size > READ_BYTES_MAX || first.last >= end {
             self.verify(start, &first).await?;
         }

@@ -1,8 +1,8 @@
 //! Serves reads, and recognises sequential readers by the offset at which their last read ended.
 //!
-//! Such a reader needs no index, and blocks are loaded ahead of it, into the following segments too. Its window grows whenever
-//! it has to wait for the store. Blocks that the only reader of a partition has passed are evicted at once, so that a catch-up
-//! reuses a few buffers and does not flush the cache.
+//! Such a reader needs no index, and blocks are loaded ahead of it, into the following segments too. Its
+//! window grows whenever it has to wait for the store. Blocks that the only reader of a partition has passed
+//! are evicted at once, so that a catch-up reuses a few buffers and does not flush the cache.
 //!
 //! Invariant: the windows of all readers together are at most half of the cache.
 

@@ -1,4 +1,5 @@
-//! The RSA key pairs that wrap each segment's data key: OAEP with SHA3-512 as the hash and in MGF1, and an empty label.
+//! The RSA key pairs that wrap each segment's data key: OAEP with SHA3-512 as the hash and in MGF1, and an
+//! empty label.
 //!
 //! AWS-LC has this pairing but its Rust wrapper does not offer it, so this file calls the C functions.
 
@@ -16,7 +17,8 @@ use crate::options::Options;
 
 /// One pair wraps, all unwrap.
 pub struct KeyRing {
-    /// `None` if encryption is off. Segments that were encrypted earlier stay readable while their pair is listed.
+    /// `None` if encryption is off. Segments that were encrypted earlier stay readable while their pair is
+    /// listed.
     active: Option<(String, Key)>,
     private: BTreeMap<String, Key>,
 }
@@ -106,7 +108,8 @@ impl Key {
     fn parse(der: &[u8], direction: Direction) -> Option<Self> {
         aws_lc_rs::init();
         let mut input = lc::CBS { data: der.as_ptr(), len: der.len() };
-        // SAFETY: `input` points into `der`, which outlives the calls. The result is null or a key that the caller owns.
+        // SAFETY: `input` points into `der`, which outlives the calls. The result is null or a key that the
+        // caller owns.
         let key = Self(NonNull::new(unsafe {
             match direction {
                 Direction::Encrypt => lc::EVP_parse_public_key(&raw mut input),
@@ -123,8 +126,8 @@ impl Key {
         let mut output = vec![0; len];
         // SAFETY: the key is valid. The result is null or a context that the caller owns.
         let context = NonNull::new(unsafe { lc::EVP_PKEY_CTX_new(self.0.as_ptr(), null_mut()) })?.as_ptr();
-        // SAFETY: the context is valid until it is freed, once. At most `len` bytes are written to `output`, and `len` is set to
-        // their number.
+        // SAFETY: the context is valid until it is freed, once. At most `len` bytes are written to `output`,
+        // and `len` is set to their number.
         let is_done = unsafe {
             let (to, from) = (output.as_mut_ptr(), input.as_ptr());
             let began = match direction {

@@ -1,8 +1,9 @@
-//! The running store: takes requests from any thread, runs each as a task, logs failures and returns the result.
+//! The running store: takes requests from any thread, runs each as a task, logs failures and returns the
+//! result.
 //!
 //! Invariants:
-//! - The number of pending requests is bounded, separately for reads and writes. The readers of a few segments
-//!   cannot reach the bound for the others.
+//! - The number of pending requests is bounded, separately for reads and writes. The readers of a few
+//!   segments cannot reach the bound for the others.
 //! - A client's read ends with its wait. The fetch quota is charged only for records that arrive in time.
 
 use std::collections::HashMap;
@@ -41,7 +42,8 @@ const PENDING_WRITES_MAX: u64 = 16_384;
 const DELETES_IN_FLIGHT_MAX: usize = 16;
 const CACHE_IDLE: Duration = Duration::from_secs(60);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
-/// A segment that looks corrupt is loaded again after this time, in case it was corrupted in transit or has been restored.
+/// A segment that looks corrupt is loaded again after this time, in case it was corrupted in transit or has
+/// been restored.
 const CORRUPT_RELOAD_AGE: Duration = Duration::from_secs(10);
 
 /// The store's dependencies on the process that it runs in.
@@ -78,7 +80,8 @@ struct Shared {
 }
 
 impl Store {
-    /// Starts the store of a node. A folder must be usable; a bucket is not contacted, so a node starts while it is down.
+    /// Starts the store of a node. A folder must be usable; a bucket is not contacted, so a node starts while
+    /// it is down.
     pub fn start(config: Config, host: Host) -> Result<Self, String> {
         if let Some(Place { target: Target::Folder(folder), .. }) = &config.place {
             folder.prepare()?;
@@ -172,8 +175,8 @@ impl Store {
 
     /// Lists the store and compares it with the segments that `metadata` returns. Blocks.
     ///
-    /// The metadata is read after the listing, and is written before a segment's objects are: so a copy that runs meanwhile does
-    /// not look orphaned.
+    /// The metadata is read after the listing, and is written before a segment's objects are: so a copy that
+    /// runs meanwhile does not look orphaned.
     pub fn audit(
         &self,
         metadata: impl FnOnce() -> Result<Vec<(StoredSegment, Expected)>, String>,
@@ -197,7 +200,8 @@ impl Store {
 
 impl Drop for Store {
     fn drop(&mut self) {
-        // A stop does not wait for a store that is down. The metadata shows an interrupted copy as unfinished.
+        // A stop does not wait for a store that is down. The metadata shows an interrupted copy as
+        // unfinished.
         if let Some((runtime, _)) = self.running.take() {
             runtime.shutdown_background();
         }
@@ -210,7 +214,8 @@ impl Shared {
         let metrics = Arc::clone(&monitor.metrics);
         let capacity =
             place.cache_bytes.unwrap_or((host.memory_bytes / 16).clamp(64 << 20, 1 << 30)) as usize;
-        // Large blocks save requests to a bucket. From a folder they would only lengthen the store's bursts of CPU time.
+        // Large blocks save requests to a bucket. From a folder they would only lengthen the store's bursts
+        // of CPU time.
         let is_folder = matches!(place.target, Target::Folder(_));
         let block_size = if is_folder { 1 << 20 } else { ((capacity >> 26).clamp(1, 4) as u32) << 20 };
         let backend = Backend::new(place.target, place.timeouts, Arc::clone(&monitor));

@@ -35,7 +35,8 @@ impl Transform {
         zstd::zstd_safe::compress_bound(len) + ENCRYPTION_OVERHEAD
     }
 
-    /// Writes the stored form of `chunk` to the start of `out`, which has [`Self::stored_len_max`] bytes; returns its length.
+    /// Writes the stored form of `chunk` to the start of `out`, which has [`Self::stored_len_max`] bytes;
+    /// returns its length.
     pub fn encode(&self, chunk: &[u8], out: &mut [u8]) -> Outcome<usize> {
         let body = &mut out[if self.cipher.is_some() { NONCE_LEN } else { 0 }..];
         let len = if self.is_compressed {

@@ -1,7 +1,9 @@
-//! Builds the clients of Google and Azure from the keys under `rsm.config.storage.`, as Aiven's plugin reads them.
+//! Builds the clients of Google and Azure from the keys under `rsm.config.storage.`, as Aiven's plugin reads
+//! them.
 //!
-//! `object_store` panics on a request that cannot be written, so every value that goes into a URL or a header is checked here.
-//! The environment and the cloud's instance metadata are used only where no credentials are configured.
+//! `object_store` panics on a request that cannot be written, so every value that goes into a URL or a header
+//! is checked here. The environment and the cloud's instance metadata are used only where no credentials are
+//! configured.
 
 use std::sync::Arc;
 

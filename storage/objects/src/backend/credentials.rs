@@ -1,4 +1,5 @@
-//! Static keys for S3, access tokens for Google, and files with either, which are reloaded every second while requests are sent.
+//! Static keys for S3, access tokens for Google, and files with either, which are reloaded every second while
+//! requests are sent.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};

@@ -4,8 +4,8 @@
 //!
 //! Invariants:
 //! - A write returns when the file's content is durable. Its name is durable after [`Folder::sync_names`].
-//! - While the root is missing, as when a volume is not mounted, every request fails as unavailable: none reports a missing object
-//!   or a deletion.
+//! - While the root is missing, as when a volume is not mounted, every request fails as unavailable: none
+//!   reports a missing object or a deletion.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -24,7 +24,8 @@ use crate::slices::slices;
 #[derive(Clone)]
 pub struct Folder {
     root: PathBuf,
-    /// As `LocalTieredStorage` does, the start creates the root and empty folders stay. Aiven's plugin does the opposite.
+    /// As `LocalTieredStorage` does, the start creates the root and empty folders stay. Aiven's plugin does
+    /// the opposite.
     keeps_folders: bool,
 }
 
@@ -80,7 +81,8 @@ impl Folder {
         .await
     }
 
-    /// Syncs every folder from the key's up to the root. Another copy or broker may have created one and not synced it.
+    /// Syncs every folder from the key's up to the root. Another copy or broker may have created one and not
+    /// synced it.
     pub(super) async fn sync_names(&self, key: &Path) -> Outcome<()> {
         let depth = key.parts().count();
         self.run(key, move |_, path| {
@@ -141,7 +143,8 @@ impl Folder {
         let (folder, key) = (self.clone(), key.clone());
         blocking(move || {
             work(&folder, &folder.root.join(key.as_ref())).map_err(|error| match error.kind() {
-                // No object has a name that is too long, so the deletion of a copy that failed for that reason succeeds.
+                // No object has a name that is too long, so the deletion of a copy that failed for that
+                // reason succeeds.
                 ErrorKind::NotFound | ErrorKind::InvalidFilename if folder.root.is_dir() => not_found(&key),
                 _ => Failure::unavailable(format_args!("{}: {error}", folder.root.display())),
             })

@@ -1,7 +1,7 @@
 //! The HTTP client under `object_store`: HTTP/1.1 with pooled connections, trusting the system's roots.
 //!
-//! Invariant: of an error response only the status and the error code get through. Stores repeat key ids, session tokens and
-//! signatures in the rest.
+//! Invariant: of an error response only the status and the error code get through. Stores repeat key ids,
+//! session tokens and signatures in the rest.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,8 @@
-//! Objects by key, in a bucket or a folder. Every request is counted, and retried with back-off until it times out.
+//! Objects by key, in a bucket or a folder. Every request is counted, and retried with back-off until it
+//! times out.
 //!
-//! Knows nothing of segments. A store that denies access is retried like one that is down, since credentials are rotated.
+//! Knows nothing of segments. A store that denies access is retried like one that is down, since credentials
+//! are rotated.
 
 mod bucket;
 pub mod clients;
@@ -50,7 +52,8 @@ pub struct Timeouts {
 }
 
 impl Timeouts {
-    /// One attempt of a large request can outlast the default retry time, and one stalled connection must not fail a whole copy.
+    /// One attempt of a large request can outlast the default retry time, and one stalled connection must not
+    /// fail a whole copy.
     fn allows_retry(&self, attempts_count: u32, elapsed: Duration) -> bool {
         self.call.map_or(attempts_count < 2 || elapsed < RETRY_TIME_DEFAULT, |call| elapsed < call)
     }
@@ -192,7 +195,8 @@ impl Backend {
         let joined =
             self.call(Operation::Put, key, 16 << 20, || bucket.complete_upload(key, upload, tags)).await;
         match joined {
-            // The upload is gone if an attempt succeeded and its response was lost. No other upload has this key.
+            // The upload is gone if an attempt succeeded and its response was lost. No other upload has this
+            // key.
             Err(failure) if failure.error == StoreError::NotFound && self.size(key).await?.is_some() => {
                 Ok(())
             }

@@ -1,7 +1,8 @@
-//! Builds the S3 client from the keys under `rsm.config.storage.` and from the environment, as Amazon's Java SDK would.
+//! Builds the S3 client from the keys under `rsm.config.storage.` and from the environment, as Amazon's Java
+//! SDK would.
 //!
-//! `object_store` panics on a request that cannot be written, so every value that goes into a URL or a header is checked here.
-//! Instance metadata is used only if no other credentials are configured.
+//! `object_store` panics on a request that cannot be written, so every value that goes into a URL or a header
+//! is checked here. Instance metadata is used only if no other credentials are configured.
 
 use std::sync::Arc;
 
@@ -163,7 +164,8 @@ fn with_credentials(aws: &Options<'_>, variables: &Options<'_>) -> Result<Amazon
     }
 }
 
-/// The first provider of this class, or of any, whose variables are set. A named one never falls back to another identity.
+/// The first provider of this class, or of any, whose variables are set. A named one never falls back to
+/// another identity.
 fn provider(
     aws: &Options<'_>,
     class: Option<&str>,

@@ -8,8 +8,8 @@ use storage::store::{StoreError, StoreRequest, StoreResponse, StoredSegment};
 use crate::mock::Mock;
 use crate::rig::{COMPRESSED, MIB, Rig, Scratch, Segment, aiven_folder, encrypted, local, new_id, read, s3};
 
-/// Stores a changed object of `segment` under a new id, which the cache does not know, and consumes it from each of `offsets`.
-/// Returns whether a read failed.
+/// Stores a changed object of `segment` under a new id, which the cache does not know, and consumes it from
+/// each of `offsets`. Returns whether a read failed.
 fn check(
     rig: &Rig,
     folder: &Scratch,

@@ -1,4 +1,5 @@
-//! The remote store through its requests: on folders, on a loopback mock of the three clouds, and on SeaweedFS.
+//! The remote store through its requests: on folders, on a loopback mock of the three clouds, and on
+//! SeaweedFS.
 //!
 //! Every client gets a loopback endpoint and static keys, so none asks for instance metadata.
 

@@ -1,4 +1,5 @@
-//! A bucket on loopback that speaks as much of S3, Google's XML API and Azure's as the store uses, and misbehaves on demand.
+//! A bucket on loopback that speaks as much of S3, Google's XML API and Azure's as the store uses, and
+//! misbehaves on demand.
 //!
 //! It checks no signature.
 

@@ -1,4 +1,5 @@
-//! A store with its log, segments to copy into it, and the round trip that every layout and back end must pass.
+//! A store with its log, segments to copy into it, and the round trip that every layout and back end must
+//! pass.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -84,7 +85,8 @@ impl Drop for Scratch {
     }
 }
 
-// Settings are `key=value` lines. A key that starts with a dot is under `rsm.config`, and the last of a key wins.
+// Settings are `key=value` lines. A key that starts with a dot is under `rsm.config`, and the last of a key
+// wins.
 
 pub fn local(folder: &Scratch) -> String {
     format!("remote.log.storage.manager.class.name={LOCAL_CLASS}\n.dir={}\n", folder.0.display())
