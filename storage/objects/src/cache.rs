@@ -54,6 +54,8 @@ pub enum Part {
     Span(u32, u32),
     /// The spans that were requested last.
     Spans,
+    /// Marks a segment that was evicted because of a corrupt batch.
+    Reloaded,
 }
 
 /// More than the id, which faulty metadata may give to two segments.
@@ -268,6 +270,15 @@ impl Cache {
     /// Evicts the entries of a segment that were loaded at least `age` ago.
     pub fn remove_segment(&self, id: Uuid, age: Duration) {
         self.remove_all(|key, stored| key.0.id == id && stored.loaded_at.elapsed() >= age);
+    }
+
+    /// Evicts a segment with a corrupt batch, so that a retry does not see the same download. Does nothing
+    /// until the mark of the previous call is evicted.
+    pub fn maybe_reload(&self, segment: SegmentKey) {
+        if !self.contains((segment, Part::Reloaded)) {
+            self.remove_segment(segment.id, Duration::ZERO);
+            self.put((segment, Part::Reloaded), (), 0);
+        }
     }
 
     /// Returns whether the cache is empty.

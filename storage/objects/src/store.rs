@@ -348,6 +348,10 @@ impl Shared {
             add(&self.monitor.metrics.bad_objects, 1);
             self.loader.cache.remove_segment(segment.id, CORRUPT_RELOAD_AGE);
         }
+        if failure.error == StoreError::CorruptBatch {
+            // A share-partition skips the batch if its next read fails too.
+            self.loader.cache.maybe_reload(segment.into());
+        }
         let fields = vec![
             ("request", name.to_owned()),
             ("partition", format!("{}-{}", segment.topic, segment.partition)),

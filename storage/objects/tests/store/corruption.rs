@@ -82,6 +82,19 @@ fn batches_before_and_after_a_damaged_one_are_served() {
 }
 
 #[test]
+fn a_batch_that_was_corrupt_in_one_download_is_served_by_the_next_read() {
+    let (folder, segment) = (Scratch::new(), Segment::new(100, 250, 8));
+    let rig = Rig::new(&local(&folder));
+    let stored = rig.copy(&segment);
+    let mut log = segment.log.to_vec();
+    log[segment.positions[1] - 3] ^= 1;
+    fs::write(folder.file(".log"), log).unwrap();
+    assert_eq!(rig.records(read(&stored, stored.base, 1)), Err(StoreError::CorruptBatch));
+    fs::write(folder.file(".log"), &segment.log).unwrap();
+    assert_eq!(rig.log_of(&stored), segment.log);
+}
+
+#[test]
 fn wrong_offset_index_costs_only_time() {
     let (folder, segment) = (Scratch::new(), Segment::new(0, MIB + 1, 20_000));
     let rig = Rig::new(&local(&folder));
