@@ -68,7 +68,8 @@ impl TopicConfig {
     pub fn effective(layers: &Layers, name: &str, topic: &Props) -> TopicConfig {
         let mut config = TopicConfig::resolve(layers, topic);
         let is_metadata = name == crate::topics::REMOTE_LOG_METADATA_TOPIC;
-        if (is_metadata || config.remote_storage_enable) && !topic.contains_key("cleanup.policy") {
+        // The metadata records have no keys, so compaction would remove all of them.
+        if is_metadata || (config.remote_storage_enable && !topic.contains_key("cleanup.policy")) {
             config.cleanup_policy.retain(|policy| policy != "compact");
         }
         if is_metadata {

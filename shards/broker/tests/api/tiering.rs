@@ -407,6 +407,17 @@ fn a_default_cleanup_policy_with_compaction_does_not_apply_to_a_tiered_topic() {
 }
 
 #[test]
+fn the_metadata_topic_is_not_compacted_even_by_its_own_config() {
+    let mut rig = tiered(&[("local.retention.bytes", "1")]);
+    alter_resource(&mut rig, 2, METADATA_TOPIC, &[("cleanup.policy", "compact"), ("segment.ms", "1")]);
+    produce(&mut rig, "t", 1);
+    rig.pass(60_000);
+    rig.restart();
+    rig.pass(ROUNDS_MS);
+    assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 4, 5]);
+}
+
+#[test]
 fn metadata_records_are_durable_before_local_segments_are_deleted() {
     let mut rig = node(&[]);
     create_tiered(&mut rig, "t", &[("local.retention.bytes", "1")]);
