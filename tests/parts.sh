@@ -17,11 +17,11 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 LONG_ONLY="prometheus quotas suites kafka-tests appliance bench memory year soak"
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
-WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH FULL CALM TWICE SHARE TIERED"
+WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH FULL CALM TWICE SHARE TIERED POWER DAYS"
 
 long_parts() {
   printf '%s\n' \
-    sim:{node,groups,transactions,crashes,directories,cluster,share,tiered,bugs} \
+    sim:{node,groups,transactions,crashes,directories,cluster,share,tiered,days,bugs} \
     it:{limits,group-crash,faults,kills-1,kills-2,queue,glommio} \
     cases:slow smoke:{all,scram,mtls} transactions:all \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
@@ -155,7 +155,10 @@ long_part() {
       ROUGH_SEEDS=${ROUGH_SEEDS:-1000} CALM_SEEDS=${CALM_SEEDS:-100} TWICE_SEEDS=${TWICE_SEEDS:-200} \
         lives --test cluster -- --skip bugs::;;
     sim:share) SHARE_SEEDS=${SHARE_SEEDS:-1000} lives --test cluster share::;;
-    sim:tiered) TIERED_SEEDS=${TIERED_SEEDS:-1000} lives --test cluster tiered::;;
+    sim:tiered)
+      TIERED_SEEDS=${TIERED_SEEDS:-1000} POWER_SEEDS=${POWER_SEEDS:-200} DAYS_SEEDS=${DAYS_SEEDS:-60} \
+        lives --test cluster -- tiered:: full_days::;;
+    sim:days) DAYS_FROM=${DAYS_FROM:-0} DAYS_UNABRIDGED=1 lives --test cluster full_days::;;
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile_limits;;
     it:group-crash) GROUP_CRASH_SECONDS=600 it --test group_crash;;

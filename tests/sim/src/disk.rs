@@ -18,12 +18,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use protocol::{Rng, Timestamp};
-use storage::file::{DirEntry, Disk, DiskSpace, File, OpenMode};
+use storage::file::{DirEntry, Disk, DiskSpace, File, OpenMode, ReserveUse};
 use storage::jobs::boot::FAILED_SYNC_LEN;
 use storage::names;
 
 use crate::faults::{Faults, Kind, Reason};
-use crate::inode::{Change, DirNode, FileNode, Inode, logs_of, name_of, parent_of, resize};
+use crate::inode::{Change, DirNode, FileNode, Inode, logs_of, name_of, parent_of, resize, used_bytes};
 use crate::jobs;
 use crate::trace::Trace;
 
@@ -65,6 +65,10 @@ struct State {
     now: Timestamp,
     rng: Rng,
     faults: Faults,
+    /// Of all directories together; `None` if space is not counted.
+    capacity_bytes: Option<usize>,
+    /// Held back for [`Disk::use_reserve`] until the process ends. Only a disk with a capacity has any.
+    reserve_bytes: usize,
     trace: Trace,
     moments: Option<Vec<Moment>>,
 }
@@ -77,6 +81,8 @@ struct SimFile {
 }
 
 const ROOT: usize = 0;
+/// As on the disk of the binary.
+const RESERVE_BYTES: usize = 8 << 20;
 /// Numbers of operations in the trace.
 const SYNC: u64 = 2;
 const NEW_FILE: u64 = 5;
@@ -100,6 +106,8 @@ impl SimDisk {
             now,
             rng: Rng::new(seed),
             faults: Faults::default(),
+            capacity_bytes: None,
+            reserve_bytes: 0,
             trace: Trace::default(),
             moments: None,
         })))
@@ -177,6 +185,19 @@ impl SimDisk {
         self.state().faults.set_full(dir);
     }
 
+    /// Resizes the disk so that this much is free. Unlike with [`SimDisk::set_full`], preallocated space
+    /// stays writable, removing a file frees its space, and a restart changes nothing.
+    pub fn set_free_bytes(&self, bytes: usize) {
+        let mut state = self.state();
+        state.capacity_bytes = Some(state.used_bytes() + bytes);
+    }
+
+    /// Whether [`SimDisk::set_free_bytes`] was called.
+    #[must_use]
+    pub fn has_capacity(&self) -> bool {
+        self.state().capacity_bytes.is_some()
+    }
+
     /// The `count`th operation of a kind below `dir` from now on fails.
     pub fn fail(&self, kind: Kind, dir: PathBuf, count: u64, reason: Reason) {
         self.state().faults.fail(kind, dir, count, reason);
@@ -211,6 +232,7 @@ impl SimDisk {
         let mut state = self.state();
         let state = &mut *state;
         state.start += 1;
+        state.reserve_bytes = 0;
         state.stopped = false;
         state.faults.restart();
         state.stop_after = None;
@@ -303,6 +325,20 @@ impl State {
         }
     }
 
+    fn used_bytes(&self) -> usize {
+        used_bytes(&self.inodes, ROOT) + self.reserve_bytes
+    }
+
+    fn free_bytes(&self) -> usize {
+        self.capacity_bytes.map_or(1 << 40, |all| all.saturating_sub(self.used_bytes()))
+    }
+
+    /// Whether the capacity lets a file reach up to `end`.
+    fn fits(&mut self, inode: usize, end: usize) -> bool {
+        let used = self.file(inode).used_bytes();
+        end <= used || end - used <= self.free_bytes()
+    }
+
     fn add(&mut self, inode: Inode) -> usize {
         self.inodes.push(Arc::new(inode));
         self.inodes.len() - 1
@@ -357,7 +393,10 @@ impl State {
         let fails = self.faults.meet(Kind::Write, path);
         let len = self.file(inode).bytes.len();
         let is_full = self.faults.is_full(path) && position + bytes.len() > len;
-        let part = if is_full {
+        let fits = self.fits(inode, position + bytes.len());
+        let part = if !fits {
+            (self.file(inode).used_bytes() + self.free_bytes()).saturating_sub(position)
+        } else if is_full {
             let room = len.saturating_sub(position);
             room + self.rng.below((bytes.len() - room) as u64) as usize
         } else if last || fails.is_some() {
@@ -372,7 +411,7 @@ impl State {
         if last {
             return Err(stopped());
         }
-        if is_full {
+        if is_full || !fits {
             return Err(self.faults.no_room());
         }
         fails.map_or(Ok(()), Err)
@@ -442,6 +481,9 @@ impl File for SimFile {
         let now = state.now;
         let file = state.file(self.inode);
         let len = len as usize;
+        if len <= file.bytes.len() {
+            file.allocated = 0;
+        }
         if len < file.bytes.len() {
             file.cut = Some(file.cut.unwrap_or(len).min(len));
         } else if len > file.bytes.len() {
@@ -457,7 +499,13 @@ impl File for SimFile {
         Ok(state.file(self.inode).bytes.len() as u64)
     }
 
-    fn allocate(&self, _from: u64, _len: u64) -> io::Result<()> {
+    fn allocate(&self, from: u64, len: u64) -> io::Result<()> {
+        let (mut state, end) = (self.disk.state(), (from + len) as usize);
+        if !state.fits(self.inode, end) {
+            return Err(state.faults.no_room());
+        }
+        let file = state.file(self.inode);
+        file.allocated = file.allocated.max(end);
         Ok(())
     }
 }
@@ -477,6 +525,7 @@ impl Disk for SimDisk {
                 state.whole_operation(4, path)?;
                 let file = state.file(inode);
                 file.bytes.clear();
+                file.allocated = 0;
                 file.cut = Some(0);
                 file.written.clear();
                 inode
@@ -616,8 +665,34 @@ impl Disk for SimDisk {
         state.end_of_operation()
     }
 
+    fn refill_reserve(&self, _path: &Path) {
+        let mut state = self.state();
+        if state.capacity_bytes.is_some() {
+            state.reserve_bytes = RESERVE_BYTES.min(state.reserve_bytes + state.free_bytes());
+        }
+    }
+
+    fn use_reserve(
+        &self,
+        path: &Path,
+        usage: ReserveUse,
+        write: &dyn Fn() -> io::Result<()>,
+    ) -> io::Result<()> {
+        let (bytes, floor_bytes) = match usage {
+            ReserveUse::Append(bytes) => (bytes as usize, RESERVE_BYTES / 4),
+            ReserveUse::Replace(bytes) => (bytes as usize, 0),
+        };
+        let left_bytes = self.state().reserve_bytes.checked_sub(bytes + (16 << 10));
+        self.state().reserve_bytes =
+            left_bytes.filter(|left| *left >= floor_bytes).ok_or(ErrorKind::StorageFull)?;
+        let result = write();
+        self.refill_reserve(path);
+        result
+    }
+
     fn space(&self, path: &Path) -> io::Result<DiskSpace> {
-        let is_full = self.state().faults.is_full(path);
-        Ok(DiskSpace { total_bytes: 1 << 41, free_bytes: if is_full { 0 } else { 1 << 40 } })
+        let state = self.state();
+        let free_bytes = if state.faults.is_full(path) { 0 } else { state.free_bytes() as u64 };
+        Ok(DiskSpace { total_bytes: state.capacity_bytes.unwrap_or(1 << 41) as u64, free_bytes })
     }
 }

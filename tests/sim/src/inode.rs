@@ -34,6 +34,8 @@ pub struct FileNode {
     pub written: Vec<(usize, usize)>,
     /// The shortest length since the last sync.
     pub cut: Option<usize>,
+    /// The end of the space that `fallocate` has reserved.
+    pub allocated: usize,
     /// When it was written.
     pub modified: Timestamp,
 }
@@ -61,6 +63,12 @@ pub enum Change {
 }
 
 impl FileNode {
+    /// The space that it occupies, in whole pages.
+    #[must_use]
+    pub fn used_bytes(&self) -> usize {
+        self.bytes.len().max(self.allocated).next_multiple_of(PAGE_BYTES)
+    }
+
     /// Puts bytes there, not durable yet.
     pub fn write(&mut self, bytes: &[u8], position: usize) {
         let (len, end) = (self.bytes.len(), position + bytes.len());
@@ -165,6 +173,15 @@ pub fn resize(bytes: &mut Vec<u8>, len: usize) {
     match len.checked_sub(bytes.len()) {
         Some(more) => bytes.extend_from_slice(&vec![0; more]),
         None => bytes.truncate(len),
+    }
+}
+
+/// The space that a file occupies, or all files below a directory.
+#[must_use]
+pub fn used_bytes(inodes: &[Arc<Inode>], inode: usize) -> usize {
+    match &*inodes[inode] {
+        Inode::File(file) => file.used_bytes(),
+        Inode::Dir(dir) => dir.names.values().map(|below| used_bytes(inodes, *below)).sum(),
     }
 }
 

@@ -519,7 +519,12 @@ impl RunningNode {
             Effect::Append { token, file, position, buffers } => {
                 appends.push(Append { token, file, position, buffers });
             }
-            Effect::Allocate { from, len, .. } => self.seen.allocated.push((from, len)),
+            Effect::Allocate { file, from, len } => {
+                self.seen.allocated.push((from, len));
+                if self.disk.has_capacity() {
+                    let _ = file.get(&self.disk).and_then(|file| file.allocate(from, len));
+                }
+            }
             Effect::Sync { token, file } => {
                 self.write_out(queue, core, appends, events);
                 self.file_soon(queue, core, FileOp::Sync(token, file));

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use broker::messages::ids::PartitionKey;
 use protocol::{Map, Rng};
 use sim::assemble::Shape;
 use sim::clock::Clock;
@@ -15,6 +16,7 @@ use sim::node::{Cast, RunningNode};
 use sim::operator::Heard;
 use sim::queue::{MS, Queue, Thing};
 use sim::trace::Trace;
+use storage::store::StoreRequest;
 
 use crate::audit::{Audit, Files};
 use crate::duplicate::Duplicate;
@@ -188,6 +190,18 @@ impl Cluster {
             Thing::Turn(core) => node.turn(&mut self.queue, &mut self.net, core, &mut |shard, image| {
                 self.audit.before_image(files, number, shard, image);
             }),
+            Thing::Store(_, _, ref request) => {
+                let deleted = match &**request {
+                    StoreRequest::Delete(it) => {
+                        Some(PartitionKey { topic: it.topic_id, partition: it.partition })
+                    }
+                    _ => None,
+                };
+                node.happens(&mut self.queue, &mut self.net, thing);
+                if let Some(key) = deleted {
+                    return self.audit.check_deletion(&self.hosts, key);
+                }
+            }
             thing => node.happens(&mut self.queue, &mut self.net, thing),
         }
         if let Some(duplicate) = self.duplicate.filter(|_| number == self.plan.nodes.len()) {

@@ -138,6 +138,7 @@ impl Life {
     pub fn end(self) -> Report {
         let World { cluster, notes, book, .. } = &mut *self.world.borrow_mut();
         cluster.audit.check_files(&cluster.hosts);
+        cluster.audit.check_readable(&cluster.hosts);
         let found = history::check(&notes.events);
         assert!(found.is_empty(), "T2 the history cannot be: {:?}", &found[..found.len().min(10)]);
         (0..cluster.hosts.len()).for_each(|number| cluster.end(number));

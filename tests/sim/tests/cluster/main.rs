@@ -11,6 +11,7 @@ mod clients;
 mod cluster;
 mod duplicate;
 mod faults;
+mod full_days;
 mod full_disks;
 mod life;
 mod openings;

@@ -133,6 +133,8 @@ pub enum Work {
     Zombie,
     /// With these kinds of steps, a bit for each.
     Administer(u64),
+    /// Sets and deletes broker defaults that tiered topics inherit.
+    ChangeDefaults,
     ShareMember,
     /// Follows the share group's start offsets.
     ShareMonitor,

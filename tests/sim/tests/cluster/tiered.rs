@@ -11,8 +11,8 @@ use storage::store::StoreError;
 
 use crate::audit::replica_on;
 use crate::clients::{KEPT, LOOSE, TRIMMED};
-use crate::life::Life;
-use crate::plan::{Harm, Plan, Weather, Work, pick};
+use crate::life::{Life, Report};
+use crate::plan::{Fault, Harm, Plan, Target, Weather, Work, pick};
 use crate::{live_by, outages, sum_up};
 
 /// How the three topics of the clients are tiered.
@@ -37,6 +37,20 @@ impl Tiers {
 }
 
 impl Plan {
+    /// Every other topic is synced, so all nodes may lose power at once. `__remote_log_metadata` is left as the
+    /// brokers create it.
+    pub fn loses_remote_metadata(&self) -> bool {
+        self.is_synced && self.tiers.is_some()
+    }
+
+    /// Tiered topics that keep next to nothing locally, with a healthy store and no faults.
+    pub fn offloading(seed: u64, layout: (i32, i32, i32)) -> Self {
+        let tiers =
+            Tiers { faults: StoreFaults::default(), local_retention_ms: "1500", local_retention_bytes: "-2" };
+        Self { faults: Vec::new(), ..Self::with_layouts(seed, Weather::Rough, &[layout]) }
+            .with_tiers(tiers, false)
+    }
+
     fn with_tiers(mut self, tiers: Tiers, starts_at_last_tiered: bool) -> Self {
         let class = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
         let settings = [
@@ -54,7 +68,10 @@ impl Plan {
             ),
             ("rlmm.config.remote.log.metadata.topic.min.isr", self.min_isr().to_string()),
         ];
-        self.nodes.iter_mut().for_each(|node| node.props.extend(settings.clone()));
+        for node in &mut self.nodes {
+            node.props.retain(|(key, _)| *key != "log.flush.interval.messages");
+            node.props.extend(settings.clone());
+        }
         (self.tiers, self.has_lasting_full_disks) = (Some(tiers), false);
         self
     }
@@ -86,16 +103,34 @@ impl Life {
     }
 
     /// Appends so many batches to partition 0 of [`KEPT`], and lets them be copied and deleted.
-    fn produce(&mut self, count: usize) {
+    pub fn produce(&mut self, count: usize) {
         self.add(async move |mut client| {
             for _ in 0..count {
                 client.produce_once(KEPT, 0).await;
             }
         });
-        while !self.is_done() {
+        self.await_clients();
+        self.pass(4_000);
+    }
+
+    /// Unlike [`Life::settle`], needs no healthy cluster.
+    pub fn await_clients(&mut self) {
+        for _ in 0..3_000 {
+            if self.is_done() {
+                return;
+            }
             self.pass(100);
         }
-        self.pass(4_000);
+        panic!("L3 a client is not done");
+    }
+
+    /// Everything is offloaded, and a consumer gets every record.
+    pub fn drain_tiers(mut self) -> Report {
+        self.settle();
+        self.settle_tiers();
+        self.add(async |mut client| client.drain().await);
+        self.settle();
+        self.end()
     }
 
     fn replica<T>(&self, number: usize, look: impl FnOnce(&Partition) -> T) -> T {
@@ -139,7 +174,43 @@ fn rough_plan(seed: u64) -> Plan {
     plan.clients.retain(|work| !matches!(work, Work::Member | Work::Zombie));
     plan.clients.extend([Work::Produce(TRIMMED), Work::Produce(TRIMMED), Work::Read(KEPT)]);
     plan.clients.extend(rng.one_in(2).then_some(Work::Produce(LOOSE)));
+    plan.clients.extend(rng.one_in(2).then_some(Work::ChangeDefaults));
+    if plan.loses_remote_metadata() {
+        plan.faults.push(Fault { at_ms: rng.below(plan.length_ms), ..POWER_LOSS });
+        plan.faults.sort_by_key(|fault| fault.at_ms);
+    }
     plan
+}
+
+const POWER_LOSS: Fault =
+    Fault { at_ms: 0, for_ms: 100, target: Target::All, harm: Harm::Crash(Crash::Machine, 0) };
+pub const ONE_NODE: (i32, i32, i32) = (1, 0, 1);
+pub const THREE_NODES: (i32, i32, i32) = (3, 0, 3);
+
+#[test]
+fn seeded_power_loss_after_local_retention_leaves_every_offset_readable() {
+    sum_up(seeds::live("POWER", 2, |seed| {
+        let plan = Plan::offloading(seed, [ONE_NODE, THREE_NODES][seed as usize % 2]);
+        let mut life = Life::with_topics(&Plan { is_synced: true, ..plan });
+        for _ in 0..3 {
+            life.produce(8);
+            life.on(|cluster| cluster.fault(POWER_LOSS));
+            life.settle();
+            life.on(|cluster| cluster.audit.check_readable(&cluster.hosts));
+        }
+        life.drain_tiers()
+    }));
+}
+
+#[test]
+fn changed_broker_defaults_leave_every_offset_readable() {
+    let mut life = Life::with_topics(&Plan::offloading(0, ONE_NODE));
+    for broker in [None, Some(0)] {
+        life.produce(8);
+        life.add(|client| client.change_each_default(broker));
+        life.settle();
+    }
+    assert!(life.drain_tiers().marks.contains_key("a broker default changes"));
 }
 
 #[test]

@@ -37,6 +37,7 @@ pub struct Audit {
     pub store: SimStore,
     /// The segments whose copy any broker has seen finished.
     finished: Set<Uuid>,
+    loses_remote_metadata: bool,
     quorum: quorum::Known,
     min_isr: usize,
     partitions: Map<PartitionKey, replicas::Known>,
@@ -58,6 +59,7 @@ impl Audit {
             transactions: transactions::Transactions::default(),
             store,
             finished: Set::default(),
+            loses_remote_metadata: plan.loses_remote_metadata(),
             quorum: quorum::Known::new(plan),
             min_isr: plan.min_isr(),
             partitions: Map::default(),

@@ -15,6 +15,7 @@ use metadata::image::Image;
 use metadata::topics::{self, is_internal};
 use protocol::{BrokerId, Offset};
 use storage::epochs::Epochs;
+use storage::remote::records::METADATA_TOPIC;
 
 use super::ledger::{Entry, Ledger};
 use super::{Audit, Files};
@@ -164,6 +165,11 @@ fn describe(partition: &topics::Partition) -> String {
 }
 
 impl Audit {
+    /// Whether the topic must keep what it has committed.
+    pub(super) fn has_ledger(&self, topic: &str) -> bool {
+        topic != LOOSE && !(self.loses_remote_metadata && topic == METADATA_TOPIC)
+    }
+
     /// The committed batch that holds an offset.
     pub fn committed(&self, key: PartitionKey, offset: i64) -> Option<Entry> {
         self.partitions.get(&key)?.ledger.at(offset)
@@ -183,11 +189,11 @@ impl Audit {
     /// A shard is about to get an image. What the leaders that it removes have committed in this turn is seen now or never.
     /// Nobody but a leader is ever ahead of the ledger.
     pub fn before_image(&mut self, files: Files<'_>, number: usize, shard: &Shard, image: &Image) {
-        for partition in shard.partitions().open().filter(|partition| &*partition.topic != LOOSE) {
+        for partition in shard.partitions().open() {
             let (now, key) = (Replica::of(partition), partition.key);
             let next = image.partition(key.topic, key.partition);
             let stays = next.is_some_and(|next| next.replicas.contains(&BrokerId(number as i32)));
-            if !stays && now.hw > self.committed_end(key) {
+            if !stays && self.has_ledger(&partition.topic) && now.hw > self.committed_end(key) {
                 let at = format_args!("{}-{} on node {number} {now:?}", partition.topic, key.partition);
                 self.whisper(format_args!("{at} is removed"));
                 self.compare(files, number, partition, at);
@@ -207,10 +213,11 @@ impl Audit {
         };
         for partition in of(true).chain(of(false)) {
             let (now, key) = (Replica::of(partition), partition.key);
+            let has_ledger = self.has_ledger(&partition.topic);
             let known = self.partitions.entry(key).or_default();
             if now.role == Role::Offline {
                 // It may have committed something in the turn in which its log dir failed.
-                if &*partition.topic != LOOSE && now.hw > known.ledger.end() {
+                if has_ledger && now.hw > known.ledger.end() {
                     self.compare(hosts[number].files(), number, partition, format_args!("{key:?} {now:?}"));
                 }
                 continue;
@@ -254,11 +261,11 @@ impl Audit {
                 }
                 _ => {}
             }
-            if partition.log.config().tiering.is_some() && &*partition.topic != LOOSE {
+            if partition.log.config().tiering.is_some() && has_ledger {
                 self.check_retention(partition, at);
                 self.check_offloaded(partition, before.map_or(0, |before| before.local_start), at);
             }
-            if &*partition.topic != LOOSE {
+            if has_ledger {
                 let has_grown = self.compare(hosts[number].files(), number, partition, at);
                 if has_grown || before.is_none_or(|before| now.leo < before.leo) {
                     self.check_candidates(hosts, key);
@@ -464,7 +471,7 @@ impl Audit {
                 let Some(replica) = replica_on(host, key) else { continue };
                 let Replica { local_start: start, hw, .. } = Replica::of(replica);
                 let at = format_args!("{}-{partition} on node {id}", topic.name);
-                if &*topic.name == LOOSE {
+                if !self.has_ledger(&topic.name) {
                     let known = &self.partitions[&key];
                     let (mut entries, mut next) = (Vec::new(), start.max(offloaded_end));
                     for &(from, end) in

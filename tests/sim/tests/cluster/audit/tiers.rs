@@ -1,6 +1,7 @@
 //! The invariants of tiered partitions (O): the remote store is held against the ledger, and against the metadata.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use broker::Shard;
 use broker::messages::ids::PartitionKey;
@@ -59,6 +60,41 @@ impl Audit {
                 Some(entry.epoch),
                 "O2 the epochs do not cover the remote tier: {entry:?}, {at}"
             );
+        }
+    }
+
+    /// The store has deleted a segment of this partition: no replica depended on it.
+    pub fn check_deletion(&mut self, hosts: &[Host], key: PartitionKey) {
+        for partition in hosts.iter().filter_map(|host| replica_on(host, key)) {
+            if self.has_ledger(&partition.topic) {
+                let at = format_args!("{}-{} after a remote deletion", partition.topic, key.partition);
+                self.check_offloaded(partition, 0, at);
+            }
+        }
+    }
+
+    /// A replica whose remote metadata is loaded finds a stored copy of every offset that is within retention
+    /// and below its local log.
+    pub fn check_readable(&mut self, hosts: &[Host]) {
+        for (topic, index, state) in Arc::clone(&self.image).partitions() {
+            let key = PartitionKey { topic: topic.id, partition: index };
+            for id in &state.replicas {
+                let host = &hosts[id.0 as usize];
+                let replica = replica_on(host, key).filter(|_| self.has_ledger(&topic.name));
+                let Some((Partition { log, .. }, remote)) = replica.zip(remote_log_on(host, key)) else {
+                    continue;
+                };
+                let from = Offset(self.deletes(key, 0));
+                let bucket = self.store.bucket();
+                let is_stored = |id: Uuid| bucket.objects.get(&id).is_some_and(|it| it.indexes.is_some());
+                let spans = log.remote_spans(remote, from).take_while(|span| is_stored(span.segment.id));
+                let end = spans.last().map_or(from, |span| span.end);
+                assert!(
+                    end >= log.local_start(),
+                    "O6 an offset is readable from neither tier: {end} of {}-{index} on node {id}",
+                    topic.name
+                );
+            }
         }
     }
 

@@ -87,6 +87,9 @@ impl Client {
             LOOSE => configs.push(("unclean.leader.election.enable", "true")),
             _ => configs.extend([("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01")]),
         }
+        if self.world().cluster.plan.loses_remote_metadata() {
+            configs.push(("flush.messages", "1"));
+        }
         let tiers = self.world().cluster.plan.tiers.filter(|_| [KEPT, TRIMMED, LOOSE].contains(&name));
         if let Some(tiers) = tiers {
             configs.retain(|(key, _)| *key != "internal.segment.bytes");
@@ -105,7 +108,7 @@ impl Client {
         self.tell(7, &CreateTopicsRequest { topics: vec![topic], ..Default::default() }).await;
     }
 
-    async fn make_topic_again(&mut self) {
+    pub async fn delete_loose_topic(&mut self) {
         self.tell(
             5,
             &DeleteTopicsRequest {
@@ -115,6 +118,10 @@ impl Client {
             },
         )
         .await;
+    }
+
+    async fn make_topic_again(&mut self) {
+        self.delete_loose_topic().await;
         self.make_topic(LOOSE, 1).await;
     }
 

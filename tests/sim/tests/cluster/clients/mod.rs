@@ -4,6 +4,7 @@
 //! brokers by what it is told on the wire; the audit is asked only whether an answer is right.
 
 mod admin;
+mod defaults;
 mod member;
 mod producer;
 mod reader;
@@ -166,6 +167,7 @@ impl Client {
             Work::Member => self.take_part().await,
             Work::Zombie => self.haunt().await,
             Work::Administer(kinds) => self.administer(kinds).await,
+            Work::ChangeDefaults => self.change_defaults().await,
             Work::ShareMember => self.consume_shared().await,
             Work::ShareMonitor => self.monitor_share_group().await,
         }

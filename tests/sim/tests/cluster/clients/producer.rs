@@ -70,6 +70,14 @@ impl Client {
         );
     }
 
+    /// Sends batches to [`LOOSE`] so many times, and retries none.
+    pub async fn produce_loosely(mut self, count: usize) {
+        let mut writer = Writer::new(LOOSE, (-1, -1), 12);
+        for _ in 0..count {
+            assert_eq!(self.write(&mut writer, 0).await, Ok(()), "T1 a producer is rejected for good");
+        }
+    }
+
     async fn producer_id(&mut self) -> i64 {
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
         loop {
