@@ -79,7 +79,7 @@ fn log_dirs_are_described_over_all_cores() {
 }
 
 #[test]
-fn a_log_dir_that_has_failed_is_an_error_and_nothing_more() {
+fn describe_log_dirs_returns_only_an_error_for_a_failed_dir() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 1);
     rig.fail_next(Kind::Write, "t-0", Reason::Broken);
@@ -156,7 +156,7 @@ fn quotas_are_found_by_names_defaults_and_types() {
 }
 
 #[test]
-fn whatever_can_have_configs_is_listed_by_type() {
+fn list_config_resources_filters_by_type() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 1);
     let resource = |kind, name: &str| Resource { kind, name: name.to_owned() };
@@ -177,7 +177,7 @@ fn whatever_can_have_configs_is_listed_by_type() {
 }
 
 #[test]
-fn credentials_are_described_without_what_lets_anybody_in() {
+fn scram_credentials_are_described_without_secrets() {
     let mut rig = Rig::shards(&[]);
     let credential = |mechanism, user: &str, iterations| Record::ScramCredential {
         key: ScramKey { mechanism, user: user.to_owned() },
@@ -203,7 +203,7 @@ fn credentials_are_described_without_what_lets_anybody_in() {
 }
 
 #[test]
-fn a_credential_that_is_set_is_there_once_it_is_answered() {
+fn a_scram_credential_is_visible_once_its_alter_request_completes() {
     let mut rig = Rig::node(Shape::default());
     let upsertion = ScramCredentialUpsertion {
         name: "anna".into(),
@@ -221,7 +221,7 @@ fn a_credential_that_is_set_is_there_once_it_is_answered() {
 }
 
 #[test]
-fn without_logins_and_rights_whoever_asks_for_them_is_told_so() {
+fn security_apis_return_errors_when_security_is_disabled() {
     let mut rig = Rig::node(Shape::default());
     assert_eq!(rig.ask(1, &SaslHandshakeRequest { mechanism: "PLAIN".into() }).error_code, 34);
     let token = rig.ask(3, &CreateDelegationTokenRequest::default());

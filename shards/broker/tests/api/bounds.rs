@@ -34,7 +34,7 @@ fn node() -> Node {
 }
 
 #[test]
-fn requests_beyond_what_links_hold_are_refused_and_counted() {
+fn requests_beyond_the_inter_broker_queue_limit_are_rejected_and_counted() {
     for (ports_count, expected) in [(1, (4, 0)), (4_099, (0, 3))] {
         let (mut node, mut effects) = (node(), Effects::default());
         for number in 0..4_100 {
@@ -52,7 +52,7 @@ fn requests_beyond_what_links_hold_are_refused_and_counted() {
 }
 
 #[test]
-fn a_marker_behind_too_many_for_one_broker_is_refused_and_counted() {
+fn markers_beyond_the_limit_per_broker_are_rejected_and_counted() {
     let (mut node, mut remote) = (node(), Remote::default());
     let asker =
         Requester { kind: RequesterKind::Internal(node.token(Issuer::Coordinator)), row: 0, core: CoreId(0) };
@@ -80,7 +80,7 @@ fn a_marker_behind_too_many_for_one_broker_is_refused_and_counted() {
 }
 
 #[test]
-fn topics_beyond_those_being_created_are_counted() {
+fn auto_creations_beyond_the_in_flight_limit_are_counted() {
     let mut rig = Rig::shards(&[]);
     for (numbers, expected) in [(0..10_000, (1, 0)), (9_990..10_002, (0, 2))] {
         let topic =
@@ -95,7 +95,7 @@ fn topics_beyond_those_being_created_are_counted() {
 }
 
 #[test]
-fn requests_beyond_those_that_wait_for_a_controller_are_counted() {
+fn requests_beyond_the_controller_queue_limit_are_counted() {
     let mut rig = Rig::quorum(Shape::default());
     rig.hold().jobs = true;
     rig.restart();

@@ -84,7 +84,7 @@ fn a_compacted_topic_keeps_the_newest_record_of_each_key() {
 }
 
 #[test]
-fn a_topic_that_is_compacted_no_more_keeps_its_gaps_and_nothing_is_missed() {
+fn gaps_are_not_data_loss_after_compaction_is_disabled() {
     let mut rig = compacted(&[]);
     (0..6).for_each(|value| put(&mut rig, "a", &value.to_string()));
     rig.pass(22_000);
@@ -137,7 +137,7 @@ fn a_node_that_stops_does_not_wait_for_a_compaction() {
 }
 
 #[test]
-fn a_log_that_cannot_be_read_is_set_aside_and_the_others_go_on() {
+fn the_cleaner_skips_an_unreadable_log() {
     let mut rig = compacted(&[]);
     (0..6).for_each(|value| put(&mut rig, "a", &value.to_string()));
     (0..4).for_each(|value| put_to(&mut rig, "u", "a", &value.to_string()));
@@ -197,7 +197,7 @@ fn the_rate_limit_is_that_of_the_node_whatever_the_shards_and_threads() {
 }
 
 #[test]
-fn a_copy_that_does_not_get_its_place_gets_it_later() {
+fn a_failed_swap_of_a_cleaned_segment_is_retried() {
     let mut rig = compacted(&[]);
     (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
     rig.pass(14_000);
@@ -209,7 +209,7 @@ fn a_copy_that_does_not_get_its_place_gets_it_later() {
 }
 
 #[test]
-fn names_that_cannot_change_now_change_later() {
+fn a_failed_cleaner_rename_is_retried() {
     let mut rig = compacted(&[]);
     (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
     rig.refuse(Kind::NewFile, "t-0");
@@ -224,7 +224,7 @@ fn names_that_cannot_change_now_change_later() {
 
 /// Nobody writes any more, all lies in the newest segment, and nothing is dirty enough. A restart does not begin the time anew.
 #[test]
-fn what_is_too_old_is_compacted_by_the_clock() {
+fn max_compaction_lag_ms_compacts_an_idle_log() {
     let mut rig = Rig::shards(&[("log.retention.check.interval.ms", "1000")]);
     let configs = [
         ("cleanup.policy", "compact"),

@@ -82,7 +82,7 @@ fn every_version_describes_the_cluster() {
 }
 
 #[test]
-fn fenced_brokers_and_operations_are_shown_to_who_asks() {
+fn describe_cluster_includes_fenced_brokers_and_operations_on_request() {
     let mut rig = Rig::shards(&[]);
     rig.apply(&[broker(2, true)]);
     let request = DescribeClusterRequest {
@@ -98,7 +98,7 @@ fn fenced_brokers_and_operations_are_shown_to_who_asks() {
 }
 
 #[test]
-fn the_other_kind_of_endpoint_is_refused() {
+fn describe_cluster_rejects_a_mismatched_endpoint_type() {
     let mut rig = Rig::shards(&[]);
     for (endpoint_type, code) in [(2, 114), (0, 115), (9, 115)] {
         let request = DescribeClusterRequest { endpoint_type, ..Default::default() };
@@ -162,7 +162,7 @@ fn coordinators_of_transactions_are_not_available_before_their_topic_is_there() 
 }
 
 #[test]
-fn coordinators_of_no_kind_are_refused() {
+fn find_coordinator_rejects_an_unknown_key_type() {
     let mut rig = Rig::shards(&[]);
     let one = FindCoordinatorRequest { key: "k".into(), key_type: 9, ..Default::default() };
     assert_eq!(rig.ask(3, &one).error_code, 42);

@@ -38,7 +38,7 @@ fn records(rig: &mut Rig, sent: Fetched) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn a_long_answer_is_read_in_pieces_and_comes_whole() {
+fn a_large_fetch_response_is_read_in_chunks_and_arrives_complete() {
     let mut rig = cold();
     let sent = send(&mut rig);
     let log = rig.read(LOG).expect("it is there");
@@ -48,7 +48,7 @@ fn a_long_answer_is_read_in_pieces_and_comes_whole() {
 }
 
 #[test]
-fn clients_that_take_nothing_hold_a_bounded_part_of_their_answers_and_nobody_else_up() {
+fn stalled_consumers_use_bounded_memory_and_block_no_other_client() {
     let mut rig = cold();
     rig.hold().drains = true;
     let stuck: Vec<Fetched> = (0..100).map(|_| send(&mut rig)).collect();
@@ -72,7 +72,7 @@ fn clients_that_take_nothing_hold_a_bounded_part_of_their_answers_and_nobody_els
 }
 
 #[test]
-fn damage_that_is_met_too_late_to_be_said_ends_the_connection_and_is_said_from_then_on() {
+fn corruption_in_mid_fetch_closes_the_connection_and_fails_later_fetches() {
     for bad in [0, 16, 21, 40, 70, 49_000] {
         let mut rig = cold();
         let mut log = rig.read(LOG).expect("it is there");
@@ -99,7 +99,7 @@ fn damage_that_is_met_too_late_to_be_said_ends_the_connection_and_is_said_from_t
 }
 
 #[test]
-fn what_was_appended_long_ago_is_read_before_it_is_sent() {
+fn fetch_reads_evicted_records_before_it_sends_them() {
     let mut rig = with_topic(&[]);
     rig.topic("u", 2, 1);
     rig.produce("t", 0, 1_700_000_000_000);

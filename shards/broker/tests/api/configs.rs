@@ -51,7 +51,7 @@ fn every_version_describes_a_topic_with_its_sources() {
 }
 
 #[test]
-fn synonyms_come_only_when_asked_for() {
+fn describe_configs_includes_synonyms_only_on_request() {
     let mut rig = Rig::shards(&[]);
     let answer = rig.ask(4, &describe(&[(4, "1", None)]));
     assert!(answer.results[0].configs.len() > 300);
@@ -59,7 +59,7 @@ fn synonyms_come_only_when_asked_for() {
 }
 
 #[test]
-fn documentation_comes_only_when_asked_for() {
+fn describe_configs_includes_documentation_only_on_request() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 1);
     let keys: &[&str] = &["cleanup.policy"];
@@ -77,7 +77,7 @@ fn documentation_comes_only_when_asked_for() {
 }
 
 #[test]
-fn odd_questions_get_the_codes_that_kafka_gives() {
+fn invalid_describe_configs_requests_get_kafkas_error_codes() {
     let cases: [(Asked<'_>, i16, usize); 13] = [
         ((2, "no-such-topic", None), 3, 0),
         ((2, "bad/name", None), 17, 0),
@@ -106,7 +106,7 @@ fn odd_questions_get_the_codes_that_kafka_gives() {
 }
 
 #[test]
-fn a_resource_that_comes_again_is_described_again_until_that_is_too_much() {
+fn a_repeated_config_resource_is_described_up_to_a_limit() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 1);
     for (kind, name) in [(2, "t"), (4, "1"), (4, ""), (8, "1"), (16, "m"), (32, "g")] {
@@ -168,7 +168,7 @@ fn alter(
 }
 
 #[test]
-fn what_a_broker_decides_itself_never_reaches_the_controller() {
+fn config_changes_that_the_broker_handles_are_not_forwarded() {
     let set = ("x", 0, Some("y"));
     let cases: [(i8, &'static str, &[Change], i16); 16] = [
         (99, "x", &[set], 42),
@@ -204,7 +204,7 @@ fn what_a_broker_decides_itself_never_reaches_the_controller() {
 use incremental::IncrementalAlterConfigsResponse;
 
 #[test]
-fn the_answer_has_the_brokers_verdicts_and_the_controllers_in_the_order_of_the_request() {
+fn broker_and_controller_results_are_merged_in_request_order() {
     let mut rig = Rig::shards(&[]);
     let set: &[Change] = &[("retention.ms", 0, Some("5"))];
     let request =
@@ -232,7 +232,7 @@ fn the_answer_has_the_brokers_verdicts_and_the_controllers_in_the_order_of_the_r
 }
 
 #[test]
-fn alter_configs_knows_no_loggers_and_goes_on_otherwise() {
+fn alter_configs_rejects_loggers_and_forwards_other_resources() {
     for version in 0..=2 {
         let mut rig = Rig::shards(&[]);
         let resource = |resource_type, name: &'static str| whole::AlterConfigsResource {

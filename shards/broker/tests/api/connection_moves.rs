@@ -99,7 +99,7 @@ fn a_pipelining_producer_moves_when_its_requests_in_flight_are_complete_and_keep
 }
 
 #[test]
-fn a_move_is_given_up_behind_slow_requests_and_the_connection_is_read_again() {
+fn a_move_is_cancelled_by_slow_requests_and_the_connection_is_unmuted() {
     let (mut rig, conn) = node(&[]);
     rig.hold().appends = true;
     (0..WINDOW).for_each(|_| _ = send(&mut rig, conn, 0));
@@ -151,7 +151,7 @@ fn a_fetch_session_moves_with_its_connection_and_goes_home_when_that_closes() {
 }
 
 #[test]
-fn a_fetch_session_without_room_on_the_new_shard_goes_on_from_its_home() {
+fn a_fetch_session_stays_on_its_shard_if_the_new_one_has_no_free_slot() {
     let (mut rig, conn) = node(&[("max.incremental.fetch.session.cache.slots", "4")]);
     let resident = rig.connect(owner(&rig, 0), PLAIN);
     fetch(&mut rig, resident, &FetchRequest { session_epoch: 0, ..fetch_from(0, 1) });

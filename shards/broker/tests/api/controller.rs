@@ -25,7 +25,7 @@ fn create() -> CreateTopicsRequest<'static> {
 }
 
 #[test]
-fn a_request_goes_on_unchanged_in_every_version_and_its_answer_comes_back_so() {
+fn forwarding_preserves_request_and_response_in_every_version() {
     for version in 2..=7 {
         let mut rig = Rig::shards(&[]);
         let sent = rig.send(version, &create());
@@ -55,7 +55,7 @@ fn a_request_goes_on_unchanged_in_every_version_and_its_answer_comes_back_so() {
 }
 
 #[test]
-fn without_a_controller_it_is_sent_again_until_a_minute_has_passed() {
+fn forwarding_retries_for_a_minute_without_a_controller() {
     let mut rig = Rig::shards(&[]);
     let waiting = rig.send(7, &create());
     let mut sent = 0;
@@ -73,7 +73,7 @@ fn without_a_controller_it_is_sent_again_until_a_minute_has_passed() {
 }
 
 #[test]
-fn what_cannot_be_read_or_is_not_known_there_closes_the_connection() {
+fn a_malformed_or_unsupported_forwarded_request_closes_the_connection() {
     let mut rig = Rig::shards(&[]);
     let body = encode(7, &create());
     let conn = rig.connect(0, PLAIN);
@@ -98,7 +98,7 @@ fn a_broker_that_is_unregistered_while_it_runs_registers_again() {
 }
 
 #[test]
-fn only_what_clients_may_ask_goes_on() {
+fn only_client_apis_are_forwarded() {
     let mut rig = Rig::shards(&[]);
     for key in [ApiKey::AllocateProducerIds, ApiKey::BrokerHeartbeat, ApiKey::AlterPartition] {
         let conn = rig.connect(0, PLAIN);

@@ -48,7 +48,7 @@ pub fn fetched(rig: &mut Rig, offset: i64) -> (i16, i64) {
 }
 
 #[test]
-fn the_log_begins_where_it_was_asked_to() {
+fn delete_records_advances_the_log_start_offset() {
     let mut rig = ten();
     assert_eq!(delete(&mut rig, "t", &[(0, 3), (1, 0)]), [(0, 0, 3), (1, 0, 0)]);
     assert_eq!((fetched(&mut rig, 2).0, fetched(&mut rig, 3)), (1, (0, 3)));
@@ -58,7 +58,7 @@ fn the_log_begins_where_it_was_asked_to() {
 }
 
 #[test]
-fn what_cannot_be_deleted_is_refused() {
+fn delete_records_rejects_invalid_requests() {
     let mut rig = ten();
     assert_eq!(delete(&mut rig, "t", &[(0, 11), (1, -2), (2, 0)]), [(0, 1, -1), (1, 1, -1), (2, 3, -1)]);
     assert_eq!(delete(&mut rig, "u", &[(0, 0)]), [(0, 3, -1)]);
@@ -71,7 +71,7 @@ fn what_cannot_be_deleted_is_refused() {
 }
 
 #[test]
-fn what_is_deleted_does_not_come_back() {
+fn deleted_records_do_not_reappear() {
     for crash in [Crash::Process, Crash::Machine] {
         let mut rig = ten();
         rig.disk().sync_below(&rig.path("")).expect("a sound disk");
@@ -82,7 +82,7 @@ fn what_is_deleted_does_not_come_back() {
 }
 
 #[test]
-fn the_answer_waits_until_the_new_start_is_durable() {
+fn delete_records_responds_once_the_log_start_is_durable() {
     let mut rig = ten();
     rig.hold().jobs = true;
     let sent: Sent<DeleteRecordsResponse<'_>> = rig.send(2, &request("t", &[(0, 7)]));

@@ -58,7 +58,7 @@ pub enum May {
 pub type Ask<'a> = &'a mut dyn FnMut(May, bool, ApiKey, i16, Vec<u8>) -> Vec<u8>;
 
 #[test]
-fn who_may_not_is_told_what_kafka_tells() {
+fn authorization_errors_match_kafkas() {
     let mut rig = Rig::node(Shape::default());
     let topic = |name: &'static str| CreatableTopic {
         name: name.into(),

@@ -30,7 +30,7 @@ use sim::rig::records::feature;
 use super::denied::{Ask, May, Script};
 
 #[test]
-fn who_may_not_use_a_group_is_told_what_kafka_tells() {
+fn group_authorization_errors_match_kafkas() {
     let mut rig = Rig::shards(&[crate::acls::AUTHORIZER]);
     crate::acls::publish(&mut rig, &May::All.acls());
     for (name, id) in [("__consumer_offsets", 1), ("open", 2), ("secret", 3)] {
@@ -54,7 +54,7 @@ fn who_may_not_use_a_group_is_told_what_kafka_tells() {
 }
 
 #[test]
-fn who_may_use_no_group_is_denied_before_its_name_is_looked_at() {
+fn a_group_id_is_authorized_before_it_is_validated() {
     let mut rig = Rig::shards(&[]);
     let code = |rig: &mut Rig| rig.ask(4, &HeartbeatRequest::default()).error_code;
     assert_eq!(code(&mut rig), 24);

@@ -274,7 +274,7 @@ impl Script {
 }
 
 #[test]
-fn a_transaction_over_two_cores_is_seen_as_a_whole() {
+fn a_transaction_across_two_shards_is_atomic() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     for (is_committed, value, offset, open, after) in [
@@ -362,7 +362,7 @@ fn batches_sent_before_their_transaction_is_open_are_written_in_order() {
 
 /// The coordinator adds the partition, and before its word comes the transaction is over there: its batch would begin one that nobody ends.
 #[test]
-fn a_marker_refuses_what_waits_to_become_part_of_its_transaction() {
+fn a_marker_rejects_batches_that_await_verification() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     let sent = send_early(&mut script, &["late"]);
@@ -385,7 +385,7 @@ fn a_marker_refuses_what_waits_to_become_part_of_its_transaction() {
 }
 
 #[test]
-fn nothing_waits_for_a_partition_that_another_broker_leads() {
+fn no_batch_stays_pending_on_a_partition_that_another_broker_leads() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     let sent = send_early(&mut script, &["a"]);
@@ -400,7 +400,7 @@ fn nothing_waits_for_a_partition_that_another_broker_leads() {
 
 /// Its coordinator has put down that all partitions are marked, or has lost everything too.
 #[test]
-fn a_marker_that_was_lost_with_the_power_keeps_nobody_waiting() {
+fn a_marker_lost_in_a_power_loss_leaves_no_hanging_transaction() {
     for (is_committed, is_forgotten, seen) in
         [(true, false, "a | a | 7"), (false, false, " |  | -1"), (true, true, " |  | -1")]
     {
@@ -430,7 +430,7 @@ fn a_marker_that_was_lost_with_the_power_keeps_nobody_waiting() {
 
 /// Its coordinator has lost that the partition belongs to the transaction, and the producer goes on: all of it would be committed but what is there already.
 #[test]
-fn what_a_transaction_has_lost_with_the_power_is_not_left_out_of_it() {
+fn a_power_loss_does_not_cause_a_partial_commit() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(0, "a").expect("it lives");
@@ -447,7 +447,7 @@ fn what_a_transaction_has_lost_with_the_power_is_not_left_out_of_it() {
 }
 
 #[test]
-fn what_is_open_is_aborted_when_the_topic_of_its_coordinator_is_made_anew() {
+fn open_transactions_abort_when_the_transaction_state_topic_is_recreated() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(0, "a").expect("it lives");
@@ -461,7 +461,7 @@ fn what_is_open_is_aborted_when_the_topic_of_its_coordinator_is_made_anew() {
 }
 
 #[test]
-fn whoever_ends_a_transaction_looks_for_its_coordinator_when_that_goes() {
+fn a_pending_end_txn_fails_when_its_coordinator_moves() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(1, "a").expect("it lives");
@@ -476,7 +476,7 @@ fn whoever_ends_a_transaction_looks_for_its_coordinator_when_that_goes() {
 }
 
 #[test]
-fn nobody_is_owed_the_marker_of_a_topic_that_is_gone() {
+fn markers_for_a_deleted_topic_are_dropped() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(1, "a").expect("it lives");
@@ -489,7 +489,7 @@ fn nobody_is_owed_the_marker_of_a_topic_that_is_gone() {
 }
 
 #[test]
-fn a_marker_that_finds_no_room_is_written_once_there_is() {
+fn a_marker_is_retried_after_a_full_disk() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(0, "a").expect("it lives");
@@ -504,7 +504,7 @@ fn a_marker_that_finds_no_room_is_written_once_there_is() {
 
 /// Each transaction is ended by its timeout, the larger one first.
 #[test]
-fn a_topic_that_takes_less_than_before_keeps_no_transaction_open() {
+fn a_lowered_batch_size_limit_leaves_no_transaction_open() {
     let mut script = Script::new();
     script.rig.topic("u", 4, 20);
     for (id, topic, partitions) in [("large", "u", 20), ("small", "t", 1)] {
@@ -536,7 +536,7 @@ fn a_topic_that_takes_less_than_before_keeps_no_transaction_open() {
 }
 
 #[test]
-fn offsets_of_a_group_that_was_not_added_are_refused_to_older_clients() {
+fn old_txn_offset_commit_versions_require_add_offsets_to_txn() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     for (version, code) in [(0, 48), (2, 48), (3, 48), (4, 120), (5, 0), (6, 0)] {
@@ -598,7 +598,7 @@ fn partitions_are_added_by_clients_and_by_brokers() {
 
 /// KIP-939, which Kafka 4.4 has behind two settings.
 #[test]
-fn who_commits_in_two_phases_has_no_timeout() {
+fn a_two_phase_commit_transaction_has_no_timeout() {
     let request = InitProducerIdRequest {
         transactional_id: Some("tx".into()),
         producer_id: -1,
@@ -627,7 +627,7 @@ fn who_commits_in_two_phases_has_no_timeout() {
 }
 
 #[test]
-fn tools_see_what_is_open() {
+fn admin_apis_show_open_transactions() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(1, "a").expect("it lives");
@@ -667,7 +667,7 @@ fn tools_see_what_is_open() {
 }
 
 #[test]
-fn the_first_transactional_id_makes_the_topic() {
+fn the_first_transactional_id_creates_the_transaction_state_topic() {
     let mut rig = Rig::shards(&[]);
     let request =
         FindCoordinatorRequest { key_type: 1, coordinator_keys: vec!["tx".into()], ..Default::default() };
@@ -689,7 +689,7 @@ fn the_first_transactional_id_makes_the_topic() {
 }
 
 #[test]
-fn a_marker_that_is_late_does_no_harm_to_others() {
+fn a_stale_marker_does_not_fail_other_markers() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.commit(5).expect("it lives");

@@ -102,7 +102,7 @@ fn lead(rig: &mut Rig, leader: i32, epoch: i32) {
 }
 
 #[test]
-fn a_group_belongs_to_the_partition_that_java_says() {
+fn a_group_maps_to_its_partition_by_java_hash_code() {
     // The last one's hash is the smallest number there is, which has no absolute value.
     for (group, partition) in [("", 0), ("g", 3), ("g1", 42), ("polygenelubricants", 0)] {
         assert_eq!(partition_of(group, 50).0, partition, "{group}");
@@ -110,7 +110,7 @@ fn a_group_belongs_to_the_partition_that_java_says() {
 }
 
 #[test]
-fn an_answer_leaves_once_what_it_says_is_committed() {
+fn a_response_is_sent_once_its_records_are_committed() {
     let mut rig = two_cores();
     assert_ne!(partition_of("a", 2), partition_of("b", 2), "a coordinator on each core");
     for group in ["a", "b"] {
@@ -129,7 +129,7 @@ fn an_answer_leaves_once_what_it_says_is_committed() {
 }
 
 #[test]
-fn what_a_failed_write_loses_is_taken_back_and_its_client_asks_again() {
+fn a_failed_write_is_rolled_back_with_a_retriable_error() {
     let mut rig = two_cores();
     let first = commit(&mut rig, "a", &[1]);
     assert_eq!(codes(&mut rig, first), "0:0");
@@ -147,7 +147,7 @@ fn what_a_failed_write_loses_is_taken_back_and_its_client_asks_again() {
 }
 
 #[test]
-fn a_commit_that_stays_on_its_way_is_given_up_after_a_while() {
+fn a_stalled_offset_commit_times_out() {
     let mut rig = two_cores();
     rig.hold().appends = true;
     let sent = commit(&mut rig, "a", &[1]);
@@ -160,7 +160,7 @@ fn a_commit_that_stays_on_its_way_is_given_up_after_a_while() {
 }
 
 #[test]
-fn coordinators_come_back_from_the_log_on_however_many_cores() {
+fn coordinators_reload_with_any_shard_count() {
     let mut rig = two_cores();
     let groups: Vec<String> = (0..40).map(|number| format!("group-{number}")).collect();
     for shards in [2, 1, 3] {
@@ -179,7 +179,7 @@ fn coordinators_come_back_from_the_log_on_however_many_cores() {
 }
 
 #[test]
-fn whoever_asks_while_a_coordinator_is_read_is_told_to_wait() {
+fn a_loading_coordinator_returns_coordinator_load_in_progress() {
     let mut rig = two_cores();
     let sent = commit(&mut rig, "a", &[1]);
     assert_eq!(codes(&mut rig, sent), "0:0");
@@ -229,7 +229,7 @@ fn a_coordinator_is_read_from_a_log_that_was_compacted() {
 }
 
 #[test]
-fn a_damaged_batch_takes_nobody_elses_offsets_along() {
+fn a_corrupt_batch_loses_no_other_offsets() {
     // In a record, and in the base offset.
     [70, 6].into_iter().for_each(load_with_damage_at);
 }
@@ -255,7 +255,7 @@ fn load_with_damage_at(byte: usize) {
 }
 
 #[test]
-fn what_no_batch_can_hold_is_refused_and_nothing_else() {
+fn only_the_oversized_write_is_rejected() {
     let mut rig = two_cores();
     let sent = rig.send(3, &join("a"));
     rig.pass(5);
@@ -281,7 +281,7 @@ fn what_no_batch_can_hold_is_refused_and_nothing_else() {
 }
 
 #[test]
-fn members_that_wait_look_for_their_coordinator_when_it_goes() {
+fn pending_member_requests_fail_when_the_coordinator_moves() {
     let mut rig = two_cores();
     let first = rig.send(3, &join("a"));
     rig.pass(5);
@@ -295,7 +295,7 @@ fn members_that_wait_look_for_their_coordinator_when_it_goes() {
 }
 
 #[test]
-fn one_request_is_not_told_the_same_without_end() {
+fn repeated_entries_in_a_request_yield_a_bounded_response() {
     let mut rig = two_cores();
     for (repeats_count, is_closed) in [(10, false), (11, true)] {
         let groups = vec!["a".into(); 1 + repeats_count];
@@ -319,7 +319,7 @@ fn one_request_is_not_told_the_same_without_end() {
 
 /// The last member of KIP-848 goes, and no batch can hold the classic group that the others would be.
 #[test]
-fn a_write_that_no_batch_can_hold_takes_no_other_groups_answers_along() {
+fn an_oversized_write_does_not_fail_other_groups_requests() {
     let mut rig = two_cores();
     assert_eq!(partition_of("a", 2), partition_of("c", 2), "one coordinator");
     rig.apply(&[
@@ -357,7 +357,7 @@ fn a_write_that_no_batch_can_hold_takes_no_other_groups_answers_along() {
 }
 
 #[test]
-fn members_whose_target_is_being_computed_do_so_too() {
+fn heartbeats_that_await_the_assignor_fail_when_the_coordinator_moves() {
     const LARGE: u8 = 3;
     let mut rig = two_cores();
     let mut records =
@@ -381,7 +381,7 @@ fn members_whose_target_is_being_computed_do_so_too() {
 }
 
 #[test]
-fn commits_of_what_is_not_there_are_refused_one_by_one() {
+fn offset_commit_rejects_unknown_partitions_individually() {
     let mut rig = two_cores();
     let sent = commit(&mut rig, "a", &[1, 2, 3, 4]);
     assert_eq!(codes(&mut rig, sent), "3:3 0:0 1:0 2:0");
@@ -404,7 +404,7 @@ fn commits_of_what_is_not_there_are_refused_one_by_one() {
 }
 
 #[test]
-fn what_was_committed_of_a_topic_goes_with_it() {
+fn deleting_a_topic_deletes_its_committed_offsets() {
     let mut rig = two_cores();
     for group in ["a", "b"] {
         let sent = commit(&mut rig, group, &[5]);
@@ -415,7 +415,7 @@ fn what_was_committed_of_a_topic_goes_with_it() {
 }
 
 #[test]
-fn a_group_goes_in_batches_as_small_as_the_topic_takes() {
+fn group_tombstones_are_split_to_fit_the_batch_size_limit() {
     let mut rig = two_cores();
     let mut records =
         vec![Record::RemoveTopic { id: uuid(TOPIC) }, Record::Topic { name: "t".into(), id: uuid(4) }];
@@ -430,7 +430,7 @@ fn a_group_goes_in_batches_as_small_as_the_topic_takes() {
 }
 
 #[test]
-fn what_was_committed_of_a_topic_says_nothing_of_the_next_with_its_name() {
+fn a_recreated_topic_inherits_no_committed_offsets() {
     let mut rig = two_cores();
     let sent = commit(&mut rig, "a", &[5]);
     assert_eq!(codes(&mut rig, sent), "0:0");
@@ -447,7 +447,7 @@ fn what_was_committed_of_a_topic_says_nothing_of_the_next_with_its_name() {
 }
 
 #[test]
-fn whoever_looks_for_the_first_coordinator_has_its_topic_made() {
+fn the_first_find_coordinator_creates_the_offsets_topic() {
     let mut rig = Rig::node(Shape { shards: 2, ..Shape::default() });
     let keys = vec!["g".into(), "h".into()];
     let request = FindCoordinatorRequest { coordinator_keys: keys, ..Default::default() };
@@ -469,7 +469,7 @@ fn whoever_looks_for_the_first_coordinator_has_its_topic_made() {
 }
 
 #[test]
-fn a_group_without_a_name_is_refused_as_such_before_there_is_a_coordinator() {
+fn an_empty_group_id_is_rejected_before_a_coordinator_exists() {
     let mut rig = Rig::shards(&[]);
     for version in 0..=9 {
         let answer = rig.ask(version, &JoinGroupRequest { protocol_type: "p".into(), ..Default::default() });
@@ -478,7 +478,7 @@ fn a_group_without_a_name_is_refused_as_such_before_there_is_a_coordinator() {
 }
 
 #[test]
-fn what_no_coordinator_could_grant_is_refused_for_that_by_any_broker() {
+fn any_broker_rejects_an_invalid_coordinator_request() {
     let codes = |rig: &mut Rig| {
         let join = |session_timeout_ms| JoinGroupRequest {
             group_id: "g".into(),

@@ -26,7 +26,7 @@ fn topic_in(id: u8, dir: Uuid) -> [Record; 2] {
 }
 
 #[test]
-fn nothing_is_begun_in_a_log_dir_that_has_failed() {
+fn no_log_is_created_in_a_failed_log_dir() {
     let mut rig = Rig::shards(&[]);
     rig.shape.dirs.push(1);
     rig.restart();
@@ -44,7 +44,7 @@ fn nothing_is_begun_in_a_log_dir_that_has_failed() {
 }
 
 #[test]
-fn a_directory_that_cannot_be_renamed_is_tried_again_and_spoken_of_once() {
+fn a_failed_directory_rename_is_retried_and_logged_once() {
     let mut rig = with_topic(&[]);
     rig.refuse(Kind::Change, "");
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
@@ -59,7 +59,7 @@ fn a_directory_that_cannot_be_renamed_is_tried_again_and_spoken_of_once() {
 }
 
 #[test]
-fn a_directory_whose_topic_cannot_be_read_goes_with_its_topic() {
+fn a_directory_with_an_unreadable_topic_id_is_deleted_with_its_topic() {
     for text in [Some(&b"junk"[..]), None] {
         let mut rig = with_topic(&[]);
         let file = "t-0/partition.metadata";
@@ -77,7 +77,7 @@ fn a_directory_whose_topic_cannot_be_read_goes_with_its_topic() {
 }
 
 #[test]
-fn a_stop_does_not_wait_until_a_directory_is_tried_again() {
+fn shutdown_does_not_wait_for_a_directory_retry() {
     let mut rig = with_topic(&[]);
     rig.refuse(Kind::Change, "");
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
@@ -88,7 +88,7 @@ fn a_stop_does_not_wait_until_a_directory_is_tried_again() {
 }
 
 #[test]
-fn a_topic_goes_with_one_job_and_for_good_though_the_new_names_find_no_room_to_be_synced() {
+fn topic_deletion_takes_one_job_and_survives_a_full_disk_at_sync() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 100);
     rig.refuse(Kind::Sync, "");
@@ -103,7 +103,7 @@ fn a_topic_goes_with_one_job_and_for_good_though_the_new_names_find_no_room_to_b
 
 /// An answer that is still being sent may name files that nobody has opened yet.
 #[test]
-fn an_answer_under_way_reads_nothing_of_the_next_topic_of_that_name() {
+fn a_fetch_in_flight_reads_nothing_from_a_recreated_topic() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 2);
     // More than is read before the answer begins.

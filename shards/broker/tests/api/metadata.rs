@@ -28,7 +28,7 @@ fn codes(answer: &MetadataResponse<'_>) -> Vec<(String, i16)> {
 }
 
 #[test]
-fn every_version_tells_of_all_topics_and_of_one() {
+fn every_metadata_version_describes_all_topics_or_one() {
     for version in 0..=13 {
         let mut rig = Rig::shards(&[]);
         rig.topic("b", 2, 2);
@@ -68,7 +68,7 @@ fn an_empty_list_names_no_topic_from_version_1_on() {
 }
 
 #[test]
-fn addresses_are_those_of_the_listener_asked() {
+fn metadata_returns_the_addresses_of_the_requests_listener() {
     let mut rig = Rig::shards(&[]);
     let conn = rig.connect(0, OTHER);
     let sent = rig.send_over(conn, 9, &named(&[]));
@@ -77,7 +77,7 @@ fn addresses_are_those_of_the_listener_asked() {
 }
 
 #[test]
-fn a_topic_that_is_not_there_is_made_once_in_the_background() {
+fn a_missing_topic_is_auto_created_once_in_the_background() {
     let mut rig = Rig::shards(&[("num.partitions", "3"), ("default.replication.factor", "1")]);
     let answer = rig.ask(4, &named(&["new", "bad name", "__transaction_state", "new"]));
     assert_eq!(
@@ -112,7 +112,7 @@ fn a_topic_that_is_not_there_is_made_once_in_the_background() {
 }
 
 #[test]
-fn ten_thousand_missing_topics_are_asked_for_at_once() {
+fn metadata_handles_ten_thousand_missing_topics_in_one_request() {
     let mut rig = Rig::shards(&[]);
     let topics = (0..10_000)
         .map(|n| MetadataRequestTopic { name: Some(format!("t{n}").into()), ..Default::default() });
@@ -124,7 +124,7 @@ fn ten_thousand_missing_topics_are_asked_for_at_once() {
 }
 
 #[test]
-fn nothing_is_made_where_request_or_broker_do_not_allow_it() {
+fn auto_creation_must_be_allowed_by_request_and_broker() {
     let mut rig = Rig::shards(&[]);
     let answer = rig.ask(4, &MetadataRequest { allow_auto_topic_creation: false, ..named(&["x", "a b"]) });
     assert_eq!(codes(&answer), [("a b".into(), 17), ("x".into(), 3)]);
@@ -153,7 +153,7 @@ fn topics_are_found_by_id_from_version_12_on() {
 }
 
 #[test]
-fn operations_are_told_only_when_asked_for() {
+fn metadata_includes_authorized_operations_only_on_request() {
     let mut rig = Rig::shards(&[]);
     rig.topic("a", 1, 1);
     let request = MetadataRequest {
@@ -168,7 +168,7 @@ fn operations_are_told_only_when_asked_for() {
 }
 
 #[test]
-fn replicas_and_leaders_out_of_reach_are_told_as_each_version_does() {
+fn metadata_reports_offline_replicas_and_leaders_by_version() {
     let mut rig = Rig::shards(&[]);
     rig.apply(&[
         broker(2, true),

@@ -151,7 +151,7 @@ fn a_partition_moves_while_it_is_written_to() {
 
 /// Its writes wait for that.
 #[test]
-fn the_end_of_a_move_does_not_stand_behind_the_beginnings_of_others() {
+fn completing_a_move_does_not_queue_after_the_start_of_other_moves() {
     let mut rig = Rig::node(Shape { shards: 1, dirs: vec![0, 1], ..Shape::default() });
     create(&mut rig, "t");
     create_with(&mut rig, "u", 40);
@@ -250,7 +250,7 @@ fn records_that_are_deleted_while_their_log_moves_do_not_come_back() {
 
 /// Its indexes found no room before the move.
 #[test]
-fn a_segment_is_finished_where_its_log_lies_by_then() {
+fn a_segment_is_finalized_in_its_current_log_dir() {
     for steps in 0..12 {
         let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
         assert_eq!(alter(&mut rig, "/d0", "t"), 3);
@@ -271,7 +271,7 @@ fn a_segment_is_finished_where_its_log_lies_by_then() {
 
 /// The broker is not registered here, so the controller hears of no log dir.
 #[test]
-fn a_copy_that_the_controller_takes_no_note_of_is_made_less_and_less_often() {
+fn a_move_backs_off_while_the_controller_does_not_acknowledge_it() {
     let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::default() });
     rig.topic("t", 1, 1);
     let [_, there] = there_and_back(&mut rig);
@@ -289,7 +289,7 @@ fn a_copy_that_the_controller_takes_no_note_of_is_made_less_and_less_often() {
 
 /// The rest of a failed write cannot be cut off.
 #[test]
-fn a_log_that_cannot_be_held_yet_is_looked_at_now_and_then() {
+fn a_move_polls_a_log_that_cannot_be_paused_yet() {
     let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::default() });
     assert_eq!(alter(&mut rig, "/d0", "t"), 3);
     rig.topic("t", 1, 1);
@@ -304,7 +304,7 @@ fn a_log_that_cannot_be_held_yet_is_looked_at_now_and_then() {
 }
 
 #[test]
-fn a_move_is_given_up_or_changed_by_asking_again() {
+fn a_second_alter_replica_log_dirs_cancels_or_redirects_a_move() {
     let mut rig = Rig::node(Shape { dirs: vec![0, 1, 2], ..Shape::default() });
     create(&mut rig, "t");
     let here = places(&mut rig).concat();
@@ -359,7 +359,7 @@ fn a_topic_that_is_deleted_while_it_moves_leaves_nothing() {
 }
 
 #[test]
-fn a_partition_that_is_to_come_begins_where_it_was_wanted() {
+fn a_new_partition_is_created_in_its_preferred_log_dir() {
     for dir in ["/d0", "/d1"] {
         let mut rig = node(&[]);
         assert_eq!(alter(&mut rig, dir, "t"), 3);
@@ -376,7 +376,7 @@ fn a_partition_that_is_to_come_begins_where_it_was_wanted() {
 }
 
 #[test]
-fn nothing_new_comes_into_a_cordoned_log_dir() {
+fn a_cordoned_log_dir_gets_no_new_replica() {
     let mut rig = node(&[("cordoned.log.dirs", "/d1")]);
     create(&mut rig, "t");
     assert_eq!(places(&mut rig), ["/d0"]);
@@ -395,7 +395,7 @@ fn nothing_new_comes_into_a_cordoned_log_dir() {
 
 /// The log has its name for removal, the copy cannot take its place, and that cannot be undone.
 #[test]
-fn a_log_is_taken_back_after_both_disks_of_its_move_have_failed() {
+fn a_log_is_restored_after_both_disks_of_its_move_have_failed() {
     let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
     create(&mut rig, "t");
     let [here, there] = there_and_back(&mut rig);
@@ -427,7 +427,7 @@ fn small_partitions_move_no_faster_than_the_rate() {
 }
 
 #[test]
-fn a_replica_that_a_reassignment_brings_begins_where_it_was_wanted() {
+fn a_reassigned_replica_is_created_in_its_preferred_log_dir() {
     for dir in ["/d0", "/d1"] {
         let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::default() });
         rig.apply(&[
@@ -442,7 +442,7 @@ fn a_replica_that_a_reassignment_brings_begins_where_it_was_wanted() {
 }
 
 #[test]
-fn a_wish_for_a_log_dir_that_was_cordoned_since_is_not_followed() {
+fn a_preferred_log_dir_is_ignored_once_it_is_cordoned() {
     let mut rig = node(&[]);
     assert_eq!((alter(&mut rig, "/d1", "t"), set(&mut rig, "cordoned.log.dirs", "/d1")), (3, 0));
     create(&mut rig, "t");
@@ -493,7 +493,7 @@ fn a_log_that_arrives_in_a_log_dir_that_has_just_failed_is_offline() {
 
 /// As long as the broker is named, no other replica takes over.
 #[test]
-fn a_partition_whose_log_dir_fails_as_it_is_made_is_not_led_from_there() {
+fn a_broker_does_not_lead_a_partition_whose_log_dir_fails_during_creation() {
     let mut rig = node(&[]);
     let leader = |rig: &mut Rig| {
         let answer = rig.ask(12, &MetadataRequest { topics: None, ..Default::default() });
@@ -511,7 +511,7 @@ fn a_partition_whose_log_dir_fails_as_it_is_made_is_not_led_from_there() {
 }
 
 #[test]
-fn a_broker_ends_if_no_controller_hears_of_its_failed_log_dir() {
+fn a_broker_exits_if_it_cannot_report_a_failed_log_dir() {
     for is_silent in [false, true] {
         let mut rig = node(&[("log.dir.failure.timeout.ms", "3000")]);
         rig.hold().syncs = is_silent;
@@ -524,7 +524,7 @@ fn a_broker_ends_if_no_controller_hears_of_its_failed_log_dir() {
 }
 
 #[test]
-fn a_broker_among_others_ends_with_a_log_dir_if_its_registration_names_none() {
+fn a_clustered_broker_without_registered_log_dirs_exits_when_one_fails() {
     let rig = node(&[]);
     let identity = &rig.running().identity;
     for brokers_count in [1, 2] {
@@ -540,7 +540,7 @@ fn a_broker_among_others_ends_with_a_log_dir_if_its_registration_names_none() {
 }
 
 #[test]
-fn a_replicas_log_dir_is_told_although_the_first_core_gets_the_metadata_last() {
+fn a_replicas_log_dir_is_reported_although_shard_0_gets_the_metadata_last() {
     let mut rig = node(&[]);
     let identity = std::sync::Arc::clone(&rig.running().identity);
     let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
@@ -560,7 +560,7 @@ fn a_replicas_log_dir_is_told_although_the_first_core_gets_the_metadata_last() {
 }
 
 #[test]
-fn a_log_dir_is_taken_back_although_the_metadata_does_not_show_the_other_one_yet() {
+fn a_log_dir_assignment_is_rolled_back_before_the_metadata_shows_it() {
     let rig = node(&[]);
     let identity = std::sync::Arc::clone(&rig.running().identity);
     let key = PartitionKey { topic: uuid(1), partition: PartitionIndex(0) };

@@ -9,7 +9,7 @@ use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
 
 #[test]
-fn random_bodies_are_answered_or_close_the_connection() {
+fn random_bodies_get_a_response_or_close_the_connection() {
     let mut rng = Rng::new(11);
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 2);
@@ -33,7 +33,7 @@ fn random_bodies_are_answered_or_close_the_connection() {
 }
 
 #[test]
-fn whoever_sends_half_a_request_is_named_in_the_log_as_it_has_named_itself() {
+fn a_truncated_request_is_logged_with_its_client_id() {
     let mut rig = Rig::shards(&[]);
     let conn = rig.connect(0, PLAIN);
     let request = ApiVersionsRequest {

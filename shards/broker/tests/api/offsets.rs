@@ -58,7 +58,7 @@ fn every_version_lists_offsets() {
 }
 
 #[test]
-fn times_find_the_first_record_that_is_not_older() {
+fn list_offsets_finds_the_first_record_at_or_after_a_timestamp() {
     let mut rig = filled();
     for (timestamp, expected) in [
         (0, "0=0/1000/0/5"),
@@ -79,7 +79,7 @@ fn times_find_the_first_record_that_is_not_older() {
 }
 
 #[test]
-fn each_special_time_is_known_from_its_version_on() {
+fn each_special_timestamp_requires_its_list_offsets_version() {
     let mut rig = filled();
     for (timestamp, first) in [(-3, 7), (-4, 8), (-5, 9), (-6, 11)] {
         for version in [first - 1, first] {
@@ -91,7 +91,7 @@ fn each_special_time_is_known_from_its_version_on() {
 }
 
 #[test]
-fn what_is_not_there_or_named_twice_is_told_in_its_row() {
+fn unknown_and_duplicate_partitions_get_partition_errors() {
     let mut rig = filled();
     let request = of(&[
         ("t", &[(0, -1), (9, -1), (0, -2)]),
@@ -115,7 +115,7 @@ fn leader_epochs_are_checked() {
 }
 
 #[test]
-fn an_isolation_level_that_is_none_refuses_all() {
+fn an_invalid_isolation_level_fails_all_partitions() {
     let mut rig = filled();
     let request = ListOffsetsRequest { isolation_level: 2, ..of(&[("t", &[(0, -1)])]) };
     assert_eq!(shown(&rig.ask(2, &request)), "t: 0=-1/-1/-1/-1");
@@ -124,7 +124,7 @@ fn an_isolation_level_that_is_none_refuses_all() {
 }
 
 #[test]
-fn only_tools_may_ask_a_follower() {
+fn a_follower_serves_list_offsets_only_to_debugging_consumers() {
     let mut rig = filled();
     rig.apply(&[partition(1, 0, &[1, 2], &[1, 2], 2)]);
     for (replica_id, expected) in [(-1, "t: 0=6/-1/-1/-1"), (3, "t: 0=6/-1/-1/-1"), (-2, "t: 0=0/-1/3/5")] {
@@ -134,7 +134,7 @@ fn only_tools_may_ask_a_follower() {
 }
 
 #[test]
-fn epochs_end_where_the_log_says() {
+fn offset_for_leader_epoch_returns_the_end_offset_of_an_epoch() {
     for version in 2..=4 {
         let mut rig = filled();
         let row = |partition, current_leader_epoch, leader_epoch| OffsetForLeaderPartition {
@@ -180,7 +180,7 @@ fn batches_are_searched_by_jobs_one_at_a_time() {
 }
 
 #[test]
-fn a_search_by_time_goes_on_behind_a_segment_that_retention_takes_meanwhile() {
+fn a_timestamp_lookup_continues_after_retention_deletes_its_segment() {
     let mut rig = Rig::shards(&[
         ("log.retention.ms", "-1"),
         ("log.retention.check.interval.ms", "1000"),

@@ -74,7 +74,7 @@ fn without_a_controller_the_producer_tries_again() {
 }
 
 #[test]
-fn transactions_and_half_named_producers_are_refused() {
+fn init_producer_id_rejects_transactions_and_incomplete_producer_identities() {
     let transactional =
         |id: &'static str| InitProducerIdRequest { transactional_id: Some(id.into()), ..init() };
     let cases = [

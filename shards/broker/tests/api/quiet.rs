@@ -86,7 +86,7 @@ fn a_heartbeat_costs_three_turns_at_most() {
 }
 
 #[test]
-fn who_looks_at_ten_thousand_partitions_asks_for_a_slice_at_a_time() {
+fn monitoring_queries_ten_thousand_partitions_in_slices() {
     let rig = node(&["a", "b"], 5_000);
     let Some(Report::Core(core)) = rig.running().look(0, &ReportRequest::Core) else {
         panic!("it has a core")

@@ -36,7 +36,7 @@ pub fn produce(rig: &mut Rig, conn: ConnRef, size: usize) -> Option<i32> {
 }
 
 #[test]
-fn a_producer_over_its_quota_is_not_heard_until_it_has_waited() {
+fn a_producer_over_its_quota_is_muted_for_the_throttle_time() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 1);
     let conn = rig.connect(0, PLAIN);
@@ -78,7 +78,7 @@ fn a_consumer_over_its_quota_gets_nothing_until_it_has_waited() {
 
 /// A client of four connections, each on another core, that always has something to send. After the first burst it gets its quota.
 #[test]
-fn what_a_client_uses_on_one_core_counts_on_the_others() {
+fn quota_usage_is_shared_between_shards() {
     let mut rig = Rig::node(Shape { shards: 4, ..Shape::default() });
     let topic =
         CreatableTopic { name: "t".into(), num_partitions: 1, replication_factor: 1, ..Default::default() };

@@ -58,7 +58,7 @@ fn checkpoints_are_written_as_often_as_the_shortest_interval() {
 }
 
 #[test]
-fn records_are_synced_for_their_age_when_the_scheduler_looks() {
+fn the_flush_scheduler_syncs_records_by_age() {
     for (scheduler, wait) in [("200", 1_000), ("9223372036854775807", 5_000)] {
         let mut rig =
             Rig::shards(&[("log.flush.interval.ms", "1000"), ("log.flush.scheduler.interval.ms", scheduler)]);

@@ -31,7 +31,7 @@ fn logs_that_were_closed_cleanly_are_opened_together() {
 
 // A topic is made again in one log dir while its namesake still lies in another, and the node crashes.
 #[test]
-fn a_directory_that_was_only_begun_is_no_second_copy() {
+fn a_partly_created_directory_is_not_a_duplicate_log() {
     let mut rig = closed();
     rig.shape.dirs.push(1);
     rig.restart();
@@ -67,7 +67,7 @@ fn a_topic_that_is_deleted_before_its_logs_are_opened_leaves_its_name_free() {
 }
 
 #[test]
-fn a_damaged_log_holds_up_no_other() {
+fn a_corrupt_log_does_not_delay_other_logs() {
     let mut rig = closed();
     rig.write("t-1/00000000000000000000.timeindex", b"garbage");
     rig.hold().jobs = true;
@@ -83,7 +83,7 @@ fn a_damaged_log_holds_up_no_other() {
 
 /// Its client has heard that the topic is made, which is so as soon as the controller knows of it.
 #[test]
-fn a_produce_waits_for_a_log_that_is_being_made() {
+fn a_produce_waits_for_log_creation() {
     let mut rig = Rig::shards(&[]);
     rig.hold().jobs = true;
     rig.topic("t", 1, 1);
@@ -95,7 +95,7 @@ fn a_produce_waits_for_a_log_that_is_being_made() {
 }
 
 #[test]
-fn a_produce_waits_for_a_log_no_longer_than_its_client_for_the_answer() {
+fn a_produce_waits_for_log_creation_only_until_its_timeout() {
     for (timeout_ms, waits_ms) in [(0, 0), (1_000, 500), (60_000, 10_000)] {
         let mut rig = Rig::shards(&[]);
         rig.hold().jobs = true;
@@ -111,7 +111,7 @@ fn a_produce_waits_for_a_log_no_longer_than_its_client_for_the_answer() {
 }
 
 #[test]
-fn a_produce_that_waits_for_a_log_hears_that_there_is_no_room_for_it() {
+fn a_pending_produce_fails_if_log_creation_hits_a_full_disk() {
     let mut rig = Rig::shards(&[]);
     rig.hold().jobs = true;
     rig.topic("t", 1, 1);
@@ -129,7 +129,7 @@ fn a_produce_that_waits_for_a_log_hears_that_there_is_no_room_for_it() {
 
 /// Or the log would take the second batch for the first one.
 #[test]
-fn a_produce_does_not_wait_for_a_log_behind_one_that_was_refused() {
+fn a_produce_does_not_wait_for_log_creation_after_a_rejected_batch() {
     let mut rig = Rig::shards(&[]);
     rig.hold().jobs = true;
     rig.topic("t", 1, 1);

@@ -21,7 +21,7 @@ fn with_records() -> Rig {
 }
 
 #[test]
-fn a_stop_waits_no_longer_than_damage_is_measured() {
+fn shutdown_completes_once_a_corruption_scan_ends() {
     let mut rig = with_records();
     rig.restart();
     let mut bytes = rig.read(LOG).expect("the log is there");
@@ -46,7 +46,7 @@ fn a_stop_waits_no_longer_than_damage_is_measured() {
 }
 
 #[test]
-fn a_stop_goes_on_when_logs_that_were_being_opened_come_to_nothing() {
+fn shutdown_continues_when_pending_log_opens_fail() {
     let mut rig = with_records();
     rig.hold().jobs = true;
     // As many as are opened at the same time.
@@ -58,7 +58,7 @@ fn a_stop_goes_on_when_logs_that_were_being_opened_come_to_nothing() {
 }
 
 #[test]
-fn a_stop_calls_no_dir_clean_in_which_a_log_was_never_recovered() {
+fn shutdown_does_not_mark_a_dir_with_an_unrecovered_log_clean() {
     let mut rig = with_records();
     rig.hold().jobs = true;
     rig.restart();
@@ -71,7 +71,7 @@ fn a_stop_calls_no_dir_clean_in_which_a_log_was_never_recovered() {
 }
 
 #[test]
-fn a_topic_deleted_while_its_log_is_closed_goes_for_good() {
+fn a_topic_deleted_while_its_log_closes_stays_deleted() {
     let mut rig = with_records();
     rig.hold().jobs = true;
     rig.close();
@@ -83,7 +83,7 @@ fn a_topic_deleted_while_its_log_is_closed_goes_for_good() {
 }
 
 #[test]
-fn a_log_that_is_written_to_all_the_time_is_closed_all_the_same() {
+fn shutdown_closes_a_log_under_continuous_writes() {
     let mut rig = with_records();
     rig.hold().appends = true;
     let first = produce(&mut rig, 1, 1_000);

@@ -30,7 +30,7 @@ fn tell(rig: &mut Rig, conn: ConnRef, subscription_id: i32, more: PushTelemetryR
 }
 
 #[test]
-fn a_client_is_asked_for_what_all_subscriptions_that_mean_it_want() {
+fn a_client_gets_the_union_of_its_matching_subscriptions() {
     let mut rig = Rig::shards(&[]);
     let conn = rig.connect(0, PLAIN);
     let none = ask(&mut rig, conn, Uuid::ZERO);
@@ -58,7 +58,7 @@ fn a_client_is_asked_for_what_all_subscriptions_that_mean_it_want() {
 }
 
 #[test]
-fn whoever_comes_too_often_is_told_to_wait() {
+fn early_telemetry_requests_are_throttled() {
     let mut rig = Rig::shards(&[]);
     let conn = rig.connect(0, PLAIN);
     let plain = PushTelemetryRequest::default;
@@ -133,7 +133,7 @@ fn push(rig: &mut Rig, conn: ConnRef, id: i32, codec: Codec, data: &[u8]) -> i16
 }
 
 #[test]
-fn what_clients_measure_is_shown_while_they_are_there() {
+fn client_metrics_are_exported_while_the_client_is_connected() {
     let (mut rig, conn, id) = eager(64 << 20);
     let codecs = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
     let (first, second): (&[_], &[_]) = (&[("node", "1")], &[("node", "2")]);
@@ -166,7 +166,7 @@ fn what_clients_measure_is_shown_while_they_are_there() {
 }
 
 #[test]
-fn a_hostile_client_takes_no_more_room_than_there_is() {
+fn a_hostile_client_stays_within_the_telemetry_memory_budget() {
     let (mut rig, conn, id) = eager(64 << 20);
     let bomb = vec![0; 400_001];
     assert_eq!(push(&mut rig, conn, id, Codec::Zstd, &bomb), 118);

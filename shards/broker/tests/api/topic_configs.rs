@@ -33,7 +33,7 @@ const PREALLOCATION: &str = include_str!("../../../../tests/it/tests/preallocati
 const CONFIGS: [(&str, Shown); 38] = [
     (
         "cleanup.policy",
-        In(CLEANING, "a_topic_that_is_compacted_no_more_keeps_its_gaps_and_nothing_is_missed"),
+        In(CLEANING, "gaps_are_not_data_loss_after_compaction_is_disabled"),
     ),
     ("compression.gzip.level", By(|rig| levels(rig, "gzip", "1", "9"))),
     ("compression.lz4.level", By(|rig| levels(rig, "lz4", "1", "17"))),
@@ -99,7 +99,7 @@ const CONFIGS: [(&str, Shown); 38] = [
 ];
 
 #[test]
-fn every_config_of_a_topic_does_what_it_does_in_kafka_or_is_said_to_wait() {
+fn every_topic_config_has_kafkas_effect_or_is_listed_as_not_implemented() {
     assert!(
         keys::TOPIC.keys().iter().map(|key| key.name).all(|key| CONFIGS.iter().any(|(name, _)| *name == key))
     );

@@ -121,7 +121,7 @@ fn later(rig: &mut Rig, sent: Sent<FetchResponse<'static>>) -> Option<String> {
 }
 
 #[test]
-fn committed_readers_see_a_transaction_once_it_has_ended_and_hear_of_it_at_once() {
+fn a_marker_wakes_read_committed_fetches() {
     let mut rig = node(&[UNVERIFIED]);
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
     assert_eq!(produce(&mut rig, 11, (8, 0), 0), (0, 1));
@@ -139,7 +139,7 @@ fn committed_readers_see_a_transaction_once_it_has_ended_and_hear_of_it_at_once(
 }
 
 #[test]
-fn every_version_of_fetch_tells_what_was_aborted() {
+fn every_fetch_version_lists_aborted_transactions() {
     let mut rig = node(&[UNVERIFIED]);
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
     assert_eq!(end(&mut rig, (7, 0), false), 0);
@@ -168,7 +168,7 @@ fn a_kill_with_open_transactions_loses_none() {
 
 /// The last stable offset is where the open transaction begins, or where the log does.
 #[test]
-fn committed_readers_hear_of_it_when_an_open_transaction_loses_its_beginning() {
+fn read_committed_fetches_wake_when_the_start_of_an_open_transaction_is_deleted() {
     let mut rig = node(&[UNVERIFIED]);
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
     (0..3).for_each(|_| rig.produce("t", 0, 1_700_000_000_000));
@@ -182,7 +182,7 @@ fn committed_readers_hear_of_it_when_an_open_transaction_loses_its_beginning() {
 }
 
 #[test]
-fn committed_readers_list_the_last_stable_offset() {
+fn read_committed_list_offsets_returns_the_last_stable_offset() {
     let mut rig = node(&[UNVERIFIED]);
     rig.produce("t", 0, 1_700_000_000_000);
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 1));
@@ -228,7 +228,7 @@ fn markers_are_fenced_by_the_epochs_of_producer_and_coordinator() {
 }
 
 #[test]
-fn producers_are_described_with_what_they_have_open() {
+fn describe_producers_shows_open_transactions() {
     let mut rig = node(&[UNVERIFIED]);
     assert_eq!(produce(&mut rig, 11, (7, 2), 0), (0, 0));
     assert_eq!(end(&mut rig, (7, 2), true), 0);
@@ -257,7 +257,7 @@ fn producers_are_described_with_what_they_have_open() {
 }
 
 #[test]
-fn more_producers_than_may_be_remembered_push_out_those_without_a_transaction() {
+fn the_producer_limit_evicts_producers_without_a_transaction() {
     let mut rig = node(&[UNVERIFIED, ("corelog.producers.max", "8")]);
     assert_eq!(produce(&mut rig, 11, (1, 0), 0), (0, 0));
     for id in 2..40 {
@@ -289,7 +289,7 @@ fn without_a_coordinator_a_transaction_does_not_begin() {
 }
 
 #[test]
-fn a_marker_is_answered_when_it_is_committed_and_not_where_it_is_lost() {
+fn write_txn_markers_succeeds_only_for_a_committed_marker() {
     let mut rig = node(&[UNVERIFIED]);
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
     rig.hold().appends = true;
@@ -308,7 +308,7 @@ fn a_marker_is_answered_when_it_is_committed_and_not_where_it_is_lost() {
 }
 
 #[test]
-fn a_marker_waits_for_the_replicas_of_a_batch_and_no_longer_than_its_leader_leads() {
+fn a_marker_waits_for_replication_until_leadership_is_lost() {
     let mut rig = node(&[UNVERIFIED]);
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
     rig.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);

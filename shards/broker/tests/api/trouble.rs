@@ -63,7 +63,7 @@ pub fn with_topic(settings: &[(&'static str, &str)]) -> Rig {
 }
 
 #[test]
-fn a_duplicate_of_what_is_not_written_yet_waits_for_the_original() {
+fn a_duplicate_of_an_unwritten_batch_waits_for_the_original() {
     for acks in [1, -1] {
         let mut rig = with_topic(&[]);
         rig.hold().appends = true;
@@ -81,7 +81,7 @@ fn a_duplicate_of_what_is_not_written_yet_waits_for_the_original() {
 
 /// The last write of a segment is slow. What the next one begins with would lie behind a gap if the process died now.
 #[test]
-fn a_segment_is_begun_once_the_one_before_it_is_written() {
+fn a_new_segment_is_created_after_the_previous_one_is_written() {
     for ends in [Some(true), Some(false), None] {
         let mut rig = with_topic(&[("log.roll.ms", "100")]);
         rig.hold().appends = true;
@@ -120,7 +120,7 @@ fn a_duplicate_fails_with_its_original_and_the_next_retry_is_appended() {
 }
 
 #[test]
-fn what_follows_a_first_batch_that_found_no_room_does_not_take_its_place() {
+fn no_batch_overtakes_a_first_batch_that_hit_a_full_disk() {
     let mut rig = with_topic(&[]);
     rig.refuse(Kind::Write, LOG);
     let first = produce(&mut rig, -1, 0);
@@ -144,7 +144,7 @@ fn a_duplicate_waits_for_the_sync_that_its_original_waits_for() {
 }
 
 #[test]
-fn a_sync_that_finds_no_descriptor_comes_later_and_is_no_fault_of_the_disk() {
+fn a_sync_without_a_descriptor_is_retried_and_does_not_fail_the_dir() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "1")]);
     // The first one is a job, the second one the core's own.
     for sequence in [0, 2] {
@@ -188,7 +188,7 @@ fn recovery_points(rig: &Rig) -> String {
 }
 
 #[test]
-fn what_a_failed_sync_has_left_in_memory_reaches_the_disk_at_the_next_start() {
+fn startup_flushes_the_pages_that_a_failed_sync_left_in_memory() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "4")]);
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "0@0");
@@ -201,7 +201,7 @@ fn what_a_failed_sync_has_left_in_memory_reaches_the_disk_at_the_next_start() {
 }
 
 #[test]
-fn a_sync_of_a_recovery_that_finds_no_room_is_not_tried_again() {
+fn a_recovery_sync_that_hits_a_full_disk_is_not_retried() {
     let mut rig = damaged();
     rig.hold().jobs = true;
     rig.restart();
@@ -212,7 +212,7 @@ fn a_sync_of_a_recovery_that_finds_no_room_is_not_tried_again() {
 
 /// Each of the syncs there fails in its turn. A second try would succeed without the records.
 #[test]
-fn a_copy_whose_sync_has_found_no_room_does_not_become_the_log() {
+fn a_copy_whose_sync_hit_a_full_disk_does_not_replace_the_log() {
     let to = |dir: &'static str| {
         let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
         AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path: dir.into(), topics }] }
@@ -240,7 +240,7 @@ fn a_copy_whose_sync_has_found_no_room_does_not_become_the_log() {
 }
 
 #[test]
-fn a_start_cut_short_after_a_loss_of_power_gives_nothing_up() {
+fn an_interrupted_recovery_after_a_power_loss_discards_no_records() {
     let mut rig = damaged();
     rig.is_rebooted = true;
     rig.hold().jobs = true;
@@ -252,7 +252,7 @@ fn a_start_cut_short_after_a_loss_of_power_gives_nothing_up() {
 }
 
 #[test]
-fn what_lies_behind_damage_is_kept_whether_the_system_was_restarted_or_not() {
+fn batches_after_corruption_are_kept_with_or_without_a_reboot() {
     for is_rebooted in [true, false] {
         let mut rig = damaged();
         rig.is_rebooted = is_rebooted;
@@ -283,7 +283,7 @@ fn where_every_write_is_synced_a_loss_of_power_leaves_no_hole_above_the_high_wat
 }
 
 #[test]
-fn damage_with_nothing_behind_it_is_a_torn_tail() {
+fn corruption_at_the_log_end_is_a_torn_tail() {
     let mut rig = damaged();
     change_log(&rig, |bytes, size| bytes[size..].fill(0));
     rig.restart();
@@ -295,7 +295,7 @@ fn damage_with_nothing_behind_it_is_a_torn_tail() {
 
 /// The policy of the topic was another one when a cleaner left them.
 #[test]
-fn gaps_that_compaction_has_left_are_no_damage() {
+fn compaction_gaps_are_not_corruption() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "0@0");
@@ -310,7 +310,7 @@ fn gaps_that_compaction_has_left_are_no_damage() {
 }
 
 #[test]
-fn checkpoints_go_on_speaking_of_logs_that_are_not_open() {
+fn checkpoints_keep_the_entries_of_unopened_logs() {
     let mut rig = damaged();
     rig.topic("u", 2, 1);
     rig.produce("u", 0, 1_700_000_000_000);
@@ -328,7 +328,7 @@ fn checkpoints_go_on_speaking_of_logs_that_are_not_open() {
 }
 
 #[test]
-fn a_directory_that_is_taken_back_is_not_cut_by_what_was_said_of_another() {
+fn a_restored_directory_is_not_truncated_by_another_logs_checkpoint() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "0@0");
@@ -421,7 +421,7 @@ fn cold() -> Rig {
 }
 
 #[test]
-fn a_fetch_inside_damage_is_refused_and_those_around_it_are_served() {
+fn fetch_fails_only_inside_a_corrupt_range() {
     let mut rig = cold();
     break_second(&rig);
     assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0");
@@ -443,7 +443,7 @@ fn a_fetch_inside_damage_is_refused_and_those_around_it_are_served() {
 }
 
 #[test]
-fn damage_is_met_wherever_a_reader_begins() {
+fn corruption_is_detected_from_any_fetch_offset() {
     for bad in [0, 8, 16, 17, 30, 70] {
         let mut rig = cold();
         change_log(&rig, |bytes, size| bytes[size + bad] ^= 0x40);
@@ -454,7 +454,7 @@ fn damage_is_met_wherever_a_reader_begins() {
 }
 
 #[test]
-fn damage_at_the_end_ends_what_is_served_and_produce_goes_on_behind_it() {
+fn a_corrupt_tail_stops_fetch_but_not_produce() {
     let mut rig = cold();
     change_log(&rig, |bytes, size| bytes[3 * size..].fill(0));
     assert_eq!(fetch(&mut rig, 6, 1 << 20), "56:");
@@ -466,7 +466,7 @@ fn damage_at_the_end_ends_what_is_served_and_produce_goes_on_behind_it() {
 }
 
 #[test]
-fn a_search_by_time_looks_behind_damage() {
+fn a_timestamp_lookup_skips_corruption() {
     let mut rig = cold();
     change_log(&rig, |bytes, _| bytes[8] ^= 0x40);
     assert_eq!(offset_of(&mut rig, 1_700_000_000_000), "0@2");
@@ -474,7 +474,7 @@ fn a_search_by_time_looks_behind_damage() {
 }
 
 #[test]
-fn a_cold_reader_that_goes_on_where_it_stopped_searches_once() {
+fn sequential_cold_fetches_need_one_offset_lookup() {
     let mut rig = cold();
     let one = (rig.read(LOG).expect("it is there").len() / 4) as i32;
     rig.seen().reads.clear();
@@ -488,7 +488,7 @@ fn a_cold_reader_that_goes_on_where_it_stopped_searches_once() {
 }
 
 #[test]
-fn a_fetch_whose_place_had_to_be_looked_up_is_woken_by_what_comes() {
+fn an_append_wakes_a_fetch_that_needed_an_offset_lookup() {
     let mut rig = cold();
     let request = FetchRequest { max_wait_ms: 60_000, min_bytes: 100_000, ..fetch_from(6, 1 << 20) };
     let waiting = rig.send(11, &request);
@@ -498,7 +498,7 @@ fn a_fetch_whose_place_had_to_be_looked_up_is_woken_by_what_comes() {
 }
 
 #[test]
-fn a_fetch_waits_for_nothing_where_a_segment_ends_that_is_not_the_last() {
+fn a_fetch_does_not_wait_at_the_end_of_a_closed_segment() {
     // The second record is so much younger that it begins a segment.
     let mut rig = with_topic(&[("log.roll.ms", "100")]);
     rig.produce("t", 0, 1_700_000_000_000);
@@ -516,7 +516,7 @@ fn a_fetch_waits_for_nothing_where_a_segment_ends_that_is_not_the_last() {
 }
 
 #[test]
-fn a_full_disk_refuses_produce_serves_fetch_and_ends_by_itself() {
+fn a_full_disk_rejects_produce_and_serves_fetch_until_space_is_free() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "0@0");
@@ -535,7 +535,7 @@ fn a_full_disk_refuses_produce_serves_fetch_and_ends_by_itself() {
 }
 
 #[test]
-fn a_topic_made_on_a_full_disk_begins_once_there_is_room() {
+fn a_topic_created_on_a_full_disk_opens_once_space_is_free() {
     let mut rig = with_topic(&[]);
     rig.refuse(Kind::NewDir, "");
     rig.topic("u", 2, 1);
@@ -553,7 +553,7 @@ fn a_topic_made_on_a_full_disk_begins_once_there_is_room() {
 }
 
 #[test]
-fn a_segment_size_below_zero_takes_no_batch() {
+fn a_negative_segment_size_rejects_every_batch() {
     for size in ["-1", "0", "69", "-2147483648"] {
         let mut rig = with_topic(&[]);
         rig.apply(&[config(Resource::topic("t"), "internal.segment.bytes", size)]);
@@ -563,7 +563,7 @@ fn a_segment_size_below_zero_takes_no_batch() {
 }
 
 #[test]
-fn what_a_log_owes_its_files_is_written_once_there_is_room() {
+fn pending_segment_files_are_written_once_space_is_free() {
     // A roll: the segment before is finished with its indexes and a producer snapshot.
     let mut rig = with_topic(&[("log.segment.bytes", "1048576")]);
     let owed = ["t-0/00000000000000000001.snapshot", "t-0/00000000000000000000.index"];
@@ -580,7 +580,7 @@ fn what_a_log_owes_its_files_is_written_once_there_is_room() {
 }
 
 #[test]
-fn a_stop_on_a_full_disk_does_not_call_itself_clean() {
+fn shutdown_on_a_full_disk_is_not_marked_clean() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "0@0");
@@ -596,7 +596,7 @@ fn a_stop_on_a_full_disk_does_not_call_itself_clean() {
 }
 
 #[test]
-fn a_topic_that_goes_while_its_logs_wait_to_be_opened_leaves_nothing() {
+fn a_topic_deleted_before_its_logs_open_leaves_no_files() {
     let mut rig = Rig::shards(&[]);
     // More than are opened at the same time.
     rig.topic("t", 1, 10);
@@ -612,7 +612,7 @@ fn a_topic_that_goes_while_its_logs_wait_to_be_opened_leaves_nothing() {
 }
 
 #[test]
-fn a_broken_disk_takes_its_partitions_out_of_service_for_good() {
+fn a_failed_disk_keeps_its_partitions_offline() {
     let mut rig = with_topic(&[]);
     rig.hold().appends = true;
     let all = [produce(&mut rig, 1, 0), produce(&mut rig, -1, 2)];
@@ -637,7 +637,7 @@ fn a_broken_disk_takes_its_partitions_out_of_service_for_good() {
 }
 
 #[test]
-fn a_failed_sync_fails_the_dir_even_for_want_of_room() {
+fn a_failed_sync_fails_the_dir_even_on_a_full_disk() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "1")]);
     let first = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, first), "0@0");
@@ -650,7 +650,7 @@ fn a_failed_sync_fails_the_dir_even_for_want_of_room() {
 }
 
 #[test]
-fn nothing_is_begun_on_a_log_that_is_being_closed() {
+fn no_job_starts_on_a_closing_log() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "0@0");
@@ -672,7 +672,7 @@ fn nothing_is_begun_on_a_log_that_is_being_closed() {
 }
 
 #[test]
-fn a_log_that_finds_no_room_while_the_node_stops_does_not_hold_it_up() {
+fn a_full_disk_does_not_block_shutdown() {
     let mut rig = with_topic(&[]);
     rig.hold().jobs = true;
     rig.topic("u", 2, 1);
@@ -686,7 +686,7 @@ fn a_log_that_finds_no_room_while_the_node_stops_does_not_hold_it_up() {
 
 /// A full disk may wait for just this, and so does a topic that is made anew.
 #[test]
-fn a_deleted_topic_that_finds_no_room_to_go_is_tried_again() {
+fn topic_deletion_is_retried_on_a_full_disk() {
     let mut rig = with_topic(&[]);
     rig.refuse(Kind::Change, "");
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
@@ -713,7 +713,7 @@ fn a_partition_that_leaves_and_comes_back_at_once_is_opened() {
 }
 
 #[test]
-fn a_topic_deleted_while_its_partitions_are_made_leaves_its_name_free() {
+fn a_topic_deleted_during_log_creation_can_be_recreated() {
     let mut rig = Rig::shards(&[]);
     rig.hold().jobs = true;
     rig.topic("t", 1, 1);
@@ -727,7 +727,7 @@ fn a_topic_deleted_while_its_partitions_are_made_leaves_its_name_free() {
 }
 
 #[test]
-fn descriptors_that_are_used_up_are_not_called_a_full_log_dir() {
+fn descriptor_exhaustion_is_not_reported_as_a_full_log_dir() {
     let mut rig = with_topic(&[]);
     rig.fail_next(Kind::Write, "t-0", Reason::NoDescriptor);
     let _ = produce(&mut rig, 1, 0);

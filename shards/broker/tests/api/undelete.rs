@@ -86,7 +86,7 @@ fn a_topic_that_was_once_compacted_is_still_known_to_have_gaps() {
 }
 
 #[test]
-fn a_topic_that_is_there_or_whose_time_is_over_is_not_undeleted() {
+fn undelete_rejects_an_existing_or_expired_topic() {
     let (mut rig, _) = filled(vec![0]);
     assert_eq!(create(&mut rig, UNDELETE, ""), Err(36));
     delete(&mut rig);
@@ -97,7 +97,7 @@ fn a_topic_that_is_there_or_whose_time_is_over_is_not_undeleted() {
 }
 
 #[test]
-fn of_several_deleted_topics_of_one_name_the_id_says_which() {
+fn undelete_selects_among_topics_of_one_name_by_id() {
     let (mut rig, id) = filled(vec![0]);
     delete(&mut rig);
     create(&mut rig, "flush.messages", "1").expect("the name is free");
@@ -109,7 +109,7 @@ fn of_several_deleted_topics_of_one_name_the_id_says_which() {
 }
 
 #[test]
-fn a_directory_that_is_wanted_back_outlasts_its_time_and_a_crash() {
+fn a_directory_being_undeleted_survives_its_delete_delay_and_a_crash() {
     for crash in [None, Some(Crash::Process), Some(Crash::Machine)] {
         let (mut rig, id) = filled(vec![0]);
         delete(&mut rig);

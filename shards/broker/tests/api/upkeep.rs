@@ -39,7 +39,7 @@ fn with_topic(settings: &[(&'static str, &str)]) -> Rig {
 }
 
 #[test]
-fn checkpoints_that_found_no_room_are_written_once_there_is_some() {
+fn checkpoints_are_retried_after_a_full_disk() {
     let mut rig = with_topic(&[]);
     rig.produce("t", 0, 1_700_000_000_000);
     rig.refuse(Kind::NewFile, "");
@@ -50,7 +50,7 @@ fn checkpoints_that_found_no_room_are_written_once_there_is_some() {
 }
 
 #[test]
-fn a_log_that_nobody_writes_to_any_more_keeps_no_descriptor() {
+fn an_idle_log_keeps_no_descriptor() {
     let mut rig = with_topic(&[]);
     let before = rig.disk().open_count();
     rig.produce("t", 0, 1_700_000_000_000);
@@ -64,7 +64,7 @@ fn a_log_that_nobody_writes_to_any_more_keeps_no_descriptor() {
 
 /// The kernel tells who has the file open what it could not write, and forgets it with the last descriptor.
 #[test]
-fn what_a_log_holds_is_durable_before_its_file_is_closed() {
+fn a_log_is_synced_before_its_file_is_closed() {
     for fails in [false, true] {
         let mut rig = with_topic(&[]);
         rig.produce("t", 0, 1_700_000_000_000);
@@ -82,7 +82,7 @@ fn what_a_log_holds_is_durable_before_its_file_is_closed() {
 
 /// Each operation may hang there, and what other log dirs need stands behind it.
 #[test]
-fn nothing_is_tried_again_on_a_disk_that_has_failed() {
+fn no_io_is_retried_on_a_failed_disk() {
     let mut rig = with_topic(&[]);
     for _ in 0..3 {
         rig.produce_sized("t", 0, 5_000);
@@ -113,7 +113,7 @@ fn the_recovery_point_follows_a_segment_that_is_finished_late() {
 }
 
 #[test]
-fn a_retry_of_what_was_written_before_syncs_were_wanted_is_answered() {
+fn a_duplicate_of_a_batch_from_before_a_flush_config_change_completes() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 1_000);
     assert_eq!(code(&mut rig, sent), Some(0));
@@ -138,7 +138,7 @@ fn a_produce_is_not_timed_out_by_a_slow_sync() {
 
 /// The client's answer to a timeout is to send the same batch again.
 #[test]
-fn a_retry_waits_for_replicas_no_longer_than_it_says() {
+fn a_retry_waits_for_replicas_only_until_its_own_timeout() {
     let mut rig = with_topic(&[]);
     rig.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);
     for _ in 0..2 {
@@ -161,7 +161,7 @@ fn a_replica_that_falls_out_of_sync_is_no_longer_waited_for() {
 
 /// Its answer would begin, and its file is not there any more.
 #[test]
-fn a_fetch_that_waits_for_more_hears_that_what_it_has_found_is_deleted() {
+fn a_pending_fetch_notices_that_its_records_were_deleted() {
     let settings = [("log.retention.ms", "100000"), ("log.retention.check.interval.ms", "1000")];
     let mut rig = with_topic(&settings);
     rig.produce("t", 0, 1_700_000_000_000);

@@ -18,7 +18,7 @@ use sim::rig::Rig;
 use sim::rig::clients::{CONTROLLER, encode};
 
 #[test]
-fn no_request_at_the_limits_ends_the_quorum_or_has_a_larger_answer_than_it_deserves() {
+fn no_extreme_request_stops_the_quorum_or_gets_an_oversized_response() {
     let tables = Tables::read();
     let mut rng = Rng::new(5);
     for dynamic in [false, true] {
@@ -60,7 +60,7 @@ fn no_request_at_the_limits_ends_the_quorum_or_has_a_larger_answer_than_it_deser
 }
 
 #[test]
-fn requests_that_waited_for_a_change_are_served_one_behind_the_other_and_let_others_through() {
+fn queued_controller_requests_run_in_turn_without_starving_others() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     rig.hold().syncs = true;
@@ -99,7 +99,7 @@ fn alter(rig: &mut Rig, kind: i8, names: &[String], (key, op): (&str, i8), value
 }
 
 #[test]
-fn a_change_that_the_log_cannot_hold_is_refused_and_the_controller_goes_on() {
+fn the_controller_rejects_an_oversized_change_and_continues() {
     let mut rig = Rig::quorum(Shape { metadata_segment_bytes: Some(8 << 20), ..Shape::default() });
     register(&mut rig);
     assert!(created(&mut rig, "t"));

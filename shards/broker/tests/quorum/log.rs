@@ -64,7 +64,7 @@ fn a_full_disk_makes_changes_wait_and_loses_none() {
 }
 
 #[test]
-fn a_sync_that_finds_no_descriptor_comes_later() {
+fn a_sync_without_a_descriptor_is_retried() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     rig.fail_next(Kind::Sync, "__cluster_metadata-0", Reason::NoDescriptor);
@@ -75,7 +75,7 @@ fn a_sync_that_finds_no_descriptor_comes_later() {
 }
 
 #[test]
-fn a_stop_while_the_disk_is_full_leaves_a_log_without_what_was_never_written() {
+fn shutdown_on_a_full_disk_drops_unwritten_records() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     let end = log_end(&rig);
@@ -106,7 +106,7 @@ fn a_start_on_a_full_disk_waits_for_space_to_vote() {
 }
 
 #[test]
-fn space_is_kept_ahead_of_the_log_in_steps() {
+fn the_metadata_log_is_preallocated_in_steps() {
     let mut rig = Rig::quorum(Shape { metadata_segment_bytes: Some(64 << 20), ..Shape::default() });
     register(&mut rig);
     assert_eq!(kept(&rig), (0, 4 << 20));
@@ -134,7 +134,7 @@ fn kept(rig: &Rig) -> (u64, u64) {
 }
 
 #[test]
-fn snapshots_are_made_by_bytes_and_by_time_and_a_start_goes_on_from_the_newest() {
+fn snapshots_are_taken_by_bytes_and_time_and_startup_loads_the_newest() {
     let mut rig = Rig::quorum(Shape::with(&[(SNAPSHOT_BYTES, "2000")]));
     register(&mut rig);
     for n in 0..30 {
@@ -193,7 +193,7 @@ fn retention_removes_old_snapshots_and_the_segments_before_them() {
 }
 
 #[test]
-fn a_snapshot_that_finds_no_space_is_made_later() {
+fn a_snapshot_is_retried_after_a_full_disk() {
     let mut rig = Rig::quorum(Shape::with(&[(SNAPSHOT_BYTES, "600")]));
     register(&mut rig);
     assert!(created(&mut rig, "t0"));
@@ -226,7 +226,7 @@ fn every_start_leads_a_new_epoch_with_one_record_of_its_own() {
 }
 
 #[test]
-fn a_record_that_says_nothing_is_written_so_often_as_is_set() {
+fn no_op_records_follow_metadata_max_idle_interval_ms() {
     for (interval, expected) in [("500", 16), ("2000", 4), ("0", 0)] {
         let mut rig = Rig::quorum(Shape::with(&[("metadata.max.idle.interval.ms", interval)]));
         register(&mut rig);
@@ -239,7 +239,7 @@ fn a_record_that_says_nothing_is_written_so_often_as_is_set() {
 }
 
 #[test]
-fn damage_with_sound_batches_behind_it_refuses_the_start_and_a_torn_end_is_cut_with_a_word() {
+fn mid_log_corruption_fails_startup_and_a_torn_tail_is_truncated_and_logged() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     for n in 0..5 {
@@ -272,7 +272,7 @@ fn thirty_topics() -> Rig {
 }
 
 #[test]
-fn damage_that_a_snapshot_covers_takes_nothing_with_it() {
+fn corruption_that_a_snapshot_covers_loses_nothing() {
     for is_rebooted in [false, true] {
         let mut rig = thirty_topics();
         let mut bytes = rig.read(LOG).expect("it is there");
@@ -320,7 +320,7 @@ fn a_log_that_lost_its_end_goes_on_from_its_snapshot() {
 }
 
 #[test]
-fn a_damaged_snapshot_is_passed_over_while_the_log_has_its_records() {
+fn a_corrupt_snapshot_is_skipped_while_the_log_has_its_records() {
     let mut rig = thirty_topics();
     for is_cut in [true, false] {
         let name = files(&rig).into_iter().rfind(|name| name.ends_with(".checkpoint"));
@@ -343,7 +343,7 @@ fn a_damaged_snapshot_is_passed_over_while_the_log_has_its_records() {
 }
 
 #[test]
-fn nothing_is_written_behind_a_write_that_has_not_ended() {
+fn no_write_starts_while_another_is_in_flight() {
     for segment_bytes in [1_000, 1 << 20] {
         let mut rig = Rig::quorum(Shape { metadata_segment_bytes: Some(segment_bytes), ..Shape::default() });
         register(&mut rig);

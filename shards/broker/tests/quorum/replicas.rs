@@ -86,7 +86,7 @@ fn a_broker_of_another_node_registers_and_is_unfenced() {
 }
 
 #[test]
-fn nobody_else_speaks_for_the_broker_beside_the_controller() {
+fn no_client_can_impersonate_the_broker_of_a_combined_node() {
     let mut rig = Rig::quorum(Shape::default());
     let dir = directory_id(&rig);
     assert_eq!(rig.ask(4, &registration(1, dir)).error_code, 31);
@@ -162,7 +162,7 @@ fn an_observer_reads_the_whole_log_in_pieces_of_any_size() {
 }
 
 #[test]
-fn a_fetch_at_the_end_waits_for_the_next_record_or_its_time() {
+fn a_fetch_at_the_log_end_waits_for_a_record_or_its_timeout() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     let (_, end, _, _) = fetched(&mut rig, &fetch(0, 0, 0, 1));
@@ -173,7 +173,7 @@ fn a_fetch_at_the_end_waits_for_the_next_record_or_its_time() {
 }
 
 #[test]
-fn a_fetch_is_answered_with_records_only_once_they_are_written() {
+fn a_fetch_returns_only_written_records() {
     // A record comes before the wait is over.
     let mut rig = Rig::quorum(Shape::with(&[("metadata.max.idle.interval.ms", "100")]));
     register(&mut rig);
@@ -236,7 +236,7 @@ fn a_replica_behind_the_log_start_is_sent_to_the_snapshot_and_reads_it_in_pieces
 }
 
 #[test]
-fn the_quorum_is_described_on_both_ways_and_with_its_observers() {
+fn describe_quorum_lists_observers_on_both_routes() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     fetched(&mut rig, &fetch(0, 0, 0, 1));
@@ -273,7 +273,7 @@ fn ask_for_vote(rig: &mut Rig, epoch: i32, pre_vote: bool) -> VoteResponse<'stat
 }
 
 #[test]
-fn nobody_gets_a_vote_in_an_epoch_that_has_a_leader() {
+fn no_vote_is_granted_in_an_epoch_that_has_a_leader() {
     let mut rig = Rig::quorum(Shape::default());
     let answer = ask_for_vote(&mut rig, 1, true);
     let row = &answer.topics[0].partitions[0];
@@ -282,7 +282,7 @@ fn nobody_gets_a_vote_in_an_epoch_that_has_a_leader() {
 }
 
 #[test]
-fn a_stranger_with_the_last_epoch_takes_the_controller_from_nobody() {
+fn an_unknown_node_with_the_maximum_epoch_does_not_depose_the_controller() {
     for dynamic in [false, true] {
         let mut rig = Rig::quorum(Shape { dynamic, ..Shape::default() });
         let answer = ask_for_vote(&mut rig, i32::MAX, false);
@@ -313,7 +313,7 @@ fn a_quorum_of_kraft_version_0_takes_no_voters() {
 }
 
 #[test]
-fn a_dynamic_quorum_starts_from_the_voter_in_its_snapshot_and_refuses_one_it_cannot_reach() {
+fn a_dynamic_quorum_starts_from_its_snapshot_and_rejects_an_unreachable_voter() {
     let mut rig = Rig::quorum(Shape { dynamic: true, ..Shape::default() });
     register(&mut rig);
     let request = AddRaftVoterRequest {
@@ -360,7 +360,7 @@ fn update_voter(rig: &mut Rig, port: u16) -> i16 {
 }
 
 #[test]
-fn the_controller_goes_on_behind_records_of_the_quorums_own() {
+fn the_controller_continues_after_raft_control_records() {
     let mut rig = Rig::quorum(Shape { dynamic: true, ..Shape::default() });
     register(&mut rig);
     for port in 1..4 {
@@ -409,7 +409,7 @@ fn envelope(key: ApiKey, version: i16, body: &[u8]) -> EnvelopeRequest<'static> 
 }
 
 #[test]
-fn a_request_in_an_envelope_is_answered_inside_the_answer() {
+fn an_envelope_response_wraps_the_inner_response() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     let outer = rig.ask(0, &envelope(ApiKey::DescribeQuorum, 2, &encode(2, &description())));
@@ -460,7 +460,7 @@ fn begin(leader_id: i32, leader_epoch: i32) -> BeginQuorumEpochRequest<'static> 
 }
 
 #[test]
-fn what_strangers_say_fills_no_log() {
+fn requests_of_unknown_nodes_do_not_flood_the_log() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     for id in 2..102 {
@@ -473,7 +473,7 @@ fn what_strangers_say_fills_no_log() {
 }
 
 #[test]
-fn nobody_waits_longer_than_a_follower_does() {
+fn a_fetch_waits_no_longer_than_a_followers_would() {
     // Nothing is written that would end the wait.
     let mut rig = Rig::quorum(Shape::with(&[("metadata.max.idle.interval.ms", "0")]));
     register(&mut rig);
@@ -485,7 +485,7 @@ fn nobody_waits_longer_than_a_follower_does() {
 }
 
 #[test]
-fn thousands_of_made_up_replicas_keep_no_real_one_out() {
+fn thousands_of_fake_replicas_do_not_exclude_a_real_one() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     for id in 100..4_200 {
@@ -499,7 +499,7 @@ fn thousands_of_made_up_replicas_keep_no_real_one_out() {
 }
 
 #[test]
-fn strangers_with_a_higher_epoch_cost_an_election_and_nothing_else() {
+fn an_unknown_node_with_a_higher_epoch_causes_only_an_election() {
     let mut rig = Rig::quorum(Shape::default());
     let epoch = register(&mut rig);
     let vote = VoteRequest {

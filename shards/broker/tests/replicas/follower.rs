@@ -23,7 +23,7 @@ fn is_replicated(pair: &mut Pair, index: i32, ms: u64) -> bool {
 }
 
 #[test]
-fn a_follower_has_the_leaders_bytes_and_shows_what_is_committed() {
+fn a_follower_has_the_leaders_bytes_and_serves_committed_records() {
     let mut pair = Pair::new(&[("replica.fetch.max.bytes", "200")]);
     pair.two.apply(&[set("internal.segment.bytes", "100")]);
     let waiting = pair.two.send(18, &FetchRequest { min_bytes: 1, max_wait_ms: 10_000, ..fetch(0) });
@@ -70,7 +70,7 @@ fn a_round_costs_the_same_however_many_partitions_are_idle() {
 }
 
 #[test]
-fn idle_partitions_are_asked_four_times_in_the_lag_time() {
+fn idle_partitions_are_polled_four_times_per_replica_lag_time() {
     let mut pair = Pair::of([Shape { shards: 2, ..Shape::with(&[]) }, Shape::with(&[])], 40);
     pair.pass(10_000);
     let has_sweep = |_: &u32| {
@@ -82,7 +82,7 @@ fn idle_partitions_are_asked_four_times_in_the_lag_time() {
 }
 
 #[test]
-fn a_new_partition_does_not_wait_for_a_parked_fetch_whoever_hears_of_it_first() {
+fn a_new_partition_does_not_wait_for_a_pending_fetch_in_any_metadata_order() {
     for leader_is_first in [false, true] {
         let mut pair = Pair::new(&[("replica.fetch.wait.max.ms", "10000")]);
         pair.pass(2_000);
@@ -96,7 +96,7 @@ fn a_new_partition_does_not_wait_for_a_parked_fetch_whoever_hears_of_it_first() 
 }
 
 #[test]
-fn it_goes_on_without_a_session_and_after_a_lost_response() {
+fn replication_continues_without_a_session_and_after_a_lost_response() {
     for slots in ["0", "1"] {
         let mut pair = Pair::new(&[("max.incremental.fetch.session.cache.slots", slots)]);
         assert!(is_replicated(&mut pair, 0, 0));
@@ -110,7 +110,7 @@ fn it_goes_on_without_a_session_and_after_a_lost_response() {
 }
 
 #[test]
-fn what_is_unsound_is_not_written_and_holds_up_no_other_partition() {
+fn a_corrupt_batch_is_not_appended_and_blocks_no_other_partition() {
     fn flip<const AT: usize, const BITS: u8>(response: &mut FetchResponse<'_>) {
         let rows = response.responses.iter_mut().flat_map(|topic| &mut topic.partitions);
         for records in rows.filter(|row| row.partition_index == 0).filter_map(|row| row.records.as_mut()) {
@@ -166,7 +166,7 @@ fn a_follower_that_comes_to_lead_knows_producers_and_aborted_transactions() {
 }
 
 #[test]
-fn a_follower_deletes_what_its_leader_does() {
+fn a_follower_adopts_the_leaders_log_start_offset() {
     let mut pair =
         Pair::new(&[("log.retention.check.interval.ms", "500"), ("log.initial.task.delay.ms", "0")]);
     pair.apply(&[set("internal.segment.bytes", "100")]);
@@ -180,7 +180,7 @@ fn a_follower_deletes_what_its_leader_does() {
 }
 
 #[test]
-fn a_follower_compacts_and_one_that_is_added_takes_the_gaps() {
+fn a_follower_compacts_and_a_new_replica_accepts_the_gaps() {
     let mut pair = Pair::new(&[("log.cleaner.backoff.ms", "500")]);
     pair.apply(&[set("internal.segment.bytes", "100"), set("cleanup.policy", "compact")]);
     write(&mut pair.one, "a b a a a c");
@@ -219,7 +219,7 @@ fn a_throttle_holds_for_replicas_that_are_named_and_not_in_sync() {
 }
 
 #[test]
-fn what_is_replicated_is_counted_apart_from_what_clients_do() {
+fn replication_traffic_is_counted_apart_from_client_traffic() {
     let mut pair = Pair::new(&[]);
     pair.apply(&[isr(&[1])]);
     write(&mut pair.one, "a b");
@@ -247,7 +247,7 @@ fn what_is_replicated_is_counted_apart_from_what_clients_do() {
 }
 
 #[test]
-fn a_leaders_throttle_counts_what_is_sent_and_not_what_was_found() {
+fn the_leader_throttle_counts_only_sent_bytes() {
     let mut pair = Pair::new(&[("replica.fetch.response.max.bytes", "70")]);
     let rate = config(Resource::broker(BrokerId(1)), "leader.replication.throttled.rate", "280");
     pair.apply(&[rate, set("leader.replication.throttled.replicas", "*"), isr(&[1])]);

@@ -53,7 +53,7 @@ fn proposes(rig: &mut Rig, expected: &str) -> Question {
 }
 
 #[test]
-fn a_record_is_acknowledged_and_shown_when_all_in_sync_have_it() {
+fn a_record_is_acknowledged_and_visible_once_the_isr_has_it() {
     let mut rig = leader();
     let sent = produce(&mut rig, 0);
     let read = |rig: &mut Rig, request| batches(&row(rig, &request).records.unwrap_or_default());
@@ -66,7 +66,7 @@ fn a_record_is_acknowledged_and_shown_when_all_in_sync_have_it() {
 }
 
 #[test]
-fn a_fetch_that_is_refused_or_diverges_acknowledges_nothing() {
+fn a_rejected_or_diverging_fetch_acknowledges_nothing() {
     let mut rig = leader();
     write(&mut rig, "a");
     reach(&mut rig, 2, 1);
@@ -88,7 +88,7 @@ fn a_fetch_that_is_refused_or_diverges_acknowledges_nothing() {
 }
 
 #[test]
-fn a_parked_follower_hears_of_records_and_if_it_wants_of_the_high_watermark() {
+fn a_pending_follower_fetch_wakes_on_records_and_optionally_on_the_high_watermark() {
     let mut rig = leader();
     // A new leader responds early for a second.
     rig.pass(1_000);
@@ -204,7 +204,7 @@ fn a_follower_that_is_always_one_fetch_behind_stays_in_sync() {
 }
 
 #[test]
-fn proposals_of_many_partitions_leave_together_and_again_where_nobody_answers() {
+fn alter_partition_is_batched_and_retried() {
     let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 3);
     rig.pass(46_000);
     let question = proposes(&mut rig, "1@1 | 1@1 | 1@1");
@@ -249,7 +249,7 @@ fn a_proposed_follower_is_waited_for_until_it_is_known_not_to_be_in_sync() {
 }
 
 #[test]
-fn metadata_that_is_older_than_the_controllers_response_takes_nobody_out() {
+fn stale_metadata_does_not_shrink_the_isr() {
     let mut rig = leader();
     rig.apply(&[isr(&[1])]);
     reach(&mut rig, 2, 0);
@@ -275,7 +275,7 @@ fn a_follower_joins_only_unfenced_and_from_the_start_of_the_epoch() {
 }
 
 #[test]
-fn below_the_least_isr_nothing_is_committed() {
+fn nothing_is_committed_under_min_isr() {
     let mut rig = leader();
     let before = produce(&mut rig, 0);
     rig.apply(&[set("min.insync.replicas", "2"), isr(&[1])]);
@@ -307,7 +307,7 @@ fn a_new_leader_shows_no_offsets_before_its_high_watermark_has_reached_its_epoch
 }
 
 #[test]
-fn who_has_waited_for_a_leader_that_is_no_more_is_told_the_next() {
+fn pending_requests_get_the_new_leader_after_a_leader_change() {
     let mut rig = leader();
     let (sent, deletion) = (produce(&mut rig, 0), delete_records(&mut rig, 0));
     rig.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1, 2, 3], 2)]);

@@ -29,7 +29,7 @@ fn diverge(mut pair: Pair) -> Pair {
 
 /// Every way in which two brokers can lead in turn four times and write nothing or something unseen by the other (KIP-101, KIP-279).
 #[test]
-fn the_follower_comes_to_the_leaders_log_whatever_both_have_written() {
+fn a_follower_converges_to_the_leaders_log_after_any_divergence() {
     for (case, is_clean) in (0..81).flat_map(|case| [(case, false), (case, true)]) {
         let mut pair = Pair::new(&[]);
         write(&mut pair.one, if case % 2 == 0 { "a" } else { "" });
@@ -58,7 +58,7 @@ fn the_follower_comes_to_the_leaders_log_whatever_both_have_written() {
 
 /// Somebody may still hold a range of it.
 #[test]
-fn a_file_that_was_cut_gets_no_other_records() {
+fn a_truncated_file_is_not_appended_to() {
     let mut pair = diverge(Pair::new(&[]));
     pair.agree_on("0@5 1@7");
     assert_eq!(batches(&pair.two.read(FIRST).expect("it is there")), "0@5");
@@ -81,7 +81,7 @@ fn an_epoch_without_records_is_forgotten_even_if_its_file_still_has_it() {
 }
 
 #[test]
-fn whatever_happens_during_a_truncation_it_comes_to_an_end() {
+fn truncation_completes_despite_concurrent_events() {
     let happenings: [fn(&mut Pair); 5] = [
         |pair| {
             pair.two.hold().jobs = false;
@@ -140,7 +140,7 @@ fn a_log_is_truncated_while_it_moves_to_another_log_dir() {
 }
 
 #[test]
-fn a_follower_behind_the_leaders_log_start_begins_anew_there_even_within_a_batch() {
+fn a_follower_behind_the_leaders_log_start_restarts_there_even_within_a_batch() {
     for (start, expected) in [(2, "2@6 5@6"), (3, "2@6 5@6"), (6, "")] {
         let mut pair = Pair::new(&[]);
         write(&mut pair.one, "a");
@@ -206,7 +206,7 @@ fn an_unclean_leader_keeps_its_hole_and_fills_it_when_another_leads() {
 }
 
 #[test]
-fn a_hole_is_fetched_again_only_if_the_leader_has_all_behind_it() {
+fn a_hole_is_refetched_only_if_the_leader_has_all_later_records() {
     for (fetch_bytes, is_leader_damaged) in [("1", true), ("1000", true), ("1", false)] {
         let mut pair = Pair::new(&[("replica.fetch.max.bytes", fetch_bytes)]);
         write(&mut pair.one, "a b c d e f");
@@ -260,7 +260,7 @@ fn a_replica_with_a_hole_leaves_the_isr_and_then_fetches_again() {
 }
 
 #[test]
-fn a_follower_is_led_past_a_hole_only_where_nobody_in_sync_has_the_records() {
+fn a_follower_skips_a_hole_only_if_no_isr_member_has_the_records() {
     let mut pair = damaged();
     pair.apply(&[partition_in(6, 1, 0, &[2], &[2], 2)]);
     // Until its directory is removed.
@@ -276,7 +276,7 @@ fn a_follower_is_led_past_a_hole_only_where_nobody_in_sync_has_the_records() {
 }
 
 #[test]
-fn a_hole_goes_where_the_leader_has_compacted_those_records_away() {
+fn a_hole_is_cleared_if_the_leader_has_compacted_its_records() {
     let mut pair = Pair::new(&[]);
     pair.one.apply(&[set("internal.segment.bytes", "100")]);
     pair.apply(&[set("cleanup.policy", "compact")]);
@@ -290,7 +290,7 @@ fn a_hole_goes_where_the_leader_has_compacted_those_records_away() {
 }
 
 #[test]
-fn a_replica_that_joins_by_a_fetch_from_its_hole_is_cut_all_the_same() {
+fn a_replica_that_joins_by_a_fetch_from_its_hole_is_still_truncated() {
     let mut pair = Pair::new(&[]);
     write(&mut pair.one, "a");
     pair.pass(0);
@@ -304,7 +304,7 @@ fn a_replica_that_joins_by_a_fetch_from_its_hole_is_cut_all_the_same() {
 }
 
 #[test]
-fn nothing_is_appended_to_a_cut_log_before_its_checkpoints_are_written() {
+fn a_truncated_log_takes_no_append_before_its_checkpoints_are_written() {
     let mut pair = diverge(Pair::new(&[]));
     pair.two.refuse(Kind::Write, "recovery-point-offset-checkpoint.tmp");
     pair.pass(500);
@@ -314,7 +314,7 @@ fn nothing_is_appended_to_a_cut_log_before_its_checkpoints_are_written() {
 }
 
 #[test]
-fn what_is_not_committed_is_given_up_without_waiting_for_a_sync() {
+fn uncommitted_records_are_truncated_without_waiting_for_a_sync() {
     for crash in [None, Some(Crash::Process), Some(Crash::Machine)] {
         let mut pair = Pair::new(&[("transaction.partition.verification.enable", "false")]);
         send(&mut pair.one, 0, 1, of(7).transactional(true), &["a"]);
@@ -348,7 +348,7 @@ fn what_is_not_committed_is_given_up_without_waiting_for_a_sync() {
 
 /// Kafka would serve both segments.
 #[test]
-fn a_cut_of_synced_records_is_durable_before_the_next_segment_is() {
+fn truncation_of_synced_records_is_durable_before_the_next_segment() {
     let mut pair = Pair::new(&[("log.flush.interval.messages", "1")]);
     write(&mut pair.one, "a");
     pair.pass(0);
@@ -368,7 +368,7 @@ fn a_cut_of_synced_records_is_durable_before_the_next_segment_is() {
 
 /// A loss of power has undone the cut, and left the batch behind it whole or torn.
 #[test]
-fn what_was_given_up_and_is_still_in_its_file_goes_at_the_next_start() {
+fn startup_removes_truncated_records_that_are_still_in_their_file() {
     for torn_size in [0, 30] {
         let mut pair = diverge(Pair::new(&[]));
         let mut uncut = log(&pair.two);

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_marker_waits_for_a_leader_whoever_coordinates() {
+fn a_marker_waits_for_a_leader_across_coordinator_changes() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(0, "a").expect("it lives");
@@ -27,7 +27,7 @@ fn a_marker_waits_for_a_leader_whoever_coordinates() {
 }
 
 #[test]
-fn a_marker_has_the_epoch_in_which_its_coordinator_leads_when_it_leaves() {
+fn a_marker_carries_the_coordinator_epoch_at_send_time() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(0, "a").expect("it lives");
@@ -73,7 +73,7 @@ fn a_coordinator_that_has_missed_an_epoch_is_not_fenced_by_that_ones_markers() {
 }
 
 #[test]
-fn what_no_coordinator_could_grant_is_refused_for_that_by_any_broker() {
+fn any_broker_rejects_an_invalid_coordinator_request() {
     let mut rig = Script::new().rig;
     rig.apply(&[0, 1].map(|index| partition_in(6, TRANSACTIONS, index, &[1, 2], &[1, 2], 2)));
     let begun = [60_000, 0, i32::MAX].map(|transaction_timeout_ms| {
@@ -100,7 +100,7 @@ fn what_no_coordinator_could_grant_is_refused_for_that_by_any_broker() {
 }
 
 #[test]
-fn a_coordinator_below_its_minimum_in_sync_keeps_no_broker_waiting() {
+fn a_coordinator_under_min_isr_keeps_no_broker_waiting() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     let in_sync =

@@ -206,7 +206,7 @@ fn a_connection_that_moves_keeps_its_session_and_its_locks_until_it_closes() {
 }
 
 #[test]
-fn a_group_with_more_sessions_than_members_makes_room_for_another() {
+fn a_group_with_more_sessions_than_members_yields_a_slot_to_another() {
     let mut rig = started(&[("group.share.max.share.sessions", "3"), ("group.share.max.size", "2")]);
     initialize(&mut rig, "h", 1, 0);
     let mut members = ["a", "b", "c"].map(|id| Member::new(&mut rig, id));
