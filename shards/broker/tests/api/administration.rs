@@ -1,5 +1,5 @@
-//! What a node says of its log dirs and of what is set: quotas, configured resources, credentials; and what it refuses where there are
-//! neither logins nor rights.
+//! DescribeLogDirs, client quotas, config resources, SCRAM credentials, and the errors of security APIs when
+//! security is not configured.
 
 use ::metadata::access::{QuotaEntity, ScramCredential, ScramKey};
 use ::metadata::records::{Record, Resource, ResourceKind};
@@ -94,7 +94,7 @@ fn describe_log_dirs_returns_only_an_error_for_a_failed_dir() {
     assert_eq!((answer.results[0].total_bytes, answer.results[0].usable_bytes), (-1, -1));
 }
 
-/// What an entity must have under a type: how it is matched, and the name.
+/// A filter component: entity type, match type and name.
 type Part = (&'static str, i8, Option<&'static str>);
 
 /// The quotas that a filter finds, as text, or the code.

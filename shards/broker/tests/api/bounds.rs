@@ -1,4 +1,4 @@
-//! Queues that are full: what comes then is refused, and counted.
+//! Full queues reject further entries and count them.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Compaction as a broker runs it: when it begins, what goes on meanwhile, and what ends it.
+//! Log compaction on a broker: its triggers, concurrent traffic and cancellation.
 
 use metadata::records::{Record, Resource};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -38,7 +38,7 @@ fn put_to(rig: &mut Rig, topic: &str, key: &str, value: &str) {
     assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
 }
 
-/// Offsets of what a consumer gets from the beginning on.
+/// The offsets that a consumer reads from the log start.
 pub fn offsets(rig: &mut Rig) -> Vec<i64> {
     let mut offsets: Vec<i64> = Vec::new();
     loop {
@@ -69,7 +69,7 @@ fn a_compacted_topic_keeps_the_newest_record_of_each_key() {
     rig.pass(14_000);
     assert_eq!(offsets(&mut rig), [0, 1, 2, 3, 4, 5, 6, 7]);
     rig.pass(8_000);
-    // The last one lies in the segment that is appended to.
+    // The last record is in the active segment.
     assert_eq!(offsets(&mut rig), [5, 6, 7]);
     assert_eq!(cleaned(&rig), "t 0 7");
     rig.restart();
@@ -201,7 +201,7 @@ fn a_failed_swap_of_a_cleaned_segment_is_retried() {
     let mut rig = compacted(&[]);
     (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
     rig.pass(14_000);
-    // The copy's files are synced first, and its directory when they have their names.
+    // The cleaned files are synced first, and their directory after the renames.
     rig.disk().fail(Kind::Sync, rig.path("t-0"), 4, Reason::Missing);
     rig.pass(20_000);
     assert_eq!((rig.disk().faults_met(), rig.lines("log dir failed")), (1, 0));
@@ -222,7 +222,8 @@ fn a_failed_cleaner_rename_is_retried() {
     assert_eq!(offsets(&mut rig), [2, 3]);
 }
 
-/// Nobody writes any more, all lies in the newest segment, and nothing is dirty enough. A restart does not begin the time anew.
+/// The log is idle, all records are in the active segment, and the dirty ratio is too low. A restart does not
+/// reset the lag.
 #[test]
 fn max_compaction_lag_ms_compacts_an_idle_log() {
     let mut rig = Rig::shards(&[("log.retention.check.interval.ms", "1000")]);
@@ -238,7 +239,7 @@ fn max_compaction_lag_ms_compacts_an_idle_log() {
     rig.restart();
     rig.pass(19_000);
     assert_eq!(offsets(&mut rig), [0, 1, 2, 3]);
-    // A round of the clock rolls the segment, and one of the cleaner follows.
+    // Periodic maintenance rolls the segment, and then the cleaner runs.
     rig.pass(60_000);
     assert_eq!(offsets(&mut rig), [3]);
 }

@@ -1,4 +1,4 @@
-//! Answers to Fetch whose records come from a disk: in pieces, checked, as fast as the client takes them.
+//! Fetch responses from disk: read in chunks, CRC-checked, and paced by the client.
 
 use protocol::client::fetch::FetchResponse;
 use protocol::records::Batches;
@@ -9,14 +9,14 @@ use crate::trouble::{LOG, fetch_from, with_topic};
 
 type Fetched = Sent<FetchResponse<'static>>;
 
-/// What is read at once at most: a piece, and the header of the batch behind it.
+/// The largest read: a chunk and the header of the next batch.
 const READ_SIZE_MAX: u32 = (256 << 10) + 61;
-/// The same where memory is short.
+/// The largest read under memory pressure.
 const SHORT_READ_SIZE_MAX: u32 = (16 << 10) + 61;
-/// What a core may hold of cold bytes on the machine that is simulated.
+/// A shard's memory budget for cold reads on the simulated machine.
 const MEMORY: usize = 1 << 20;
 
-/// A mebibyte in batches of 50 KB, none of it known to memory.
+/// A mebibyte in batches of 50 KB, none of them cached.
 fn cold() -> Rig {
     let mut rig = with_topic(&[]);
     (0..21).for_each(|_| rig.produce_sized("t", 0, 50_000));
@@ -29,7 +29,7 @@ fn send(rig: &mut Rig) -> Fetched {
     rig.send(11, &fetch_from(0, 1 << 20))
 }
 
-/// The records that have come, if an answer has.
+/// `None` while the fetch is pending.
 fn records(rig: &mut Rig, sent: Fetched) -> Option<Vec<u8>> {
     let answer = rig.answer(sent)?;
     let row = &answer.responses[0].partitions[0];
@@ -53,13 +53,13 @@ fn stalled_consumers_use_bounded_memory_and_block_no_other_client() {
     rig.hold().drains = true;
     let stuck: Vec<Fetched> = (0..100).map(|_| send(&mut rig)).collect();
     let held: usize = rig.seen().reads.iter().map(|size| *size as usize).sum();
-    // Each has the smallest piece beyond the bound; the answers together are a hundred times as much.
+    // Each client may exceed the budget by one minimal chunk. The full responses are 100 times the budget.
     assert!(held <= MEMORY + stuck.len() * SHORT_READ_SIZE_MAX as usize, "{held} bytes");
     rig.hold().drains = false;
     let log = rig.read(LOG).expect("it is there");
     let sent = send(&mut rig);
     assert!(records(&mut rig, sent).as_deref() == Some(&log[..1 << 20]), "served meanwhile");
-    // Half of them go away, the others read on after all.
+    // Half of the clients disconnect, and the others resume reading.
     stuck[..50].iter().for_each(|sent| rig.hang_up(*sent));
     rig.release();
     for sent in &stuck[50..] {
@@ -110,7 +110,7 @@ fn fetch_reads_evicted_records_before_it_sends_them() {
         rig.seen().reads.len()
     };
     assert_eq!(reads(&mut rig), 0, "it lies in the page cache");
-    // More than the machine keeps of what was used once.
+    // This exceeds the page cache's capacity for pages that were used once.
     (0..10).for_each(|_| rig.produce_sized("u", 0, 500_000));
     assert_eq!(reads(&mut rig), 1);
 }

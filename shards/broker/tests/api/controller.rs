@@ -1,4 +1,4 @@
-//! What goes on to the controller as it comes.
+//! Requests that are forwarded to the controller unchanged.
 
 use broker::messages::peer::PeerError;
 use protocol::client::create_topics::{

@@ -1,4 +1,4 @@
-//! DeleteRecords: what moves the log start, what is refused, and that nothing deleted comes back.
+//! DeleteRecords: advancing the log start offset, errors, and durability.
 
 use metadata::records::Resource;
 use protocol::client::delete_records::{
@@ -28,7 +28,7 @@ pub fn request(topic: &'static str, rows: &[(i32, i64)]) -> DeleteRecordsRequest
     DeleteRecordsRequest { topics, timeout_ms: 1_000 }
 }
 
-/// Partition, code and low watermark of each row.
+/// The index, error code and low watermark of each partition.
 fn shown(answer: &DeleteRecordsResponse<'_>) -> Vec<(i32, i16, i64)> {
     let rows = answer.topics.iter().flat_map(|topic| &topic.partitions);
     rows.map(|row| (row.partition_index, row.error_code, row.low_watermark)).collect()

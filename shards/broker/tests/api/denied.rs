@@ -1,4 +1,4 @@
-//! What clients are told who may not do what they ask for, as Kafka 4.4.0 with its `StandardAuthorizer` told it.
+//! Authorization errors, compared with those of Kafka 4.4.0 with its `StandardAuthorizer`.
 
 use std::fmt::Write;
 
@@ -41,20 +41,20 @@ use sim::rig::clients::{CONTROLLER, PLAIN};
 
 use crate::acls::{self, ANYONE, allow, deny};
 
-/// What somebody may not do.
+/// The permissions of the client.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum May {
     /// Everything is allowed.
     All,
-    /// Nothing of the topics, the group and the transactional id named so.
+    /// The secret topics, group and transactional id are denied.
     NotSecret,
-    /// Nothing of the cluster, and not make the topic `unmade`.
+    /// Cluster operations and creating the topic `unmade` are denied.
     NotCluster,
-    /// Neither.
+    /// The denials of `NotSecret` and `NotCluster` both apply.
     Neither,
 }
 
-/// Sends a body and gives the one that answers it; over the controller's listener if that is asked for.
+/// Sends a request body and returns the response body. The flag selects the controller listener.
 pub type Ask<'a> = &'a mut dyn FnMut(May, bool, ApiKey, i16, Vec<u8>) -> Vec<u8>;
 
 #[test]
@@ -113,7 +113,7 @@ impl May {
 
 const TOPICS: [&str; 3] = ["open", "secret", "hidden"];
 
-/// Cases and what came of them, a line each.
+/// Records one line per case, with its result.
 pub struct Script<'a> {
     ask: Ask<'a>,
     pub out: String,
@@ -124,7 +124,7 @@ impl<'a> Script<'a> {
         Self { ask, out: String::new() }
     }
 
-    /// Asks; the answer's text goes behind the name of the case.
+    /// Sends a request, and records the response after the name of the case.
     pub fn case<'m, Q: Request<'m>>(
         &mut self,
         may: May,
@@ -446,7 +446,7 @@ pub fn run(ask: Ask<'_>) -> String {
         answer.responses.iter().map(row).collect::<Vec<_>>().join(" ")
     });
 
-    // On the controller's listener, of the quorum: only the code at the top is looked at.
+    // For the quorum APIs on the controller listener, only the top-level error code is compared.
     for may in [May::NotSecret, May::NotCluster] {
         s.code(may, &DescribeQuorumRequest { topics: vec![quorum()] }, 2, |answer| answer.error_code);
         s.code(may, &VoteRequest { cluster_id: None, voter_id: 1, topics: Vec::new() }, 2, |answer| {

@@ -1,4 +1,4 @@
-//! What clients are told of groups and topics that they may not use, as Kafka 4.4.0 with its `StandardAuthorizer` told it.
+//! Authorization errors of the group APIs, compared with those of Kafka 4.4.0 with its `StandardAuthorizer`.
 
 use protocol::client::consumer_group_describe::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
@@ -62,7 +62,7 @@ fn a_group_id_is_authorized_before_it_is_validated() {
     assert_eq!(code(&mut rig), 30);
 }
 
-/// The texts of many things, in the order of the answer or, where Kafka has none, of their names.
+/// Formats items in response order, or by name where Kafka's order is undefined.
 fn all<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
     let mut texts: Vec<String> = items.iter().map(text).collect();
     texts.sort();

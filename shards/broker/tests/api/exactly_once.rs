@@ -1,4 +1,4 @@
-//! Whole transactions: a producer, its coordinator, partitions on two cores, and what a group commits along with them.
+//! End-to-end transactions: a producer, its coordinator, partitions on two shards, and offset commits.
 
 mod growth;
 mod leaders;
@@ -41,7 +41,7 @@ const TOPIC: u8 = 3;
 /// A node of two cores and a producer.
 struct Script {
     rig: Rig,
-    /// What the controller gives out next.
+    /// The next producer id that the controller allocates.
     next_id: i64,
     producer: (i64, i16),
     /// After how many rounds of writes the process is killed.
@@ -64,7 +64,7 @@ impl Script {
         Self { rig, next_id: 1_000, producer: (-1, -1), kill_after: usize::MAX, rounds: 0 }
     }
 
-    /// The controller gives producer ids to whoever wants some.
+    /// Responds to pending AllocateProducerIds requests.
     fn give_ids(&mut self) {
         for (question, sent) in self.rig.asked() {
             assert_eq!(sent.key, ApiKey::AllocateProducerIds.code());
@@ -78,7 +78,7 @@ impl Script {
         }
     }
 
-    /// Asks, and lets one round of writes after the other through. `None` where the process is killed first.
+    /// Sends a request and completes writes round by round. Returns `None` if the process is killed first.
     fn ask<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Option<Q::Response<'static>> {
         let sent = self.rig.send(version, request);
         for _ in 0..100 {
@@ -96,7 +96,7 @@ impl Script {
         panic!("{:?} is not answered", Q::KEY);
     }
 
-    /// Becomes the producer of `tx`, as often as it is told to come again.
+    /// Sends InitProducerId for `tx`, with retries.
     fn begin(&mut self) -> Option<()> {
         let request = InitProducerIdRequest {
             transactional_id: Some("tx".into()),
@@ -182,7 +182,7 @@ impl Script {
         self.producer = (answer.producer_id, answer.producer_epoch);
     }
 
-    /// What committed readers see of a partition.
+    /// The values that a read_committed consumer sees in a partition.
     fn values(&mut self, index: i32) -> String {
         let partition = FetchPartition {
             partition: index,
@@ -224,7 +224,7 @@ impl Script {
         values.join(" ")
     }
 
-    /// What the group has committed, or why that is not told.
+    /// The group's committed offset, or the error.
     fn committed(&mut self) -> String {
         let topic =
             OffsetFetchRequestTopics { name: "t".into(), partition_indexes: vec![0], ..Default::default() };
@@ -240,7 +240,7 @@ impl Script {
         }
     }
 
-    /// Both partitions and the group.
+    /// The visible state of both partitions and the group.
     fn seen(&mut self) -> String {
         format!("{} | {} | {}", self.values(0), self.values(1), self.committed())
     }
@@ -256,7 +256,7 @@ impl Script {
         states.collect::<Vec<_>>().join(" ")
     }
 
-    /// The power fails, and takes the last batch of a partition's log, or all of that.
+    /// Simulates a power loss that drops a partition's last batch or its whole log.
     fn lose(&mut self, partition: &str, is_all: bool) {
         let name = format!("{partition}/00000000000000000000.log");
         let bytes = self.rig.read(&name).expect("it is there");
@@ -267,7 +267,7 @@ impl Script {
         self.rig.is_rebooted = true;
     }
 
-    /// The metadata has another leader for a partition.
+    /// Changes a partition's leader.
     fn lead(&mut self, topic: u8, index: i32, leader: i32, epoch: i32) {
         self.rig.apply(&[partition_in(epoch, topic, index, &[1], &[1], leader)]);
     }
@@ -360,7 +360,8 @@ fn batches_sent_before_their_transaction_is_open_are_written_in_order() {
     assert_eq!(script.values(0), "a b c");
 }
 
-/// The coordinator adds the partition, and before its word comes the transaction is over there: its batch would begin one that nobody ends.
+/// The transaction ends on the partition before the AddPartitionsToTxn result arrives. Appending the batch
+/// would start a hanging transaction.
 #[test]
 fn a_marker_rejects_batches_that_await_verification() {
     let mut script = Script::new();
@@ -398,7 +399,7 @@ fn no_batch_stays_pending_on_a_partition_that_another_broker_leads() {
     assert_eq!(script.values(0), "again");
 }
 
-/// Its coordinator has put down that all partitions are marked, or has lost everything too.
+/// The coordinator has recorded that all markers are written, or has lost its log too.
 #[test]
 fn a_marker_lost_in_a_power_loss_leaves_no_hanging_transaction() {
     for (is_committed, is_forgotten, seen) in
@@ -428,7 +429,8 @@ fn a_marker_lost_in_a_power_loss_leaves_no_hanging_transaction() {
     }
 }
 
-/// Its coordinator has lost that the partition belongs to the transaction, and the producer goes on: all of it would be committed but what is there already.
+/// The coordinator has lost the record that added the partition, and the producer continues. A commit would
+/// omit the batches already in that partition.
 #[test]
 fn a_power_loss_does_not_cause_a_partial_commit() {
     let mut script = Script::new();
@@ -717,7 +719,8 @@ fn a_stale_marker_does_not_fail_other_markers() {
         }],
         ..Default::default()
     };
-    // The log knows that the first one is late. The third one is refused as it is appended: the second one is in front of it.
+    // The log already shows that the first marker is stale. The third is rejected on append, because the
+    // second precedes it.
     for epochs in [&[0][..], &[9, 8]] {
         let late = [0, 1].map(|index| script.rig.send(1, &markers(epochs, index)));
         let commit = script.rig.send(8, &commit);

@@ -1,4 +1,4 @@
-//! Groups, from a client's request to the log and back: which coordinator is asked, when it answers, and what becomes of it.
+//! The group coordinator on a broker: request routing, response timing, loading and unloading.
 
 use broker::coordinators::partition_of;
 use metadata::records::{Record, Resource};
@@ -39,7 +39,7 @@ fn two_cores() -> Rig {
     rig
 }
 
-/// Commits offsets of partitions of `t` for somebody who is no member.
+/// Commits offsets of `t` without group membership.
 fn commit(rig: &mut Rig, group: &str, offsets: &[i64]) -> Sent<OffsetCommitResponse<'static>> {
     let partition = |(index, offset): (i32, &i64)| OffsetCommitRequestPartition {
         partition_index: index,
@@ -60,7 +60,7 @@ fn commit(rig: &mut Rig, group: &str, offsets: &[i64]) -> Sent<OffsetCommitRespo
     rig.send(9, &request)
 }
 
-/// The codes of the partitions, or `-` while there is no answer.
+/// The error code of each partition, or `-` while the request is pending.
 fn codes(rig: &mut Rig, sent: Sent<OffsetCommitResponse<'static>>) -> String {
     let Some(answer) = rig.answer(sent) else { return "-".to_owned() };
     let rows = answer.topics.iter().flat_map(|topic| &topic.partitions);
@@ -81,7 +81,7 @@ fn ask_for(rig: &mut Rig, groups: &[&str]) -> Sent<OffsetFetchResponse<'static>>
     rig.send(9, &request)
 }
 
-/// What groups have committed of the first two partitions, or why it is not told.
+/// The groups' committed offsets for the first two partitions, or the error.
 fn committed(rig: &mut Rig, groups: &[&str]) -> String {
     let sent = ask_for(rig, groups);
     let Some(answer) = rig.answer(sent) else { return "-".to_owned() };
@@ -96,14 +96,14 @@ fn committed(rig: &mut Rig, groups: &[&str]) -> String {
     text.collect::<Vec<_>>().join(" ")
 }
 
-/// The metadata has another leader for the internal topic.
+/// Changes the leader of `__consumer_offsets`.
 fn lead(rig: &mut Rig, leader: i32, epoch: i32) {
     rig.apply(&[0, 1].map(|index| partition_in(epoch, OFFSETS, index, &[1, 2], &[leader], leader)));
 }
 
 #[test]
 fn a_group_maps_to_its_partition_by_java_hash_code() {
-    // The last one's hash is the smallest number there is, which has no absolute value.
+    // The last id hashes to `i32::MIN`, which has no absolute value.
     for (group, partition) in [("", 0), ("g", 3), ("g1", 42), ("polygenelubricants", 0)] {
         assert_eq!(partition_of(group, 50).0, partition, "{group}");
     }
@@ -197,7 +197,7 @@ fn a_loading_coordinator_returns_coordinator_load_in_progress() {
     assert_eq!(rig.ask(5, &ListGroupsRequest::default()).groups.len(), 1);
 }
 
-/// Joins a group as somebody new.
+/// The JoinGroup request of a new member.
 fn join(group: &str) -> JoinGroupRequest<'_> {
     JoinGroupRequest {
         group_id: group.into(),
@@ -317,7 +317,7 @@ fn repeated_entries_in_a_request_yield_a_bounded_response() {
     }
 }
 
-/// The last member of KIP-848 goes, and no batch can hold the classic group that the others would be.
+/// The last KIP-848 member leaves, and the downgraded classic group does not fit in a batch.
 #[test]
 fn an_oversized_write_does_not_fail_other_groups_requests() {
     let mut rig = two_cores();
@@ -337,7 +337,7 @@ fn an_oversized_write_does_not_fail_other_groups_requests() {
     assert_eq!(rig.ask(1, &beat).error_code, 0);
     let patient =
         |group| JoinGroupRequest { session_timeout_ms: 100_000, rebalance_timeout_ms: 45_000, ..join(group) };
-    // No topics, and 900 bytes of what only the member understands.
+    // A subscription with no topics and 900 bytes of user data.
     let said = [&[0, 0, 0, 0, 0, 0, 0, 0, 3, 132][..], &[7; 900]].concat();
     for _ in 0..3 {
         let mut request = JoinGroupRequest { rebalance_timeout_ms: 100_000, ..patient("a") };
@@ -434,7 +434,7 @@ fn a_recreated_topic_inherits_no_committed_offsets() {
     let mut rig = two_cores();
     let sent = commit(&mut rig, "a", &[5]);
     assert_eq!(codes(&mut rig, sent), "0:0");
-    // Nobody leads the group's partition while the topic goes.
+    // The group's partition is not led here while the topic is deleted.
     lead(&mut rig, 2, 6);
     rig.apply(&[Record::RemoveTopic { id: uuid(TOPIC) }]);
     rig.topic("t", 4, 3);
@@ -523,7 +523,7 @@ fn many_groups_are_listed_over_several_turns() {
     let lists = [(); 2_502].map(|()| rig.send(5, &ListGroupsRequest::default()));
     let last = rig.answer(lists[2_501]).expect("it finds no room to wait");
     assert_eq!(last.error_code, ErrorCode::CoordinatorLoadInProgress.code());
-    // Four questions each, of which three are answered and 10,000 wait.
+    // Each request makes four queries. Three queries complete and 10,000 are queued.
     assert_eq!(crate::bounds::refused(&rig, 0).listings, 5);
 }
 

@@ -1,4 +1,4 @@
-//! Directories of partitions that go, and those of partitions that come under the same names.
+//! The directories of deleted partitions, and new partitions that reuse their names.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -101,12 +101,12 @@ fn topic_deletion_takes_one_job_and_survives_a_full_disk_at_sync() {
     assert_eq!(rig.names("").iter().filter(|name| name.starts_with("t-")).count(), 0);
 }
 
-/// An answer that is still being sent may name files that nobody has opened yet.
+/// A response in flight may refer to files that are not open yet.
 #[test]
 fn a_fetch_in_flight_reads_nothing_from_a_recreated_topic() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 2);
-    // More than is read before the answer begins.
+    // This is more than the broker reads before it starts the response.
     (0..2).for_each(|index| (0..16).for_each(|_| rig.produce_sized("t", index, 50_000)));
     rig.restart();
     rig.hold().drains = true;

@@ -1,4 +1,4 @@
-//! The APIs of a broker, frame by frame: what a client sends, what it gets, what the controller is asked.
+//! Tests of the broker's APIs at the wire level: requests, responses, and calls to the controller.
 
 mod acls;
 mod administration;

@@ -1,4 +1,4 @@
-//! Partitions that move to another log dir while they are written to, and what a stop or a crash in the middle leaves.
+//! AlterReplicaLogDirs: moves during writes, shutdowns and crashes.
 
 use std::path::Path;
 
@@ -87,7 +87,7 @@ fn set(rig: &mut Rig, key: &'static str, value: &'static str) -> i16 {
     answer.responses[0].error_code
 }
 
-/// Where `t-0` lies; `+` stands behind a copy that is on its way.
+/// The log dirs that hold `t-0`. A `+` marks a future replica.
 fn places(rig: &mut Rig) -> Vec<String> {
     let answer = rig.ask(4, &DescribeLogDirsRequest { topics: None });
     let dirs = answer.results.iter().flat_map(|dir| {
@@ -97,7 +97,7 @@ fn places(rig: &mut Rig) -> Vec<String> {
     dirs.collect()
 }
 
-/// Moves `t-0`, as far as so many jobs bring it. Those that follow are held back.
+/// Starts to move `t-0`, runs `jobs_count` jobs, and holds the rest.
 fn begin_to_move(rig: &mut Rig, there: &str, jobs_count: u32) {
     rig.hold().jobs = true;
     let _ = rig.send(2, &to(there, "t"));
@@ -115,7 +115,7 @@ fn checkpoint(rig: &Rig, dir: &str, name: &str) -> String {
     String::from_utf8(bytes).expect("text")
 }
 
-/// The log dir in which `t-0` lies, and the other one.
+/// The log dir of `t-0`, and the other log dir.
 fn there_and_back(rig: &mut Rig) -> [&'static str; 2] {
     let place = places(rig).concat();
     if place == "/d0" { ["/d0", "/d1"] } else { ["/d1", "/d0"] }
@@ -149,7 +149,7 @@ fn a_partition_moves_while_it_is_written_to() {
     assert!(left.iter().all(|entry| !entry.name.starts_with("t-")), "the old directory is removed");
 }
 
-/// Its writes wait for that.
+/// Writes to the partition are blocked until the move completes.
 #[test]
 fn completing_a_move_does_not_queue_after_the_start_of_other_moves() {
     let mut rig = Rig::node(Shape { shards: 1, dirs: vec![0, 1], ..Shape::default() });
@@ -198,7 +198,7 @@ fn a_move_survives_a_crash_at_every_step() {
     }
 }
 
-/// Each of the syncs there fails in its turn, that of the log's new name too.
+/// Each sync in the destination fails in turn, including the sync after the rename.
 #[test]
 fn a_log_stays_where_it_was_when_the_disk_that_it_moves_to_fails() {
     let mut syncs_count = 0;
@@ -248,7 +248,7 @@ fn records_that_are_deleted_while_their_log_moves_do_not_come_back() {
     }
 }
 
-/// Its indexes found no room before the move.
+/// The disk was too full for the segment's indexes before the move.
 #[test]
 fn a_segment_is_finalized_in_its_current_log_dir() {
     for steps in 0..12 {
@@ -269,7 +269,7 @@ fn a_segment_is_finalized_in_its_current_log_dir() {
     }
 }
 
-/// The broker is not registered here, so the controller hears of no log dir.
+/// The broker is not registered, so it reports no log dir to the controller.
 #[test]
 fn a_move_backs_off_while_the_controller_does_not_acknowledge_it() {
     let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::default() });
@@ -287,7 +287,7 @@ fn a_move_backs_off_while_the_controller_does_not_acknowledge_it() {
     });
 }
 
-/// The rest of a failed write cannot be cut off.
+/// The remains of a failed write cannot be truncated.
 #[test]
 fn a_move_polls_a_log_that_cannot_be_paused_yet() {
     let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::default() });
@@ -393,7 +393,7 @@ fn a_cordoned_log_dir_gets_no_new_replica() {
     assert_eq!(places(&mut rig), ["/d1"]);
 }
 
-/// The log has its name for removal, the copy cannot take its place, and that cannot be undone.
+/// The log is renamed for deletion, the future replica cannot replace it, and the rollback fails.
 #[test]
 fn a_log_is_restored_after_both_disks_of_its_move_have_failed() {
     let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
@@ -491,7 +491,7 @@ fn a_log_that_arrives_in_a_log_dir_that_has_just_failed_is_offline() {
     assert!(arrivals_count > 0);
 }
 
-/// As long as the broker is named, no other replica takes over.
+/// No other replica takes over while the metadata names this broker as leader.
 #[test]
 fn a_broker_does_not_lead_a_partition_whose_log_dir_fails_during_creation() {
     let mut rig = node(&[]);

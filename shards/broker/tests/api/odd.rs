@@ -1,4 +1,4 @@
-//! Bodies that no client sends: every API of the broker gets bytes drawn by seed and bodies cut short, and none falls over.
+//! Malformed requests: every broker API gets random and truncated bodies, and must not panic.
 
 use broker::api;
 use broker::node::ListenerKind;

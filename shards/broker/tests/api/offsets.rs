@@ -193,7 +193,7 @@ fn a_timestamp_lookup_continues_after_retention_deletes_its_segment() {
     let sent = rig.send(11, &ListOffsetsRequest { timeout_ms: 30_000, ..of(&[("t", &[(0, 5)])]) });
     rig.apply(&[config(Resource::topic("t"), "retention.bytes", "1")]);
     rig.pass(2_000);
-    // As where the file was closed for being idle.
+    // The same error occurs if the file was closed for being idle.
     rig.fail_next(sim::faults::Kind::Read, "t-0", sim::faults::Reason::Missing);
     rig.run_jobs();
     let row = rig.answer(sent).expect("it is found").topics.remove(0).partitions.remove(0);

@@ -1,4 +1,4 @@
-//! What clients cost that want little, and whoever looks at the node, counted: so it does not matter how busy a machine is.
+//! The cost of idle clients and monitoring. It is counted in turns, so machine load does not matter.
 
 use broker::report::{Report, ReportRequest, SLICE_COUNT, partition_report_requests};
 use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
@@ -10,7 +10,7 @@ use sim::rig::clients::PLAIN;
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Turns of all cores while that time passes.
+/// Counts the turns of all shards during `ms`.
 fn turns(rig: &mut Rig, ms: u64) -> u64 {
     let before = rig.running().turns;
     rig.pass(ms);
@@ -43,12 +43,12 @@ fn connections_that_are_silent_cost_no_turn() {
     assert!(with_them < idle + 100, "{with_them} turns in a minute, and {idle} without them");
 }
 
-/// A heartbeat goes to the core of the group, and its answer back.
+/// A heartbeat goes to the group's shard, and its result comes back.
 #[test]
 fn a_heartbeat_costs_three_turns_at_most() {
     const GROUPS: usize = 200;
     let mut rig = node(&["t"], 1);
-    // For the first one who looks for his coordinator the topic is made that has the groups.
+    // The first FindCoordinator creates `__consumer_offsets`.
     let looks = FindCoordinatorRequest { key: "group".into(), ..Default::default() };
     rig.ask(2, &looks);
     rig.pass(MINUTE_MS);

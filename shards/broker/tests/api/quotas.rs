@@ -1,4 +1,4 @@
-//! What clients may use, over all cores, and what becomes of those who use more.
+//! Client quotas across shards, and throttling.
 
 use ::metadata::access::QuotaEntity;
 use ::metadata::records::Record;
@@ -29,7 +29,7 @@ pub fn record(size: usize) -> ProduceRequest<'static> {
     ProduceRequest { acks: 1, timeout_ms: 1000, topic_data, ..Default::default() }
 }
 
-/// Sends one, and says how long the client is to wait.
+/// Produces a record and returns the throttle time.
 pub fn produce(rig: &mut Rig, conn: ConnRef, size: usize) -> Option<i32> {
     let sent = rig.send_over(conn, 9, &record(size));
     rig.answer(sent).map(|answer| answer.throttle_time_ms)

@@ -176,7 +176,7 @@ fn fetch_from_a_slow_store_completes_without_records_after_remote_fetch_max_wait
     produce(&mut rig, 1);
     rig.pass(20);
     assert_eq!(rig.answer(sent).as_ref().map(show).as_deref(), Some("|6"));
-    // The late result finds nobody, nor does that of a client that has left, and neither holds up a stop.
+    // The late result is dropped, as is that of a disconnected client. Neither delays shutdown.
     let sent = rig.send(11, &fetch_from(0, 1 << 20));
     rig.hang_up(sent);
     rig.pass(6_000);

@@ -1,4 +1,4 @@
-//! Settings of the node that no answer names: how many fetch sessions there are, and how often files are written.
+//! Broker configs that no response shows: fetch session slots, and checkpoint and flush intervals.
 
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 

@@ -1,4 +1,4 @@
-//! What follows a lack of space or descriptors once it has passed.
+//! Recovery after disk space or file descriptors ran out.
 
 use metadata::records::{Record, Resource};
 use sim::faults::{Kind, Reason};

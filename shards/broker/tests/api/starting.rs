@@ -1,4 +1,4 @@
-//! A start on logs that an earlier run has left.
+//! Startup on the logs of an earlier run.
 
 use metadata::records::Record;
 use sim::faults::Kind;
@@ -23,13 +23,13 @@ fn logs_that_were_closed_cleanly_are_opened_together() {
     let mut rig = closed();
     rig.hold().jobs = true;
     rig.restart();
-    // How much room there is, and the logs.
+    // One job measures the free space, and one opens the logs.
     assert_eq!(rig.running().held_jobs(), 2);
     rig.run_job(1);
     (0..3).for_each(|partition| rig.produce("t", partition, 1_700_000_000_000));
 }
 
-// A topic is made again in one log dir while its namesake still lies in another, and the node crashes.
+// A topic is recreated in one log dir while its predecessor is still in another, and the node crashes.
 #[test]
 fn a_partly_created_directory_is_not_a_duplicate_log() {
     let mut rig = closed();
@@ -43,7 +43,7 @@ fn a_partly_created_directory_is_not_a_duplicate_log() {
     assert!(rig.names("/d1").iter().any(|name| name.starts_with("t-0.") && name.ends_with("-stray")));
 }
 
-/// More logs than are opened at once, whose directories are of an earlier topic or were only begun.
+/// There are more logs than are opened at once. Their directories are stale or partly created.
 #[test]
 fn a_topic_that_is_deleted_before_its_logs_are_opened_leaves_its_name_free() {
     let mut rig = Rig::shards(&[]);
@@ -81,7 +81,7 @@ fn a_corrupt_log_does_not_delay_other_logs() {
     rig.produce("t", 1, 1_700_000_000_000);
 }
 
-/// Its client has heard that the topic is made, which is so as soon as the controller knows of it.
+/// CreateTopics succeeds as soon as the controller has the topic, which may be before the log exists.
 #[test]
 fn a_produce_waits_for_log_creation() {
     let mut rig = Rig::shards(&[]);
@@ -127,7 +127,7 @@ fn a_pending_produce_fails_if_log_creation_hits_a_full_disk() {
     assert_eq!(code(&mut rig, sent), Some(0));
 }
 
-/// Or the log would take the second batch for the first one.
+/// Otherwise the log would accept the second batch as the producer's first.
 #[test]
 fn a_produce_does_not_wait_for_log_creation_after_a_rejected_batch() {
     let mut rig = Rig::shards(&[]);

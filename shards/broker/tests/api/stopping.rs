@@ -1,4 +1,4 @@
-//! A stop that comes while something else goes on: it ends, and says no more than is true.
+//! Shutdown during other work: it completes, and marks a log dir as clean only if it is.
 
 use metadata::records::Record;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};

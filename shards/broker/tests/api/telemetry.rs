@@ -1,4 +1,4 @@
-//! What clients are asked to tell of themselves, and how often they may.
+//! Client telemetry (KIP-714): subscriptions, push intervals and limits.
 
 use ::metadata::records::{Resource, ResourceKind};
 use bodies::otlp::{self, gauge, sum};
@@ -84,7 +84,7 @@ fn measured(metrics: &[Vec<u8>]) -> Vec<u8> {
     otlp::measured(&[("group_id", "g")], metrics)
 }
 
-/// What whoever looks at the node is shown of its clients.
+/// The client metrics that the node exports.
 fn shown(rig: &Rig) -> Vec<String> {
     let Some(Report::Clients { rows, next: None }) = rig.running().look(0, &ReportRequest::Clients(None))
     else {
@@ -100,7 +100,7 @@ fn shown(rig: &Rig) -> Vec<String> {
     series.collect()
 }
 
-/// How many series were left out, and how many found no room.
+/// The number of series that were omitted, and the number dropped for lack of memory.
 fn dropped(rig: &Rig) -> (u64, u64) {
     let Some(Report::Core(core)) = rig.running().look(0, &ReportRequest::Core) else {
         panic!("it has a core")
@@ -109,7 +109,7 @@ fn dropped(rig: &Rig) -> (u64, u64) {
     (shard.telemetry_left_out, shard.telemetry_over_capacity)
 }
 
-/// A node that wants all metrics, and a client that knows.
+/// A node that subscribes to all metrics, and a client that has fetched the subscription.
 fn eager(memory_bytes: u64) -> (Rig, ConnRef, i32) {
     let settings = [("corelog.client.telemetry", "true"), ("telemetry.max.bytes", "400000")];
     let mut rig = Rig::shards_of(Shape { memory_bytes, ..Shape::with(&settings) });
@@ -151,7 +151,7 @@ fn client_metrics_are_exported_while_the_client_is_connected() {
         ];
         assert_eq!(shown(&rig), expected, "{codec:?}");
     }
-    // A change of what others are asked leaves it as it is.
+    // A subscription for other clients does not affect this client.
     rig.apply(&[subscription("b", "match", "client_id=nobody")]);
     assert_eq!(push(&mut rig, conn, id, Codec::None, &[]), 0);
     assert_eq!(shown(&rig).len(), 3);
@@ -176,7 +176,7 @@ fn a_hostile_client_stays_within_the_telemetry_memory_budget() {
     assert_eq!(push(&mut rig, conn, id, Codec::Zstd, &data), 0);
     assert_eq!(shown(&rig), [r#"org.a["group_id=g"] false NaN"#, r#"org.b["group_id=g"] true 0"#]);
     assert_eq!(dropped(&rig), (4, 0));
-    // As many as there may be of one client stay, and always the same.
+    // The broker keeps series up to the limit per client, and always the same series.
     let mut names: Vec<_> = (0..3_000).map(|number| format!("org.{number:04}")).collect();
     let many = |names: &[String]| {
         let metrics: Vec<_> = names.iter().map(|name| gauge(name, &[(&[], 1.0)])).collect();
@@ -196,7 +196,7 @@ fn a_hostile_client_stays_within_the_telemetry_memory_budget() {
         assert_eq!(!shown(&rig).is_empty(), is_shown);
     }
     assert_eq!(dropped(&rig), (0, 30));
-    // Who has taken all the room gives way to one who wants less, and does not get it back.
+    // A client that uses the whole budget yields memory to a smaller client, and does not regain it.
     let other = rig.connect(0, PLAIN);
     let other_id = ask(&mut rig, other, uuid(1)).subscription_id;
     for (conn, id, told, expected) in

@@ -1,5 +1,5 @@
-//! Each config that a topic of Kafka 4.4 can have, with what shows that it does what it does there: changed while the topic is served, it
-//! counts from the next write, or from the next look at the log, on.
+//! Checks that each topic config of Kafka 4.4 has Kafka's effect. A dynamic change applies from the next
+//! write or the next maintenance run.
 
 use ::metadata::config::keys;
 use ::metadata::records::Resource;
@@ -13,13 +13,13 @@ use sim::rig::records::{config, partition};
 use crate::cleaning::{offsets, put};
 use crate::upkeep::{Produced, code, produce};
 
-/// What shows a config.
+/// How a config is tested.
 enum Shown {
-    /// This, on a new topic without configs.
+    /// By this function, on a new topic without configs.
     By(fn(&mut Rig)),
     /// A test of that name in that file.
     In(&'static str, &'static str),
-    /// Nothing yet: it has no effect before that is built.
+    /// Not tested: the named feature is not implemented.
     Waits(&'static str),
 }
 use Shown::{By, In, Waits};
@@ -132,7 +132,7 @@ fn segments(rig: &Rig) -> Vec<i64> {
     names.iter().filter_map(|name| name.strip_suffix(".log")?.parse().ok()).collect()
 }
 
-/// Appends a record; the answer's error and its time, which is the broker's or none.
+/// Appends a record. Returns the error code and the log append time, if any.
 fn send(rig: &mut Rig, value: &[u8], timestamp: Timestamp, codec: Codec) -> (i16, i64) {
     let mut batch = BatchBuilder::new(Offset(0)).compression(Compression::new(codec));
     batch.append(timestamp, None, Some(value), []);
@@ -158,7 +158,7 @@ fn rolls_by(rig: &mut Rig, key: &str, value: &str, size: usize) {
 
 const HOUR: i64 = 3_600_000;
 
-/// Writes a record for each hour, from that one on.
+/// Writes one record per hour, starting at hour `from`.
 fn hours(rig: &mut Rig, from: i64, count: i64) {
     (from..from + count).for_each(|hour| rig.produce("t", 0, 1_600_000_000_000 + hour * HOUR));
 }
@@ -257,13 +257,13 @@ fn what_was_written_is_durable_after_a_while(rig: &mut Rig) {
     assert!(point(rig).contains("t 0 0"), "{}", point(rig));
     set(rig, "flush.ms", "1000");
     rig.produce_sized("t", 0, 10);
-    // Not so long that a log is synced because nobody writes to it.
+    // This is too short to trigger the sync of an idle log.
     rig.pass(50_000);
     // It stays within a segment whose indexes are still in memory.
     assert!(point(rig).contains("t 0 3"), "{}", point(rig));
 }
 
-/// A record that compresses well, or not at all, is taken until the config is set.
+/// Checks that a record is accepted until the config is set.
 fn refuses(rig: &mut Rig, key: &str, value: &str, codec: Codec) {
     let now = rig.now().wall;
     assert_eq!(send(rig, &[b'x'; 5000], now, codec).0, 0);
@@ -313,7 +313,7 @@ fn batches_are_compressed_anew(rig: &mut Rig) {
     assert_eq!(last_batch(rig).0, Codec::Zstd);
 }
 
-/// The same record takes less room on a higher level.
+/// Checks that a higher compression level yields a smaller batch.
 fn levels(rig: &mut Rig, codec: &str, low: &str, high: &str) {
     let mut rng = protocol::Rng::new(1);
     let words: Vec<String> = (0..300).map(|_| rng.next_u64().to_string()).collect();
@@ -351,7 +351,7 @@ fn old_records_are_compacted(rig: &mut Rig) {
     assert_eq!(offsets(rig), [3]);
 }
 
-/// The first compaction gives a tombstone its horizon, and one behind that removes it.
+/// The first compaction sets a tombstone's delete horizon, and a compaction after the horizon removes it.
 fn tombstones_go(rig: &mut Rig) {
     set(rig, "cleanup.policy", "compact");
     set(rig, "internal.segment.bytes", "300");

@@ -1,5 +1,5 @@
-//! Transactions as partitions have them: batches and markers, and what committed readers see. The script ends transactions as the coordinator of another
-//! broker would; nothing is verified unless it says so.
+//! Transactions on a partition: batches, markers and read_committed fetches. The tests write markers as a
+//! remote coordinator would. Verification is off unless a test enables it.
 
 use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use protocol::client::describe_producers::{DescribeProducersRequest, TopicRequest};
@@ -60,7 +60,7 @@ fn marker(producer: (i64, i16), coordinator_epoch: i32, commit: bool) -> WriteTx
     WriteTxnMarkersRequest { markers: vec![marker] }
 }
 
-/// Ends a transaction; the code.
+/// Ends a transaction and returns the error code.
 fn end(rig: &mut Rig, producer: (i64, i16), commit: bool) -> i16 {
     let answer = rig.ask(1, &marker(producer, 0, commit));
     assert_eq!(answer.markers[0].producer_id, producer.0);

@@ -1,4 +1,4 @@
-//! When the disk is slow, full, broken or damaged: who waits, who is told what, and what goes on.
+//! Slow, full, failed and corrupt disks: which requests wait, which fail, and which are still served.
 
 use metadata::records::{Record, Resource};
 use protocol::client::alter_replica_log_dirs::{
@@ -22,7 +22,7 @@ type Produced = Sent<ProduceResponse<'static>>;
 /// The first segment of the topic's partition.
 pub const LOG: &str = "t-0/00000000000000000000.log";
 
-/// Sends one batch of two records of producer 7, beginning with that sequence; it is answered once it is safe.
+/// Sends a batch of two records from producer 7 with the base sequence `sequence`.
 pub fn produce(rig: &mut Rig, acks: i16, sequence: i32) -> Produced {
     produce_at(rig, acks, sequence, 1_700_000_000_000)
 }
@@ -45,7 +45,7 @@ fn produce_at(rig: &mut Rig, acks: i16, sequence: i32, timestamp: i64) -> Produc
     rig.send(9, &request)
 }
 
-/// `code@offset`, or `-` where there is no answer yet.
+/// `code@offset`, or `-` while the request is pending.
 fn answer(rig: &mut Rig, sent: Produced) -> String {
     let Some(answer) = rig.answer(sent) else { return "-".to_owned() };
     let row = &answer.responses[0].partition_responses[0];
@@ -67,7 +67,7 @@ fn a_duplicate_of_an_unwritten_batch_waits_for_the_original() {
     for acks in [1, -1] {
         let mut rig = with_topic(&[]);
         rig.hold().appends = true;
-        // Sent, retried on a new connection, and the next one sent behind the retry.
+        // The original, its retry on a new connection, and then the next batch.
         let all = [produce(&mut rig, acks, 0), produce(&mut rig, acks, 0), produce(&mut rig, acks, 2)];
         assert_eq!(answers(&mut rig, &all), "- - -");
         let late = produce(&mut rig, acks, 0);
@@ -79,7 +79,7 @@ fn a_duplicate_of_an_unwritten_batch_waits_for_the_original() {
     }
 }
 
-/// The last write of a segment is slow. What the next one begins with would lie behind a gap if the process died now.
+/// The last write of a segment is slow. If the next segment were written now, a crash would leave a gap.
 #[test]
 fn a_new_segment_is_created_after_the_previous_one_is_written() {
     for ends in [Some(true), Some(false), None] {
@@ -146,7 +146,7 @@ fn a_duplicate_waits_for_the_sync_that_its_original_waits_for() {
 #[test]
 fn a_sync_without_a_descriptor_is_retried_and_does_not_fail_the_dir() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "1")]);
-    // The first one is a job, the second one the core's own.
+    // The first sync is a job, and the shard issues the second itself.
     for sequence in [0, 2] {
         rig.fail_next(Kind::Sync, "t-0", Reason::NoDescriptor);
         let sent = produce(&mut rig, 1, sequence);
@@ -157,7 +157,7 @@ fn a_sync_without_a_descriptor_is_retried_and_does_not_fail_the_dir() {
     assert_eq!(rig.lines("log dir failed"), 0);
 }
 
-/// Four batches of two records; the second one is broken. Returns where it begins.
+/// Four batches of two records, of which the second is corrupt.
 fn damaged() -> Rig {
     damage(with_topic(&[]))
 }
@@ -210,7 +210,7 @@ fn a_recovery_sync_that_hits_a_full_disk_is_not_retried() {
     assert!(rig.seen().errors.iter().any(|line| line.ends_with("is offline until restart")));
 }
 
-/// Each of the syncs there fails in its turn. A second try would succeed without the records.
+/// Each sync fails in turn. A retry would succeed without writing the records.
 #[test]
 fn a_copy_whose_sync_hit_a_full_disk_does_not_replace_the_log() {
     let to = |dir: &'static str| {
@@ -293,7 +293,7 @@ fn corruption_at_the_log_end_is_a_torn_tail() {
     assert_eq!(answer(&mut rig, sent), "0@2");
 }
 
-/// The policy of the topic was another one when a cleaner left them.
+/// The gaps date from an earlier `cleanup.policy`.
 #[test]
 fn compaction_gaps_are_not_corruption() {
     let mut rig = with_topic(&[]);
@@ -341,7 +341,7 @@ fn a_restored_directory_is_not_truncated_by_another_logs_checkpoint() {
     }
 }
 
-/// What is asked of partition 0 of `t`, without waiting.
+/// A Fetch request for partition 0 of `t` that does not wait.
 pub fn fetch_from(offset: i64, max_bytes: i32) -> FetchRequest<'static> {
     FetchRequest {
         replica_id: -1,
@@ -362,7 +362,7 @@ pub fn fetch_from(offset: i64, max_bytes: i32) -> FetchRequest<'static> {
     }
 }
 
-/// What a fetch from that offset brings: `code:` and the first offset of each whole batch.
+/// Fetches from `offset`. Returns `code:` and the base offset of each complete batch.
 pub fn fetch(rig: &mut Rig, offset: i64, max_bytes: i32) -> String {
     let request = fetch_from(offset, max_bytes);
     let answer = rig.ask(11, &request);
@@ -409,7 +409,7 @@ fn damage_lines(rig: &Rig) -> usize {
     rig.lines("found corrupt batches; fetches of these offsets fail partition=t-0")
 }
 
-/// Four sound batches, none of them known to memory.
+/// Four valid batches, none of them cached.
 fn cold() -> Rig {
     let mut rig = with_topic(&[]);
     for sequence in [0, 2, 4, 6] {
@@ -540,7 +540,7 @@ fn a_topic_created_on_a_full_disk_opens_once_space_is_free() {
     rig.refuse(Kind::NewDir, "");
     rig.topic("u", 2, 1);
     rig.pass(2_000);
-    // The directory itself can be made, but nothing in it.
+    // The directory can be created, but no file in it.
     rig.heal();
     rig.refuse(Kind::NewFile, "");
     rig.pass(5_000);
@@ -657,7 +657,7 @@ fn no_job_starts_on_a_closing_log() {
     rig.restart();
     rig.hold().jobs = true;
     rig.close();
-    // A debugging consumer may ask whoever has the partition, leader or not: the answer would have to be looked up.
+    // A debugging consumer may query any replica, and this request would need a lookup.
     let request = ListOffsetsRequest {
         replica_id: -2,
         topics: vec![ListOffsetsTopic {
@@ -684,7 +684,7 @@ fn a_full_disk_does_not_block_shutdown() {
     assert!(rig.read(".kafka_cleanshutdown").is_some());
 }
 
-/// A full disk may wait for just this, and so does a topic that is made anew.
+/// Both a full disk and a recreated topic may depend on this deletion.
 #[test]
 fn topic_deletion_is_retried_on_a_full_disk() {
     let mut rig = with_topic(&[]);

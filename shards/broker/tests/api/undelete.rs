@@ -1,4 +1,4 @@
-//! Deleted topics that are made again while their directories still lie there.
+//! Undeleting topics whose directories still exist.
 
 use metadata::controller::undelete::UNDELETE;
 use protocol::Uuid;

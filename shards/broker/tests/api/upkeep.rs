@@ -1,4 +1,4 @@
-//! What partitions are owed by the clock and by newer metadata, whether or not anybody asks or writes.
+//! Partition maintenance that timers and metadata changes trigger, independent of requests.
 
 use metadata::records::Resource;
 use protocol::client::fetch::FetchRequest;
@@ -14,7 +14,7 @@ use crate::trouble::fetch_from;
 
 pub type Produced = Sent<ProduceResponse<'static>>;
 
-/// The first record of producer 7, as often as it is sent.
+/// Sends the first record of producer 7, so a second call sends a duplicate.
 pub fn produce(rig: &mut Rig, acks: i16, timeout_ms: i32) -> Produced {
     produce_number(rig, 0, acks, timeout_ms)
 }
@@ -62,7 +62,7 @@ fn an_idle_log_keeps_no_descriptor() {
     assert!(rig.text("replication-offset-checkpoint").contains("t 0 1"), "it is served as before");
 }
 
-/// The kernel tells who has the file open what it could not write, and forgets it with the last descriptor.
+/// The kernel reports writeback errors to open descriptors, and forgets them when the last is closed.
 #[test]
 fn a_log_is_synced_before_its_file_is_closed() {
     for fails in [false, true] {
@@ -80,7 +80,7 @@ fn a_log_is_synced_before_its_file_is_closed() {
     }
 }
 
-/// Each operation may hang there, and what other log dirs need stands behind it.
+/// Any operation on a failed disk may hang and block the jobs of other log dirs.
 #[test]
 fn no_io_is_retried_on_a_failed_disk() {
     let mut rig = with_topic(&[]);
@@ -136,7 +136,7 @@ fn a_produce_is_not_timed_out_by_a_slow_sync() {
     assert_eq!(code(&mut rig, sent), Some(0));
 }
 
-/// The client's answer to a timeout is to send the same batch again.
+/// After a timeout, the client resends the same batch.
 #[test]
 fn a_retry_waits_for_replicas_only_until_its_own_timeout() {
     let mut rig = with_topic(&[]);
@@ -159,7 +159,7 @@ fn a_replica_that_falls_out_of_sync_is_no_longer_waited_for() {
     assert_eq!(code(&mut rig, sent), Some(0));
 }
 
-/// Its answer would begin, and its file is not there any more.
+/// Otherwise the response would start with a file that no longer exists.
 #[test]
 fn a_pending_fetch_notices_that_its_records_were_deleted() {
     let settings = [("log.retention.ms", "100000"), ("log.retention.check.interval.ms", "1000")];

@@ -1,4 +1,4 @@
-//! What lies in the directory of the metadata log.
+//! Helpers that inspect the metadata log directory.
 
 use protocol::{LeaderEpoch, Offset, Uuid};
 use sim::rig::Rig;
@@ -7,13 +7,13 @@ use storage::jobs::open;
 use storage::meta_properties::MetaProperties;
 
 const DIR: &str = "__cluster_metadata-0";
-/// Its first segment.
+/// The first segment of the metadata log.
 pub const LOG: &str = "__cluster_metadata-0/00000000000000000000.log";
 
 /// The vote and the epoch.
 pub const QUORUM_STATE: &str = "__cluster_metadata-0/quorum-state";
 
-/// The names, in order.
+/// The sorted file names.
 pub fn files(rig: &Rig) -> Vec<String> {
     rig.names(DIR)
 }
@@ -33,7 +33,7 @@ pub fn epoch(rig: &Rig) -> LeaderEpoch {
     LeaderEpoch(digits.parse().expect("a number"))
 }
 
-/// Behind the last record, as a start after a crash finds it.
+/// The log end offset that crash recovery would find.
 pub fn log_end(rig: &Rig) -> Offset {
     let rules = open::OpenRules {
         config: LogConfig::default(),

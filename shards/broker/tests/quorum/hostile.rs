@@ -1,4 +1,4 @@
-//! Every API of the controller's listener at the limits of the wire.
+//! Extreme requests to every API of the controller listener.
 
 use bodies::Tables;
 use bodies::limits::{self, Known};
@@ -22,7 +22,7 @@ fn no_extreme_request_stops_the_quorum_or_gets_an_oversized_response() {
     let tables = Tables::read();
     let mut rng = Rng::new(5);
     for dynamic in [false, true] {
-        // The smallest segment there is holds the largest batch there is.
+        // The minimum segment size fits the largest batch.
         let mut rig =
             Rig::quorum(Shape { dynamic, metadata_segment_bytes: Some(8 << 20), ..Shape::default() });
         register(&mut rig);
@@ -103,7 +103,7 @@ fn the_controller_rejects_an_oversized_change_and_continues() {
     let mut rig = Rig::quorum(Shape { metadata_segment_bytes: Some(8 << 20), ..Shape::default() });
     register(&mut rig);
     assert!(created(&mut rig, "t"));
-    // A list that grows beyond a string.
+    // The list outgrows the maximum string length.
     let key = ("leader.replication.throttled.replicas", 2);
     let codes: Vec<i16> = (0..4)
         .map(|part| {
@@ -113,7 +113,7 @@ fn the_controller_rejects_an_oversized_change_and_continues() {
         })
         .collect();
     assert_eq!(codes, [0, 0, 40, 40]);
-    // A change beyond a batch.
+    // The change exceeds the maximum batch size.
     let names: Vec<String> = (0..300).map(|n| format!("m{n}")).collect();
     let value = "x".repeat(32_000);
     assert_eq!(alter(&mut rig, 16, &names, ("metrics", 0), &value), -1);

@@ -1,4 +1,4 @@
-//! The metadata log over its life: full disks, snapshots, retention, restarts.
+//! The metadata log: full disks, snapshots, retention, restarts.
 
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::delete_topics::DeleteTopicsRequest;
@@ -120,8 +120,8 @@ fn the_metadata_log_is_preallocated_in_steps() {
     assert_eq!(kept(&rig), (0, 8 << 20), "the next step is kept once half is used");
 }
 
-/// The space that was asked for: from where, and up to where without a gap. No piece is so large that a nearly full disk
-/// would refuse much of it whole.
+/// The start and end of the contiguous preallocated range. Each step is small, so that a nearly full disk
+/// does not reject much space at once.
 fn kept(rig: &Rig) -> (u64, u64) {
     let allocated = &rig.running().seen.allocated;
     let first = allocated.first().expect("some is kept").0;

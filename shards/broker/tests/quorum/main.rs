@@ -1,4 +1,4 @@
-//! The quorum's core as a whole: raft, log, controller and snapshots over a directory.
+//! Tests of the quorum shard: raft, log, controller and snapshots on one directory.
 
 mod files;
 mod hostile;

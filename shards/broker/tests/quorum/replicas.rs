@@ -1,4 +1,4 @@
-//! What other replicas and tools ask of the quorum, answered from a real log.
+//! Requests of other replicas and tools to the quorum, served from a real log.
 
 use protocol::client::add_raft_voter::AddRaftVoterRequest;
 use protocol::client::begin_quorum_epoch::{self, BeginQuorumEpochRequest};
@@ -23,7 +23,7 @@ use sim::rig::clients::{CONTROLLER, decode, encode};
 use crate::files::{LOG, QUORUM_STATE, directory_id, epoch, snapshots};
 use crate::log::created;
 
-/// Broker 1 registers and is unfenced. Answers its epoch.
+/// Registers and unfences broker 1. Returns its epoch.
 pub fn register(rig: &mut Rig) -> i64 {
     let dir = directory_id(rig);
     let incarnation_id = rig.running().identity.incarnation;
@@ -58,7 +58,7 @@ fn registration(broker_id: i32, log_dir: Uuid) -> BrokerRegistrationRequest<'sta
     }
 }
 
-/// Broker 1 says that it is alive, and has read everything.
+/// Sends a heartbeat of broker 1, which is caught up.
 pub fn beat(rig: &mut Rig, epoch: i64) {
     let request = BrokerHeartbeatRequest { current_metadata_offset: i64::MAX, ..heartbeat(1, epoch) };
     assert!(!rig.ask_controller(2, &request).is_fenced);
@@ -289,7 +289,7 @@ fn an_unknown_node_with_the_maximum_epoch_does_not_depose_the_controller() {
         let row = &answer.topics[0].partitions[0];
         assert_eq!((row.error_code, row.vote_granted, row.leader_epoch), (94, false, 1));
         register(&mut rig);
-        // One that took it before the start is forgotten.
+        // A maximum epoch that was stored before the restart is discarded.
         let text = rig.text(QUORUM_STATE).replace("\"leaderEpoch\":1", "\"leaderEpoch\":2147483647");
         rig.write(QUORUM_STATE, text.replace("\"leaderId\":1", "\"leaderId\":-1").as_bytes());
         rig.restart();
@@ -339,7 +339,7 @@ fn a_dynamic_quorum_starts_from_its_snapshot_and_rejects_an_unreachable_voter() 
     assert_eq!(row.current_voters[0].replica_directory_id, directory_id(&rig));
 }
 
-/// Broker 1 says where it listens as a controller; the leader writes that into the log.
+/// Sends UpdateRaftVoter for node 1. The leader appends the new endpoint to the log.
 fn update_voter(rig: &mut Rig, port: u16) -> i16 {
     let request = UpdateRaftVoterRequest {
         cluster_id: Some(CLUSTER.into()),
@@ -437,7 +437,7 @@ fn an_envelope_holds_only_what_a_broker_forwards() {
     }
 }
 
-/// That node says that it leads the epoch.
+/// A BeginQuorumEpoch request from `leader_id`.
 fn begin(leader_id: i32, leader_epoch: i32) -> BeginQuorumEpochRequest<'static> {
     BeginQuorumEpochRequest {
         cluster_id: Some(CLUSTER.into()),

@@ -1,4 +1,4 @@
-//! Topics in remote storage are seen in whatever the metadata log's directory consists of.
+//! Finding tiered topics in the snapshots and segments of the metadata log.
 
 use std::path::Path;
 
@@ -59,17 +59,17 @@ fn a_topic_in_remote_storage_is_found_in_the_snapshot_and_in_every_segment() {
     assert_eq!(found(&[segment(0, &both)]), "t1 t2");
     assert_eq!(found(&[snapshot(4, &both)]), "t1 t2");
     assert_eq!(found(&[segment(0, &both), segment(4, &[set(1, Some("false"))])]), "t2");
-    // What the snapshot holds already does not come again.
+    // Records that the snapshot covers are not replayed.
     let gone = [set(1, None), Record::RemoveTopic { id: Uuid([2; 16]) }];
     assert_eq!(found(&[segment(0, &both), segment(4, &gone)]), "");
     assert_eq!(found(&[segment(0, &both), snapshot(6, &[topic(1)]), segment(4, &gone)]), "");
     assert_eq!(found(&[snapshot(4, &both), segment(4, &gone)]), "");
-    // A snapshot that ends behind its header is passed over.
+    // A snapshot that is truncated after its header is skipped.
     let mut cut = snapshot(6, &both);
     cut.1.truncate(BatchView::parse(&cut.1).expect("it begins with a batch").total_len());
     assert_eq!(found(&[segment(0, &both), segment(4, &[topic(3), topic(4)]), cut.clone()]), "t1 t2");
     assert_eq!(found(&[snapshot(4, &both), segment(4, &gone), cut]), "");
-    // Behind damage nothing is known, and the recovery speaks of it.
+    // Records after corruption are ignored. Recovery reports the corruption.
     let mut damaged = segment(4, &gone);
     damaged.1[20] ^= 1;
     assert_eq!(found(&[segment(0, &both), damaged]), "t1 t2");

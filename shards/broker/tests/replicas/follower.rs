@@ -1,4 +1,4 @@
-//! A follower beside its leader: what it writes and acknowledges, what that costs, and what holds it up.
+//! A follower with its leader: writes, acknowledgements, their cost, and stalls.
 
 use broker::report::{Report, ReportRequest};
 use metadata::records::Resource;
@@ -15,7 +15,7 @@ use crate::script::{
     set, write,
 };
 
-/// Whether a record for all replicas is acknowledged within so long.
+/// Whether an acks=all record is acknowledged within `ms`.
 fn is_replicated(pair: &mut Pair, index: i32, ms: u64) -> bool {
     let sent = produce(&mut pair.one, index);
     pair.pass(ms);
@@ -53,7 +53,7 @@ fn a_round_costs_the_same_however_many_partitions_are_idle() {
     let cost = |partitions| {
         let mut pair = Pair::of([Shape { shards: 2, ..Shape::with(&[]) }, Shape::with(&[])], partitions);
         pair.pass(1_200);
-        // All are asked now and then, which this may bring about.
+        // This fetch may trigger the periodic poll of all partitions.
         assert!(is_replicated(&mut pair, 0, 0));
         pair.named.clear();
         let before = pair.one.seen().messages_count;
@@ -117,7 +117,7 @@ fn a_corrupt_batch_is_not_appended_and_blocks_no_other_partition() {
             records.to_mut().get_mut(AT).into_iter().for_each(|byte| *byte ^= BITS);
         }
     }
-    // An offset that goes back, a length, a leader epoch to come, the format, a record.
+    // Corrupts in turn the offset, the length, the leader epoch, the magic byte and a record.
     for tamper in [flip::<7, 1>, flip::<9, 1>, flip::<15, 2>, flip::<16, 4>, flip::<65, 1>] {
         let mut pair = Pair::of([Shape::with(&[]), Shape::with(&[])], 2);
         assert!(is_replicated(&mut pair, 0, 0));
@@ -149,7 +149,7 @@ fn a_follower_that_comes_to_lead_knows_producers_and_aborted_transactions() {
     send(&mut pair.one, 0, 1, of(7).transactional(true), &["a"]);
     abort(&mut pair.one, 7);
     pair.pass(0);
-    // It is elected while it writes.
+    // The follower is elected while a write is in flight.
     pair.two.hold().appends = true;
     send(&mut pair.one, 0, 1, of(8), &["b"]);
     pair.pass(0);

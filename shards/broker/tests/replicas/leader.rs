@@ -1,4 +1,4 @@
-//! A leader: its high watermark, its ISR, and what it tells clients.
+//! A leader: its high watermark, its ISR, and its responses to clients.
 
 use broker::messages::peer::PeerError;
 use protocol::ErrorCode;
@@ -26,7 +26,7 @@ fn fetch_of(replica_id: i32, offset: i64) -> FetchRequest<'static> {
     }
 }
 
-/// A follower has come so far. Answers the high watermark.
+/// Fetches as `follower` at `offset`. Returns the high watermark.
 fn reach(rig: &mut Rig, follower: i32, offset: i64) -> i64 {
     row(rig, &fetch_of(follower, offset)).high_watermark
 }

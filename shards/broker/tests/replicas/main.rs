@@ -1,4 +1,4 @@
-//! Replication, step by step: a leader whose followers the script plays, and two brokers between which it carries the requests.
+//! Replication tests: a leader with scripted followers, and two brokers whose requests the test relays.
 
 mod events;
 mod follower;

@@ -1,4 +1,4 @@
-//! What the scripts have in common. The topic is `t`, and the script is the controller.
+//! Shared helpers. The topic is `t`, and the test acts as the controller.
 
 use metadata::cluster::BrokerChange;
 use metadata::records::{Record, Resource};
@@ -87,12 +87,12 @@ pub fn abort(rig: &mut Rig, producer_id: i64) {
     );
 }
 
-/// One record for all replicas of a partition.
+/// Produces one record with acks=all.
 pub fn produce(rig: &mut Rig, index: i32) -> Produced {
     send(rig, index, -1, BatchBuilder::new(Offset(0)), &["v"])
 }
 
-/// A batch for each word, to the leader of partition 0 alone. A `+` joins records of one batch.
+/// Produces a batch per word to partition 0 with acks=1. A `+` joins records of one batch.
 pub fn write(rig: &mut Rig, words: &str) {
     for word in words.split_whitespace() {
         let sent = send(rig, 0, 1, BatchBuilder::new(Offset(0)), &word.split('+').collect::<Vec<_>>());
@@ -104,7 +104,7 @@ pub fn code(rig: &mut Rig, sent: Produced) -> Option<i16> {
     rig.answer(sent).map(|answer| answer.responses[0].partition_responses[0].error_code)
 }
 
-/// A consumer's, of partition 0.
+/// A consumer's Fetch request for partition 0.
 pub fn fetch(fetch_offset: i64) -> FetchRequest<'static> {
     let partitions =
         vec![FetchPartition { fetch_offset, partition_max_bytes: 1 << 20, ..Default::default() }];
@@ -135,7 +135,8 @@ pub fn deleted(rig: &mut Rig, sent: Sent<DeleteRecordsResponse<'static>>) -> Opt
     Some((row.error_code, row.low_watermark))
 }
 
-/// The AlterPartition that has come since the last look: `id@broker epoch` of each member, `|` between partitions.
+/// The AlterPartition request since the last call: `id@broker epoch` of each ISR member, with `|` between
+/// partitions.
 pub fn proposed(rig: &mut Rig) -> Option<(Question, String)> {
     let mut asked = rig.asked();
     asked.retain(|(_, request)| request.key == ApiKey::AlterPartition.code());
@@ -151,7 +152,7 @@ pub fn proposed(rig: &mut Rig) -> Option<(Question, String)> {
     Some((question, rows.collect::<Vec<_>>().join(" | ")))
 }
 
-/// All segments of partition 0, one behind the other.
+/// The concatenated segments of partition 0.
 pub fn log(rig: &Rig) -> Vec<u8> {
     let names = rig.names("t-0").into_iter().filter(|name| name.ends_with(".log"));
     names.flat_map(|name| rig.read(&format!("t-0/{name}")).expect("it is there")).collect()
@@ -167,11 +168,11 @@ pub fn batches(bytes: &[u8]) -> String {
 pub struct Pair {
     pub one: Rig,
     pub two: Rig,
-    /// What befalls the responses to fetches.
+    /// Modifies each Fetch response.
     pub tamper: fn(&mut FetchResponse<'static>),
     /// How many partitions each fetch has named.
     pub named: Vec<usize>,
-    /// By who has asked.
+    /// Indexed by the requesting broker.
     in_flight: [Vec<(Call, Sent<Raw>)>; 2],
 }
 
@@ -190,7 +191,7 @@ impl Pair {
         self.two.apply(records);
     }
 
-    /// A broker leads partition 0, and is alone in sync. What was on its way is lost.
+    /// Makes `leader` the leader and only ISR member of partition 0. Requests in flight are lost.
     pub fn elect(&mut self, leader: i32, epoch: i32) {
         self.disconnect();
         self.apply(&[partition_in(epoch, 1, 0, &[1, 2], &[leader], leader)]);
@@ -214,7 +215,7 @@ impl Pair {
         self.restart_two(Crash::Process);
     }
 
-    /// Lets time pass, in which requests and responses take none.
+    /// Advances time, and relays requests and responses without latency.
     pub fn pass(&mut self, ms: u64) {
         for step in 0..=ms / 10 {
             if step > 0 {

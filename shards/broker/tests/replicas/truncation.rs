@@ -1,4 +1,4 @@
-//! Logs that have parted ways, or are damaged, and how they come to be the same again.
+//! How diverged or corrupt replicas converge.
 
 use metadata::records::Record;
 use protocol::client::alter_replica_log_dirs::{
@@ -16,7 +16,7 @@ use crate::script::{
 
 const FIRST: &str = "t-0/00000000000000000000.log";
 
-/// Broker 2 has written two records that nobody has, and broker 1 leads again with another.
+/// Broker 2 has two unreplicated records, and broker 1 leads again with a different record.
 fn diverge(mut pair: Pair) -> Pair {
     write(&mut pair.one, "a");
     pair.pass(0);
@@ -56,7 +56,7 @@ fn a_follower_converges_to_the_leaders_log_after_any_divergence() {
     }
 }
 
-/// Somebody may still hold a range of it.
+/// A reader may still hold a range of the file.
 #[test]
 fn a_truncated_file_is_not_appended_to() {
     let mut pair = diverge(Pair::new(&[]));
@@ -127,7 +127,7 @@ fn truncation_completes_despite_concurrent_events() {
 #[test]
 fn a_log_is_truncated_while_it_moves_to_another_log_dir() {
     let mut pair = diverge(Pair::of([Shape::with(&[]), Shape { dirs: vec![0, 1], ..Shape::with(&[]) }], 1));
-    // At this level no controller has to take note.
+    // At this metadata version a move needs no acknowledgement from the controller.
     pair.two.apply(&[feature("metadata.version", 14)]);
     let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
     let path = pair.two.shape.log_dirs()[1].display().to_string().into();
@@ -172,7 +172,7 @@ fn a_follower_whose_log_starts_beyond_an_unclean_leaders_end_goes_back() {
     pair.agree_on("0@7");
 }
 
-/// The second of three batches is damaged on broker 2.
+/// The second of three batches is corrupt on broker 2.
 fn damaged() -> Pair {
     let mut pair = Pair::new(&[]);
     write(&mut pair.one, "a b c");
@@ -185,7 +185,7 @@ fn damage(rig: &Rig) {
     damage_at(rig, 1);
 }
 
-/// Of batches with one letter each.
+/// Assumes that each batch holds one letter.
 fn damage_at(rig: &Rig, offset: usize) {
     let mut bytes = log(rig);
     bytes[70 * offset + 65] ^= 1;
@@ -366,7 +366,7 @@ fn truncation_of_synced_records_is_durable_before_the_next_segment() {
     pair.agree_on("0@5 1@7");
 }
 
-/// A loss of power has undone the cut, and left the batch behind it whole or torn.
+/// A power loss has undone the truncation, and left the removed batch complete or torn.
 #[test]
 fn startup_removes_truncated_records_that_are_still_in_their_file() {
     for torn_size in [0, 30] {
