@@ -5,7 +5,7 @@ use protocol::records::Batches;
 use sim::rig::Rig;
 use sim::rig::clients::Sent;
 
-use crate::trouble::{LOG, fetch_from, with_topic};
+use crate::disk_faults::{LOG, fetch_from, with_topic};
 
 type Fetched = Sent<FetchResponse<'static>>;
 

@@ -15,8 +15,8 @@ use sim::rig::Rig;
 use sim::rig::clients::{ConnRef, PLAIN, Sent};
 use sim::rig::records::{self, uuid};
 
+use crate::disk_faults::fetch_from;
 use crate::quotas::{produce, quota, record};
-use crate::trouble::fetch_from;
 
 const SHARDS: u16 = 4;
 /// Requests to another shard until a connection's first move.

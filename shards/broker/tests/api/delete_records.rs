@@ -11,7 +11,7 @@ use sim::rig::clients::Sent;
 use sim::rig::records::config;
 use storage::Disk;
 
-use crate::trouble::fetch_from;
+use crate::disk_faults::fetch_from;
 
 /// Ten records in partition 0 of `t`.
 fn ten() -> Rig {

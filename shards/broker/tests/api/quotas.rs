@@ -13,7 +13,7 @@ use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::clients::{ConnRef, PLAIN, encode};
 
-use crate::trouble::fetch_from;
+use crate::disk_faults::fetch_from;
 
 pub fn quota(key: &str, value: f64) -> Record {
     let entity = QuotaEntity::new([("client-id".to_owned(), None)]);

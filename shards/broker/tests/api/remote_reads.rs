@@ -26,7 +26,7 @@ use storage::store::{IndexKind, StoreError};
 use storage::{Disk, snapshot};
 
 use crate::delete_records;
-use crate::trouble::fetch_from;
+use crate::disk_faults::fetch_from;
 
 pub const SETTINGS: [(&str, &str); 9] = [
     ("remote.log.storage.system.enable", "true"),

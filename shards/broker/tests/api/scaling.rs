@@ -7,8 +7,8 @@ use sim::assemble::Shape;
 use sim::rig::clients::{ConnRef, PLAIN, encode};
 use sim::rig::{Rig, records};
 
+use crate::disk_faults::fetch_from;
 use crate::quotas::{produce, quota, record};
-use crate::trouble::fetch_from;
 
 const SHARDS: u16 = 32;
 

@@ -5,7 +5,7 @@ use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::records::{broker, config, partition, partition_in, uuid};
 
-use crate::trouble::{LOG, answers, produce, with_topic};
+use crate::disk_faults::{LOG, answers, produce, with_topic};
 
 /// The responses to batches of two records each.
 fn send(rig: &mut Rig, acks: i16, sequences: &[i32]) -> String {

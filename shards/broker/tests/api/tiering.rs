@@ -16,7 +16,7 @@ use storage::remote::records::{Change, METADATA_TOPIC, SegmentRecord};
 use storage::store::StoreError;
 
 use crate::delete_records;
-use crate::trouble::{fetch_from, offsets_from};
+use crate::disk_faults::{fetch_from, offsets_from};
 
 /// Several intervals of both the remote tasks and local retention.
 const ROUNDS_MS: u64 = 4_000;

@@ -10,8 +10,8 @@ use protocol::{Offset, Timestamp};
 use sim::rig::Rig;
 use sim::rig::records::{config, partition};
 
-use crate::cleaning::{offsets, put};
-use crate::upkeep::{Produced, code, produce};
+use crate::compaction::{offsets, put};
+use crate::maintenance::{Produced, code, produce};
 
 /// How a config is tested.
 enum Shown {
@@ -24,17 +24,14 @@ enum Shown {
 }
 use Shown::{By, In, Waits};
 
-const CLEANING: &str = include_str!("cleaning.rs");
+const CLEANING: &str = include_str!("compaction.rs");
 const CONTROLLER: &str = include_str!("../../../../raft/metadata/src/controller/tests/administration.rs");
 const FOLLOWER: &str = include_str!("../replicas/follower.rs");
 const TIERING: &str = include_str!("tiering.rs");
 const PREALLOCATION: &str = include_str!("../../../../tests/it/tests/preallocation.rs");
 
 const CONFIGS: [(&str, Shown); 38] = [
-    (
-        "cleanup.policy",
-        In(CLEANING, "gaps_are_not_data_loss_after_compaction_is_disabled"),
-    ),
+    ("cleanup.policy", In(CLEANING, "gaps_are_not_data_loss_after_compaction_is_disabled")),
     ("compression.gzip.level", By(|rig| levels(rig, "gzip", "1", "9"))),
     ("compression.lz4.level", By(|rig| levels(rig, "lz4", "1", "17"))),
     ("compression.type", By(batches_are_compressed_anew)),

@@ -10,7 +10,7 @@ use sim::faults::Kind;
 use sim::rig::Rig;
 
 use crate::delete_records;
-use crate::trouble::offsets_from;
+use crate::disk_faults::offsets_from;
 
 fn request(key: &'static str, value: &str) -> CreateTopicsRequest<'static> {
     let configs = vec![CreatableTopicConfig { name: key.into(), value: Some(value.to_owned().into()) }];

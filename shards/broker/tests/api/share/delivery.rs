@@ -1,7 +1,7 @@
 //! Which records a ShareFetch acquires from the log, and which fetch gets them.
 
 use super::*;
-use crate::trouble::LOG;
+use crate::disk_faults::LOG;
 
 #[test]
 fn each_of_many_cold_partitions_gets_its_turn() {

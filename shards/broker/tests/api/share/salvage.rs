@@ -8,7 +8,7 @@ use sim::rig::clients::{decode, encode};
 use sim::rig::records::{broker, partition_in};
 
 use super::*;
-use crate::trouble::LOG;
+use crate::disk_faults::LOG;
 
 /// Batches of ten records, corrupt except for the first and the last. Also returns the intact log.
 fn corrupted(count: usize) -> (Rig, Vec<u8>) {

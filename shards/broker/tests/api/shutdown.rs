@@ -7,7 +7,7 @@ use sim::faults::Kind;
 use sim::rig::Rig;
 use sim::rig::records::uuid;
 
-use crate::upkeep::{code, produce};
+use crate::maintenance::{code, produce};
 
 const LOG: &str = "t-0/00000000000000000000.log";
 const MARKER: &str = ".kafka_cleanshutdown";

@@ -7,7 +7,7 @@ use sim::rig::records::uuid;
 use storage::Disk;
 use storage::jobs::dir::write_partition_metadata;
 
-use crate::upkeep::{code, produce, produce_number};
+use crate::maintenance::{code, produce, produce_number};
 
 /// Three partitions with a record each, closed cleanly.
 fn closed() -> Rig {

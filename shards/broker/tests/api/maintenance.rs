@@ -10,7 +10,7 @@ use sim::rig::Rig;
 use sim::rig::clients::Sent;
 use sim::rig::records::{config, partition_in};
 
-use crate::trouble::fetch_from;
+use crate::disk_faults::fetch_from;
 
 pub type Produced = Sent<ProduceResponse<'static>>;
 

@@ -32,8 +32,8 @@ use sim::rig::records::{broker, partition, partition_in, uuid};
 use storage::Disk;
 
 use crate::delete_records;
-use crate::trouble::offsets_from;
-use crate::upkeep::produce;
+use crate::disk_faults::offsets_from;
+use crate::maintenance::produce;
 
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
@@ -485,7 +485,7 @@ fn a_log_that_arrives_in_a_log_dir_that_has_just_failed_is_offline() {
         rig.run_jobs();
         if has_moved(&rig) {
             arrivals_count += 1;
-            assert_eq!(crate::trouble::fetch(&mut rig, 0, 1 << 20), "56:");
+            assert_eq!(crate::disk_faults::fetch(&mut rig, 0, 1 << 20), "56:");
         }
     }
     assert!(arrivals_count > 0);

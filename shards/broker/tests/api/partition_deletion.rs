@@ -11,8 +11,8 @@ use sim::rig::records::{partition, uuid};
 use storage::Disk;
 use storage::meta_properties::MetaProperties;
 
-use crate::trouble::{fetch_from, with_topic};
-use crate::upkeep::{code, produce};
+use crate::disk_faults::{fetch_from, with_topic};
+use crate::maintenance::{code, produce};
 
 const IN_THE_WAY: &str = "partition directory still belongs to a deleted topic";
 

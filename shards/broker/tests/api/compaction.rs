@@ -10,7 +10,7 @@ use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::records::{config, uuid};
 
-use crate::trouble::fetch_from;
+use crate::disk_faults::fetch_from;
 
 const FIRST: &str = "t-0/00000000000000000000.log";
 
