@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_may_be_read_after_a_newer_one() {
+    fn a_response_may_be_read_after_a_newer_one() {
         let mut book = book();
         book.finds(PART, 2, (31, 32));
         book.finds(PART, 1, (15, 40));
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "1 is committed")]
-    fn what_is_committed_does_not_go_back() {
+    fn a_committed_offset_does_not_regress() {
         book().finds(PART, 1, (31, 32));
     }
 }
