@@ -1,7 +1,7 @@
-//! A simulated administrator: makes topics, changes their settings and deletes some of them, over
-//! the controller's listener; and moves their partitions between log dirs.
+//! A simulated admin client. It creates, reconfigures and deletes topics on the controller listener, and
+//! moves partitions between log dirs.
 //!
-//! What was in flight when its connection broke is asked again; then "already there" and "not there" are answers too.
+//! It retries requests after a disconnect, and then also accepts "already exists" and "unknown topic" errors.
 
 use std::borrow::Cow;
 
@@ -24,11 +24,11 @@ use crate::limits::{self, Configs, Limits};
 use crate::model::{Part, Topic, TopicState};
 use crate::queue::MS;
 
-/// CreateTopics with topic ids in the answer.
+/// This version returns topic ids.
 const CREATE_VERSION: i16 = 7;
 const DELETE_VERSION: i16 = 6;
 const ALTER_VERSION: i16 = 1;
-/// The type of a resource whose settings are changed.
+/// The config resource type.
 const TOPIC: i8 = 2;
 const METADATA_VERSION: i16 = 12;
 const MOVE_VERSION: i16 = 2;
@@ -41,7 +41,6 @@ enum Tag {
     Move,
 }
 
-/// See the module's comment.
 pub struct Admin {
     link: Link<Tag>,
     looks: Link<Tag>,
@@ -55,7 +54,7 @@ pub struct Admin {
     move_one_in: u64,
     /// Whether some topics are written to through coordinators.
     coordinates: bool,
-    /// What is asked until it is answered.
+    /// Retried until a response arrives.
     task: Option<Task>,
     made: usize,
     timed: bool,
@@ -63,17 +62,16 @@ pub struct Admin {
 
 #[derive(Clone, Debug)]
 enum Task {
-    /// Asked before, whether or not it was heard.
+    /// The flag is set on a retry.
     Create(usize, bool),
     Look(usize),
     Delete(usize, bool),
     Alter(usize, Configs),
-    /// Asked once: who gets no answer does not know whether it moves.
+    /// Sent only once. Without a response, the outcome of the move is unknown.
     Move(usize, i32, String),
 }
 
 impl Admin {
-    /// An administrator that has done nothing.
     #[must_use]
     pub fn new(
         topics_max: usize,
@@ -106,7 +104,7 @@ impl Admin {
         let live = cx.model.live_topics();
         if live.len() < self.topics_max {
             let number = cx.model.topics.len();
-            // Names come again, so that a topic meets what is left of its namesake.
+            // Names are reused, so that a topic meets the leftovers of its predecessor.
             let name = format!("t{}", self.made % (self.topics_max + 1));
             if live.iter().any(|topic| cx.model.topics[*topic].name == name) {
                 self.made += 1;
@@ -145,7 +143,7 @@ impl Admin {
             if cx.rng.one_in(6) {
                 configs[0].1 = None;
             }
-            // Offsets are asked for by name, which a namesake has too.
+            // ListOffsets identifies a topic by name, which a recreated topic shares.
             let goes = |(key, _): &(&str, _)| key.starts_with("retention");
             if cx.model.topics[topic].has_namesake && configs.iter().any(goes) {
                 return;
@@ -155,7 +153,7 @@ impl Admin {
         } else if self.move_one_in > 0 && cx.rng.one_in(self.move_one_in) {
             let topic = live[cx.rng.below(live.len() as u64) as usize];
             let partition = cx.rng.below(cx.model.topics[topic].parts.len() as u64) as i32;
-            // Not every number is that of a log dir.
+            // Some of these log dirs do not exist.
             self.task = Some(Task::Move(topic, partition, format!("/d{}", cx.rng.below(3))));
         }
     }
@@ -305,7 +303,7 @@ impl Admin {
                             self.is_made(cx, *topic, row.topic_id);
                         }
                     }
-                    // The broker has not heard of it yet.
+                    // The broker's metadata does not have the topic yet.
                     ErrorCode::UnknownTopicOrPartition | ErrorCode::LeaderNotAvailable => {}
                     other => panic!("metadata of a topic: {other:?}"),
                 }

@@ -1,7 +1,7 @@
-//! A simulated reader of offsets: ListOffsets and OffsetForLeaderEpoch, each answer held against the model.
+//! A simulated client that checks ListOffsets and OffsetForLeaderEpoch responses against the model.
 //!
-//! The begin never goes back and the end never falls short of what was acknowledged; the record found for a time is the
-//! first of that time; an epoch ends where the records of the next one begin.
+//! The log start never decreases, and the log end covers all acknowledged records. A timestamp lookup returns
+//! the first matching record. An epoch ends where the next one starts.
 
 use std::borrow::Cow;
 
@@ -19,12 +19,12 @@ use crate::client::{Client, Cx, Link};
 use crate::model::TopicState;
 
 const LATEST: i64 = -1;
-/// The begin of a log.
+/// The ListOffsets timestamp for the log start offset.
 pub const EARLIEST: i64 = -2;
 const LARGEST_TIME: i64 = -3;
 
 enum Question {
-    /// An offset for a time, or for one of the special ones.
+    /// ListOffsets for a real or special timestamp.
     Offset(i64),
     /// The end of an epoch.
     Epoch(i32),
@@ -34,7 +34,7 @@ struct Tag {
     topic: usize,
     part: i32,
     question: Question,
-    /// What had to be known when the question left: the begin, the acknowledged end.
+    /// The log start and acknowledged end that were known when the request was sent.
     start: i64,
     acked_end: i64,
     losses: u32,
@@ -42,14 +42,13 @@ struct Tag {
     largest: i64,
 }
 
-/// See the module's comment.
 pub struct Asker {
     link: Link<Tag>,
     timed: bool,
     pause: u64,
 }
 
-/// A question about one partition.
+/// A ListOffsets request for one partition.
 #[must_use]
 pub fn list_offsets(name: &str, part: i32, timestamp: i64) -> ListOffsetsRequest<'_> {
     let partition = ListOffsetsPartition { partition_index: part, current_leader_epoch: -1, timestamp };
@@ -62,7 +61,7 @@ pub fn list_offsets(name: &str, part: i32, timestamp: i64) -> ListOffsetsRequest
 }
 
 impl Asker {
-    /// An asker that has asked nothing, and asks about once in `pause` nanoseconds.
+    /// The client sends a request about every `pause` nanoseconds.
     #[must_use]
     pub fn new(pause: u64) -> Self {
         Self { link: Link::default(), timed: false, pause }
@@ -114,7 +113,7 @@ impl Asker {
     fn answered(cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
         let mut reader = Reader::new(body);
         let entry = &cx.model.topics[tag.topic];
-        // What was lost or deleted meanwhile is nobody's promise.
+        // No guarantee covers records that were lost or deleted meanwhile.
         let holds = entry.state == TopicState::Live && entry.parts[tag.part as usize].losses == tag.losses;
         match tag.question {
             Question::Epoch(epoch) => {
@@ -159,7 +158,8 @@ impl Asker {
                 cx.model.log_starts(tag.topic, tag.part, offset, wall);
             }
             _ if stamps => {}
-            // The record with the largest time still waits for its sync: as with Kafka where replicas have not got it.
+            // The record with the maximum timestamp awaits its sync. Kafka likewise hides an unreplicated
+            // record.
             LARGEST_TIME if entry.limits.durable && offset < 0 => {}
             LARGEST_TIME => {
                 assert!(

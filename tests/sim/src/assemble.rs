@@ -1,6 +1,6 @@
-//! Formats the simulated directories and makes a node's identity of what lies in them, as the binary does it at a start.
+//! Formats the simulated log dirs and derives a node's identity from them, as the binary does at startup.
 //!
-//! What the edge does with a real machine's name and times, this does with simulated ones.
+//! Simulated values replace the machine's name and times.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,30 +20,29 @@ use storage::{Disk, FileHandle, OpenMode, names};
 
 /// The broker's listener.
 pub const BROKER_LISTENER: u16 = 0;
-/// The quorum's.
+/// The controller listener.
 pub const CONTROLLER_LISTENER: u16 = 1;
-/// Another one of the broker, under another address.
+/// A second broker listener with a different address.
 pub const OTHER_LISTENER: u16 = 2;
-/// The cluster's id.
 pub const CLUSTER: &str = "simulated-cluster-aaaa";
 
-/// More log dirs are not added to a node.
+/// The most log dirs that a node can grow to.
 const DIRS_MAX: usize = 4;
 
-/// What kind of node is simulated.
+/// The configuration of a simulated node.
 #[derive(Clone, Debug)]
 pub struct Shape {
     /// How many shards.
     pub shards: u16,
     /// The log dirs by their numbers, in the order of `log.dirs`.
     pub dirs: Vec<u16>,
-    /// Whether the metadata log lies in a dir of its own; otherwise in the one with number 0.
+    /// Whether the metadata log has a dir of its own. Otherwise it is in log dir 0.
     pub own_metadata_dir: bool,
-    /// `metadata.log.dir` is left out: then it is the first of `log.dirs`, wherever the metadata log may lie.
+    /// Omits `metadata.log.dir`, so it defaults to the first of `log.dirs`, even if the log is elsewhere.
     pub trusts_order: bool,
     /// Whether the voters are in the metadata log (`kraft.version` 1).
     pub dynamic: bool,
-    /// Those that such a quorum begins with, where that is not this node alone.
+    /// The initial voters of a dynamic quorum. `None` means this node alone.
     pub voters: Option<Vec<Voter>>,
     /// Lines of `server.properties`.
     pub props: Vec<(&'static str, String)>,
@@ -80,13 +79,12 @@ impl Shape {
         Self { props, ..Self::default() }
     }
 
-    /// The log dirs.
     #[must_use]
     pub fn log_dirs(&self) -> Vec<PathBuf> {
         self.dirs.iter().map(|dir| PathBuf::from(format!("/d{dir}"))).collect()
     }
 
-    /// Where the settings say that the metadata log lies.
+    /// The configured directory of the metadata log.
     #[must_use]
     pub fn metadata_dir(&self) -> PathBuf {
         match self.own_metadata_dir {
@@ -104,7 +102,7 @@ impl Shape {
         dirs
     }
 
-    /// The operator sets the node up otherwise for its next start: other cores, one more log dir, another order of them.
+    /// Reconfigures the node for its next start: the shard count, an extra log dir, or the order of log dirs.
     pub fn change(&mut self, rng: &mut Rng) {
         match rng.below(4) {
             0 if self.dirs.len() < DIRS_MAX => {
@@ -119,7 +117,7 @@ impl Shape {
         }
     }
 
-    /// The same node with settings that lead past its metadata log, if there are any.
+    /// A variant whose configuration misses the metadata log, if such a variant exists.
     #[must_use]
     pub fn misled(&self) -> Option<Self> {
         let first = self.dirs.iter().position(|dir| self.own_metadata_dir || *dir != 0)?;
@@ -158,13 +156,13 @@ impl Shape {
         StaticConfig::load(props).expect("the settings hold").0
     }
 
-    /// Makes those directories that are not there yet, durable, as the storage tool does with `--ignore-formatted`.
+    /// Durably formats the missing directories, like the storage tool with `--ignore-formatted`.
     pub fn format(&self, disk: &dyn Disk, rng: &mut Rng, now: Now) -> io::Result<()> {
         for path in self.all_dirs() {
             if disk.open(&path.join(names::META_PROPERTIES), OpenMode::Read).is_ok() {
                 continue;
             }
-            // An earlier try may have been cut short.
+            // An earlier attempt may have been interrupted.
             if disk.list(&path).is_err() {
                 disk.create_dir(&path)?;
             }
@@ -208,7 +206,7 @@ impl Shape {
         writer.finish(now)
     }
 
-    /// Reads the dirs in a run of the system. Also says whether every dir has a clean marker.
+    /// Reads the log dirs. Also returns whether each has a clean shutdown marker.
     pub fn identity(
         &self,
         disk: &dyn Disk,
@@ -223,7 +221,7 @@ impl Shape {
             let meta = found.meta.and_then(Result::ok).filter(|meta| meta.node_id == config.node.id);
             let ids = meta.and_then(|meta| Some((meta.directory_id?, meta.cluster_id)));
             let Some((id, of)) = ids else {
-                // The binary says what is wrong with it.
+                // Only the binary reports the details.
                 let error = io::Error::new(io::ErrorKind::InvalidData, "meta.properties is not this node's");
                 return Err(LogDirError::Unreadable(path, error));
             };
@@ -252,7 +250,7 @@ impl Shape {
         Ok((identity, clean))
     }
 
-    /// Takes the lock files away after a clean stop, as the binary does.
+    /// Removes the lock files after a clean shutdown, as the binary does.
     pub fn release(&self, disk: &dyn Disk, system_run: u32) -> io::Result<()> {
         for path in self.all_dirs() {
             let is_whole = if self.log_dirs().contains(&path) {

@@ -1,6 +1,6 @@
-//! What all simulated clients share: a connection that comes and goes, requests in flight in order, answers checked.
+//! Code shared by simulated clients: reconnection, in-flight requests and response checks.
 //!
-//! Every request must be answered once and in order, in time, or its connection must end.
+//! Every request must get one timely response, in order, unless its connection closes.
 
 use std::collections::VecDeque;
 
@@ -14,13 +14,13 @@ use crate::model::Model;
 use crate::net::Net;
 use crate::queue::{MS, Queue, Thing};
 
-/// A request may take this long beyond what it asks to wait.
+/// The time that a request may take beyond its own wait time.
 const ANSWER_WITHIN: u64 = 20_000 * MS;
 
 /// The running node, as clients see it.
 #[derive(Clone, Copy, Debug)]
 pub struct Up {
-    /// Its run.
+    /// The node's incarnation.
     pub run: u32,
     /// How many shards it has.
     pub shards: u16,
@@ -28,19 +28,17 @@ pub struct Up {
     pub ready: bool,
 }
 
-/// What a client may use while it acts.
+/// The context of a client callback.
 pub struct Cx<'a> {
-    /// What is to happen, and the clock.
+    /// Scheduled events and the clock.
     pub queue: &'a mut Queue,
-    /// Connections.
     pub net: &'a mut Net,
-    /// What must hold.
+    /// The expected state.
     pub model: &'a mut Model,
-    /// Random.
     pub rng: &'a mut Rng,
     /// The node, if it runs.
     pub up: Option<Up>,
-    /// Begin nothing new.
+    /// Clients must start no new work.
     pub draining: bool,
     /// This client's number.
     pub me: usize,
@@ -66,28 +64,27 @@ impl Cx<'_> {
     }
 }
 
-/// A client.
 pub trait Client {
-    /// Its timer went off.
+    /// Called when the client's timer fires.
     fn wakes(&mut self, cx: &mut Cx<'_>);
-    /// Bytes came on its connection.
+    /// Called when bytes arrive on a connection.
     fn bytes(&mut self, cx: &mut Cx<'_>, conn: usize, bytes: &[u8]);
-    /// Its connection is gone.
+    /// Called when a connection closes.
     fn gone(&mut self, cx: &mut Cx<'_>, conn: usize);
-    /// Whether it owes and is owed nothing.
+    /// Whether the client has no pending work or requests.
     fn is_idle(&self) -> bool;
-    /// Who it is and what it waits for.
+    /// Describes the client and its pending work.
     fn describe(&self) -> String;
 }
 
-/// Who is spoken to.
+/// The target of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Door {
     /// Any shard.
     Broker,
     /// The quorum's core.
     Quorum,
-    /// The core of the guests.
+    /// The core of the test coordinators.
     Coordinators,
 }
 
@@ -99,7 +96,7 @@ struct Asked<T> {
     tag: T,
 }
 
-/// A connection with requests in flight, each with a note of what it was for.
+/// A connection with its in-flight requests, each tagged with a `T`.
 pub struct Link<T> {
     conn: Option<usize>,
     buffer: Vec<u8>,
@@ -114,7 +111,7 @@ impl<T> Default for Link<T> {
 }
 
 impl<T> Link<T> {
-    /// Connects, unless it is connected. False if nobody accepts.
+    /// Connects if necessary. Returns false if the node does not accept.
     pub fn connect(&mut self, cx: &mut Cx<'_>, kind: ListenerKind) -> bool {
         self.connect_to(
             cx,
@@ -125,7 +122,7 @@ impl<T> Link<T> {
         )
     }
 
-    /// The same, to coordinators too.
+    /// Like `connect`, but can also reach the test coordinators.
     pub fn connect_to(&mut self, cx: &mut Cx<'_>, door: Door) -> bool {
         if self.conn.is_some() {
             return true;
@@ -142,19 +139,17 @@ impl<T> Link<T> {
         true
     }
 
-    /// The connection.
     #[must_use]
     pub fn conn(&self) -> Option<usize> {
         self.conn
     }
 
-    /// Requests in flight.
     #[must_use]
     pub fn in_flight(&self) -> usize {
         self.asked.len()
     }
 
-    /// Sends a request that wants an answer, or none.
+    /// Sends a request, which need not expect a response.
     pub fn send<'m, Q: Request<'m>>(
         &mut self,
         cx: &mut Cx<'_>,
@@ -175,14 +170,14 @@ impl<T> Link<T> {
         cx.net.send(cx.queue, conn, &frame);
     }
 
-    /// Takes bytes in.
+    /// Buffers received bytes.
     pub fn feed(&mut self, conn: usize, bytes: &[u8]) {
         if self.conn == Some(conn) {
             self.buffer.extend_from_slice(bytes);
         }
     }
 
-    /// The next whole answer: version, body, what it was for.
+    /// The version, body and tag of the next complete response.
     pub fn next_answer(&mut self) -> Option<(i16, Vec<u8>, T)> {
         let len = u32::from_be_bytes(*self.buffer.first_chunk::<4>()?) as usize;
         if self.buffer.len() < 4 + len {
@@ -197,7 +192,7 @@ impl<T> Link<T> {
         Some((asked.version, reader.rest().to_vec(), asked.tag))
     }
 
-    /// The connection is gone; what was in flight comes back.
+    /// Handles a disconnect. Returns the tags of the in-flight requests.
     pub fn gone(&mut self, conn: usize) -> Option<Vec<T>> {
         if self.conn != Some(conn) {
             return None;
@@ -207,20 +202,20 @@ impl<T> Link<T> {
         Some(self.asked.drain(..).map(|asked| asked.tag).collect())
     }
 
-    /// Gives the connection up; what was in flight comes back.
+    /// Closes the connection. Returns the tags of the in-flight requests.
     pub fn hang_up(&mut self, cx: &mut Cx<'_>) -> Vec<T> {
         let Some(conn) = self.conn else { return Vec::new() };
         cx.net.close(cx.queue, conn);
         self.gone(conn).unwrap_or_default()
     }
 
-    /// Whether an answer is `ms` later than its request has asked to wait.
+    /// Whether a response is `ms` later than its request's wait time.
     #[must_use]
     pub fn is_late(&self, now: u64, ms: u64) -> bool {
         self.asked.front().is_some_and(|asked| asked.until - ANSWER_WITHIN + ms * MS <= now)
     }
 
-    /// Panics if an answer is overdue.
+    /// Panics if a response is overdue.
     pub fn check_time(&self, cx: &Cx<'_>) {
         if let Some(asked) = self.asked.front() {
             assert!(

@@ -1,4 +1,4 @@
-//! The clocks of one machine, which need not agree with those of the simulation: they run fast or slow, and the wall clock is set.
+//! A machine's clocks, which may drift from simulated time. The wall clock can also be stepped.
 
 use protocol::{Mono, Now, Timestamp};
 
@@ -6,17 +6,17 @@ use crate::queue::{MS, Queue};
 
 const MILLION: i128 = 1_000_000;
 
-/// See the module's comment. The default shows the time of the simulation.
+/// The default has no drift and no offset.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Clock {
-    /// How much faster both run, in parts of a million.
+    /// The drift of both clocks, in parts per million.
     pub drift_ppm: i64,
     /// How far the wall clock was set ahead.
     pub ahead_ms: i64,
 }
 
 impl Clock {
-    /// What they show now.
+    /// Reads both clocks.
     #[must_use]
     pub fn shows(self, queue: &Queue) -> Now {
         let Now { mono, wall } = queue.clocks();
@@ -25,7 +25,7 @@ impl Clock {
         Now { mono: Mono(mono.0.saturating_add_signed(gained)), wall }
     }
 
-    /// The first time of the simulation at which the monotonic clock shows so much.
+    /// The earliest simulated time at which the monotonic clock reads `mono`.
     #[must_use]
     pub fn when(self, mono: Mono) -> u64 {
         let rate = MILLION + i128::from(self.drift_ppm);

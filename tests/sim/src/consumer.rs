@@ -1,7 +1,7 @@
 //! Simulated consumers: Fetch with and without sessions, with long polls and small limits.
 //!
-//! Checks what each answer must say: records from where they were asked, a high watermark that never goes back on a
-//! connection and covers what was acknowledged before the request, an empty answer only once its time is up.
+//! Each response is checked: records start at the fetch offset, the high watermark never decreases on a
+//! connection and covers earlier acknowledgements, and an empty response comes only after the maximum wait.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,14 +18,13 @@ use crate::client::{Client, Cx, Link};
 use crate::model::TopicState;
 use crate::queue::MS;
 
-/// What kind of consumer.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// Partitions it reads at most; it takes any that are there.
+    /// The most partitions to read, chosen from all that exist.
     pub partitions_max: usize,
     /// Whether it opens fetch sessions.
     pub sessions: bool,
-    /// Reads everything there is from the begin to the end, and then is idle.
+    /// Reads every log from start to end, and then is idle.
     pub to_the_end: bool,
     /// `fetch.max.wait.ms` at most.
     pub wait_ms_max: u64,
@@ -38,17 +37,16 @@ pub struct Settings {
 struct Position {
     next: i64,
     losses_seen: u32,
-    /// The high watermark last heard on this connection.
+    /// The last high watermark received on this connection.
     hw: i64,
-    /// Read to the end, for those who stop there.
+    /// The log end was reached, with `to_the_end`.
     done: bool,
-    /// The records there may be gone: asks where the log begins.
+    /// The position may be below the log start, so the consumer looks that up.
     is_early: bool,
 }
 
-/// What was asked.
+/// The purpose of a request.
 enum Tag {
-    /// Records.
     Fetch(Asked),
     /// Where a partition's log begins.
     Begin(usize, i32),
@@ -60,7 +58,8 @@ struct Asked {
     min_bytes: i32,
     by_id: bool,
     incremental: bool,
-    /// What the answer may speak of, with the acknowledged ends and the log starts at that time.
+    /// The partitions that the response may contain, with their acknowledged ends and log starts at send
+    /// time.
     asked: BTreeMap<(usize, i32), (i64, i64)>,
 }
 
@@ -71,21 +70,19 @@ struct Session {
     version: i16,
 }
 
-/// See the module's comment.
 pub struct Consumer {
     settings: Settings,
     link: Link<Tag>,
     positions: BTreeMap<(usize, i32), Position>,
     session: Option<Session>,
-    /// What the session has: positions as last told.
+    /// The session's partitions, with the last fetch offsets sent.
     members: BTreeMap<(usize, i32), i64>,
-    /// It has looked which partitions there are.
+    /// The consumer has chosen its partitions.
     chosen: bool,
     timed: bool,
 }
 
 impl Consumer {
-    /// A consumer that has read nothing.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self {
@@ -110,7 +107,7 @@ impl Consumer {
         self.positions.retain(|(topic, part), position| {
             let entry = &topics[*topic];
             if position.losses_seen != entry.parts[*part as usize].losses {
-                // What was read may be gone: it is read again.
+                // Consumed records may be lost, so the partition is read again.
                 *position = Position::new(entry.parts[*part as usize].losses);
             }
             entry.state == TopicState::Live
@@ -317,7 +314,7 @@ impl Consumer {
             }
             ErrorCode::NotLeaderOrFollower => return,
             ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId => return,
-            // The session knew a topic of that id, and it is gone, or not yet here.
+            // The session's topic id is deleted, or not yet known to the broker.
             ErrorCode::InconsistentTopicId if topic.has_namesake || topic.state != TopicState::Live => return,
             other => panic!("{name}: a fetch is refused with {other:?}"),
         }

@@ -1,35 +1,34 @@
-//! What chance decides of a node's surroundings: how late things come, and which of them take a detour.
+//! Random choices about a node's environment: delays, and which operations take the slow path.
 //!
-//! For a script nothing is left to chance: everything happens at once, in the order in which it was said.
+//! In a scripted test nothing is random: events happen immediately and in order.
 
 use protocol::Rng;
 
-/// See the module's comment.
 pub struct Dice {
     rng: Rng,
     is_script: bool,
 }
 
 impl Dice {
-    /// Dice that fall as the seed says.
+    /// Choices follow from `rng`.
     #[must_use]
     pub fn new(rng: Rng) -> Self {
         Self { rng, is_script: false }
     }
 
-    /// Dice for a script: nothing is ever late.
+    /// Never chooses a delay.
     #[must_use]
     pub fn for_script() -> Self {
         Self { rng: Rng::new(7), is_script: true }
     }
 
-    /// Whether a test says what happens.
+    /// Whether this is a scripted test.
     #[must_use]
     pub fn is_script(&self) -> bool {
         self.is_script
     }
 
-    /// Something that the order of things does not follow from.
+    /// A seed for choices that do not affect the order of events.
     pub fn seed(&mut self) -> u64 {
         self.rng.next_u64()
     }

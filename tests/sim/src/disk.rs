@@ -33,25 +33,24 @@ pub type Files = BTreeMap<PathBuf, Vec<u8>>;
 /// How a run ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Crash {
-    /// The process is killed: what was written stays.
+    /// The process is killed. Written data survives.
     Process,
-    /// The machine loses power: what was not synced may go.
+    /// The machine loses power. Unsynced data may be lost.
     Machine,
 }
 
-/// See the module's comment.
 #[derive(Clone)]
 pub struct SimDisk(Arc<Mutex<State>>);
 
-/// A disk as it is within one of its changing operations, for a run that ends there.
+/// A snapshot of the disk during a mutating operation, to simulate a crash there.
 pub struct Moment {
     /// The operation's number: those before it are done.
     pub operation: u64,
-    /// What it changes.
+    /// The path that the operation changes.
     pub path: PathBuf,
     /// The wall clock.
     pub wall: Timestamp,
-    /// What a crash would find.
+    /// The disk at the time of the crash.
     pub disk: SimDisk,
 }
 
@@ -90,7 +89,6 @@ const NEW_DIR: u64 = 9;
 const SYNC_DIR: u64 = 10;
 
 impl SimDisk {
-    /// An empty disk.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self::holding(vec![Arc::new(Inode::Dir(DirNode::default()))], Timestamp(0), seed)
@@ -113,19 +111,19 @@ impl SimDisk {
         })))
     }
 
-    /// Another disk that holds the same now; what a crash leaves of it follows from the seed.
+    /// Copies the disk. `seed` decides what a crash of the copy loses.
     #[must_use]
     pub fn fork(&self, seed: u64) -> Self {
         let state = self.state();
         Self::holding(state.inodes.clone(), state.now, seed)
     }
 
-    /// From now on every changing operation leaves a [`Moment`].
+    /// Starts to record a [`Moment`] for every mutating operation.
     pub fn keep_moments(&self) {
         self.state().moments = Some(Vec::new());
     }
 
-    /// Those that were kept; no more are.
+    /// Stops recording and returns the moments.
     #[must_use]
     pub fn take_moments(&self) -> Vec<Moment> {
         self.state().moments.take().unwrap_or_default()
@@ -137,7 +135,7 @@ impl SimDisk {
         self.state().operations
     }
 
-    /// A file changes at rest.
+    /// Silently corrupts a file.
     pub fn rot(&self, path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
         let mut state = self.state();
         let inode = state.find(path).expect("it is there");
@@ -151,18 +149,18 @@ impl SimDisk {
         self.0.lock().expect("nobody panics while holding the disk")
     }
 
-    /// How many files are open, besides a number that never changes.
+    /// The number of open files, plus a constant.
     #[must_use]
     pub fn open_count(&self) -> usize {
         Arc::strong_count(&self.0)
     }
 
-    /// What new files are dated.
+    /// Sets the modification time of new files.
     pub fn set_now(&self, now: Timestamp) {
         self.state().now = now;
     }
 
-    /// The `count`th changing operation from now on is the last one.
+    /// Stops the machine at the `count`th mutating operation from now.
     pub fn stop_after(&self, count: u64) {
         let mut state = self.state();
         state.stop_after = Some(state.operations + count);
@@ -180,7 +178,7 @@ impl SimDisk {
         self.state().trace.digest()
     }
 
-    /// Below `dir` nothing can grow any more, or all can again.
+    /// Makes `dir` full. `None` frees the space.
     pub fn set_full(&self, dir: Option<PathBuf>) {
         self.state().faults.set_full(dir);
     }
@@ -203,12 +201,12 @@ impl SimDisk {
         self.state().faults.fail(kind, dir, count, reason);
     }
 
-    /// Operations of a kind below `dir` find no room until [`SimDisk::heal`].
+    /// Operations of a kind below `dir` fail with ENOSPC until [`SimDisk::heal`].
     pub fn refuse(&self, kind: Kind, dir: PathBuf) {
         self.state().faults.refuse(kind, dir);
     }
 
-    /// Takes back failures that have not come to pass.
+    /// Cancels pending faults.
     pub fn heal(&self) {
         let mut state = self.state();
         state.faults.set_full(None);
@@ -227,7 +225,7 @@ impl SimDisk {
         self.state().stopped = true;
     }
 
-    /// Ends a run; the next one finds what the crash leaves.
+    /// Ends a run and applies the data loss of the crash.
     pub fn crash(&self, crash: Crash) {
         let mut state = self.state();
         let state = &mut *state;
@@ -247,7 +245,7 @@ impl SimDisk {
         }
     }
 
-    /// What the logs' directories hold, as readers see it.
+    /// The files of all logs, including unsynced data.
     #[must_use]
     pub fn files(&self) -> Files {
         let state = self.state();
@@ -256,8 +254,8 @@ impl SimDisk {
         out
     }
 
-    /// Looks into a file without being noticed: of those in `dir` whose names end as `name` does, the last one up to `name`. So
-    /// the segment that holds an offset is found. With `is_durable`, only what a loss of power leaves is seen.
+    /// Reads a file without side effects: the last file in `dir` that has the suffix of `name` and does not
+    /// sort after it. This finds the segment of an offset. `is_durable` restricts the view to synced data.
     pub fn peek<T>(
         &self,
         dir: &Path,
@@ -275,7 +273,7 @@ impl SimDisk {
         Some(look(if is_durable { &file.durable } else { &file.bytes }))
     }
 
-    /// The names in a directory, likewise unnoticed.
+    /// Lists a directory without side effects.
     #[must_use]
     pub fn peek_names(&self, dir: &Path) -> Option<Vec<String>> {
         let state = self.state();
@@ -283,7 +281,7 @@ impl SimDisk {
         Some(dir.names.keys().cloned().collect())
     }
 
-    /// What the logs' directories hold, as a crash of the machine leaves it at least.
+    /// The files of all logs, with only the data that is sure to survive a power loss.
     #[must_use]
     pub fn durable_files(&self) -> Files {
         let state = self.state();
@@ -362,7 +360,7 @@ impl State {
         Ok(self.stopped)
     }
 
-    /// An operation that is either done or not.
+    /// Counts an atomic operation.
     fn whole_operation(&mut self, what: u64, path: &Path) -> io::Result<()> {
         if self.operation(what, path)? && self.rng.one_in(2) {
             return Err(stopped());

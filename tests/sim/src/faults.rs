@@ -1,4 +1,4 @@
-//! What goes wrong on a simulated disk besides crashes: no room, single operations that fail, kinds that are refused.
+//! Disk faults other than crashes: a full disk, and one-time or persistent failures of operations.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,16 +8,15 @@ const EIO: i32 = 5;
 const EMFILE: i32 = 24;
 const ENOENT: i32 = 2;
 
-/// Kinds of operations that can be told to fail.
+/// The kinds of operations that can fail.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
-    /// A write, of which a part is done.
+    /// A failed write is partly applied.
     Write,
-    /// A sync of a file or a directory; what it was for is lost for later syncs too.
+    /// A sync of a file or directory. After a failure, later syncs do not write the affected data either.
     Sync,
-    /// A read.
     Read,
-    /// A new length, a new name, a removal.
+    /// A truncation, rename or removal.
     Change,
     /// A new file, which is a change too.
     NewFile,
@@ -31,7 +30,7 @@ impl Kind {
     }
 }
 
-/// What a single failure is reported as.
+/// The OS error of an injected fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reason {
     /// EIO.
@@ -51,7 +50,6 @@ struct Due {
     reason: Reason,
 }
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct Faults {
     full: Option<PathBuf>,
@@ -61,7 +59,7 @@ pub struct Faults {
 }
 
 impl Faults {
-    /// Below `dir` nothing can grow any more, or all can again.
+    /// Makes `dir` full. `None` frees the space.
     pub fn set_full(&mut self, dir: Option<PathBuf>) {
         self.full = dir;
     }
@@ -72,42 +70,42 @@ impl Faults {
         self.due.push(Due { kind, dir, count, reason });
     }
 
-    /// Operations of a kind below `dir` find no room from now on.
+    /// Operations of a kind below `dir` fail with ENOSPC from now on.
     pub fn refuse(&mut self, kind: Kind, dir: PathBuf) {
         self.refused.push((kind, dir));
     }
 
-    /// Takes back what has not come to pass, and what is refused.
+    /// Cancels pending and persistent faults.
     pub fn forget(&mut self) {
         self.due.clear();
         self.refused.clear();
     }
 
-    /// How many operations met one since the last start.
+    /// The number of injected failures since the last start.
     #[must_use]
     pub fn met(&self) -> u64 {
         self.met
     }
 
-    /// A new start.
+    /// Called when the node restarts.
     pub fn restart(&mut self) {
         self.forget();
         self.met = 0;
     }
 
-    /// Whether there is no room for `path`.
+    /// Whether `path` is in a full directory.
     #[must_use]
     pub fn is_full(&self, path: &Path) -> bool {
         self.full.as_ref().is_some_and(|dir| path.starts_with(dir))
     }
 
-    /// The error of an operation that finds no room.
+    /// The ENOSPC error.
     pub fn no_room(&mut self) -> io::Error {
         self.met += 1;
         io::Error::from_raw_os_error(ENOSPC)
     }
 
-    /// An operation of a kind takes place: its error, if it is the one that fails.
+    /// Counts an operation. Returns its error if a fault is due.
     pub fn meet(&mut self, kind: Kind, path: &Path) -> Option<io::Error> {
         if self.refused.iter().any(|(other, dir)| kind.is_of(*other) && path.starts_with(dir)) {
             return Some(self.no_room());

@@ -1,5 +1,5 @@
-//! What a simulated disk holds: files with the bytes that readers see and those that are durable, directories with their
-//! names and the changes to them that are not durable yet; and what a loss of power leaves of each.
+//! The files and directories of a simulated disk: their visible state, their durable state, and the effect of
+//! a power loss.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -14,21 +14,17 @@ use crate::disk::Files;
 /// The unit in which unsynced data reaches the disk.
 const PAGE_BYTES: usize = 512;
 
-/// A file or a directory.
 #[derive(Clone)]
 pub enum Inode {
-    /// A file.
     File(FileNode),
-    /// A directory.
     Dir(DirNode),
 }
 
-/// A file.
 #[derive(Clone, Default)]
 pub struct FileNode {
-    /// As readers see it.
+    /// The visible content.
     pub bytes: Vec<u8>,
-    /// As the disk has it.
+    /// The synced content.
     pub durable: Vec<u8>,
     /// Ranges written since the last sync.
     pub written: Vec<(usize, usize)>,
@@ -40,25 +36,21 @@ pub struct FileNode {
     pub modified: Timestamp,
 }
 
-/// A directory.
 #[derive(Clone, Default)]
 pub struct DirNode {
-    /// As readers see them.
+    /// The visible entries.
     pub names: BTreeMap<String, usize>,
-    /// As the disk has them.
+    /// The synced entries.
     pub durable: BTreeMap<String, usize>,
-    /// What came since.
+    /// The changes since the last sync.
     pub pending: Vec<Change>,
 }
 
 /// A change to the names of a directory.
 #[derive(Clone)]
 pub enum Change {
-    /// A new name.
     Link(String, usize),
-    /// A name that is gone.
     Unlink(String),
-    /// Another name.
     Rename(String, String),
 }
 
@@ -82,7 +74,6 @@ impl FileNode {
         self.written.push((position.min(len), end));
     }
 
-    /// Makes it durable.
     pub fn sync(&mut self) {
         if let Some(cut) = self.cut.take() {
             self.durable.truncate(cut);
@@ -96,7 +87,7 @@ impl FileNode {
         }
     }
 
-    /// What is left of it when the power goes.
+    /// Applies a power loss.
     pub fn lose(&mut self, keep: u64, rng: &mut Rng) {
         let mut left = std::mem::take(&mut self.durable);
         let now = self.bytes.len();
@@ -136,12 +127,11 @@ impl FileNode {
 }
 
 impl DirNode {
-    /// Makes it durable.
     pub fn sync(&mut self) {
         self.keep(self.pending.len());
     }
 
-    /// What is left of it when the power goes.
+    /// Applies a power loss.
     pub fn lose(&mut self, keep: u64, rng: &mut Rng) {
         let count = match keep {
             0 => 0,
@@ -152,7 +142,7 @@ impl DirNode {
         self.names.clone_from(&self.durable);
     }
 
-    /// So many of the pending changes become durable, and the others never will.
+    /// Makes the first `count` pending changes durable and drops the rest.
     fn keep(&mut self, count: usize) {
         for change in self.pending.drain(..).take(count) {
             match change {
@@ -190,12 +180,11 @@ pub fn name_of(path: &Path) -> io::Result<String> {
     path.file_name().and_then(|name| name.to_str()).map(str::to_owned).ok_or(ErrorKind::InvalidInput.into())
 }
 
-/// The directory that a path lies in.
 pub fn parent_of(path: &Path) -> io::Result<&Path> {
     path.parent().ok_or(ErrorKind::InvalidInput.into())
 }
 
-/// Adds what the logs' directories below `dir` hold: as readers see it, or as the disk has it.
+/// Collects the files of all logs below `dir`, with their visible or durable content.
 pub fn logs_of(inodes: &[Arc<Inode>], dir: usize, path: &Path, durable: bool, out: &mut Files) {
     let Inode::Dir(node) = &*inodes[dir] else { return };
     for (name, inode) in if durable { &node.durable } else { &node.names } {

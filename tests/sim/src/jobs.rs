@@ -1,8 +1,7 @@
 //! Jobs that are interrupted between their file operations, so that the core goes on meanwhile.
 //!
-//! A job runs on a thread of its own, but never while anything else runs: before each file operation it may hand the
-//! word back to the simulator, and goes on when it is given the word again. So the order of everything follows from the
-//! seed alone.
+//! A job has its own thread, but never runs concurrently with anything else. It may yield to the simulator
+//! before each file operation. The order of events therefore depends only on the seed.
 
 use std::cell::RefCell;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -17,13 +16,12 @@ use crate::disk::SimDisk;
 
 /// How far a job has come.
 pub enum Progress {
-    /// It waits before a file operation.
+    /// The job has yielded before a file operation.
     Paused,
-    /// It has ended.
     Done(JobResult),
 }
 
-/// A job under way.
+/// A job in progress.
 pub struct Running {
     go: SyncSender<()>,
     back: Receiver<Progress>,
@@ -40,7 +38,7 @@ thread_local! {
     static BATON: RefCell<Option<Baton>> = const { RefCell::new(None) };
 }
 
-/// Called before every file operation: hands the word back for a while, when on a job's thread and the dice say so.
+/// Called before every file operation. On a job's thread, yields to the simulator at random.
 pub fn pause() {
     BATON.with_borrow_mut(|baton| {
         let Some(held) = baton else { return };
@@ -77,7 +75,7 @@ impl Running {
         Self { go, back, thread }
     }
 
-    /// Gives the job the word until it hands it back.
+    /// Resumes the job until it yields or ends.
     pub fn go_on(self) -> (Option<Self>, Progress) {
         let given = self.go.send(());
         match self.back.recv() {
@@ -93,7 +91,7 @@ impl Running {
         }
     }
 
-    /// The node has crashed: lets the job run out. The disk must already refuse its handles.
+    /// Runs the job to its end after a crash. The disk must already reject its handles.
     pub fn abandon(self) {
         drop((self.go, self.back));
         if let Err(panic) = self.thread.join() {

@@ -1,11 +1,11 @@
 //! A deterministic node under simulated disk, network and clock.
 //!
-//! Drives the machines of `broker` exactly as the edge does, but everything around them follows from a seed: when events
-//! arrive, how long the disk takes, when it fails, when the node crashes and what the crash leaves. Knows nothing of
-//! sockets, rings and threads of the edge. `world` runs a simulation, `model` says what must hold. `rig` runs the same cores
-//! without chance, for tests that say line by line what happens.
+//! Drives the state machines of `broker` exactly as the I/O layer does, but a seed decides event timing, disk
+//! latency, faults, crashes and data loss. It uses none of the I/O layer's sockets, rings and threads.
+//! `world` runs a simulation, and `model` checks the invariants. `rig` runs the same cores without
+//! randomness, for scripted tests.
 //!
-//! `SIM_SEED=7 SIM_LOG=1 cargo test -p sim` runs one seed and tells what happens; `SIM_SEEDS=5000` runs many.
+//! `SIM_SEED=7 SIM_LOG=1 cargo test -p sim` runs one seed with logging; `SIM_SEEDS=5000` runs many.
 
 pub mod admin;
 pub mod asker;

@@ -1,18 +1,17 @@
-//! Settings of a topic as far as promises depend on them: each value that is, was or may be in force.
+//! The topic configs that invariants depend on, over all values that may ever have applied.
 //!
-//! A value counts from when it was asked for, and for ever: a bound is checked against the loosest that there was.
+//! A value counts from the time it is requested. Each bound is checked against the loosest value so far.
 
 use protocol::Rng;
 
-/// Settings of a request, by key; without a value the default is asked for.
+/// The configs of a request. `None` resets a key to its default.
 pub type Configs = Vec<(&'static str, Option<String>)>;
 
 const BATCH_BYTES_DEFAULT: usize = 1_048_588;
 
-/// See the module's comment.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// `retention.ms`: the shortest; `None` if nothing goes by time.
+    /// The lowest `retention.ms`, or `None` without time-based retention.
     pub retention_ms: Option<i64>,
     /// `retention.bytes`: the least.
     pub retention_bytes: Option<i64>,
@@ -20,11 +19,11 @@ pub struct Limits {
     pub batch_bytes: (usize, usize),
     /// `internal.segment.bytes`: the least.
     pub segment_bytes: Option<usize>,
-    /// `compression.type`: batches may be packed anew.
+    /// `compression.type`: batches may be recompressed.
     pub repacks: bool,
     /// `message.timestamp.type`: records may not carry their own time.
     pub stamps: bool,
-    /// `flush.messages=1` from the begin: what is acknowledged is durable.
+    /// The topic was created with `flush.messages=1`, so acknowledged records are durable.
     pub durable: bool,
 }
 
@@ -43,7 +42,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The limits of a topic that is made with these settings.
+    /// The limits of a topic created with `configs`.
     #[must_use]
     pub fn of_new(configs: &Configs) -> Self {
         let mut limits = Self::default();
@@ -58,7 +57,7 @@ impl Limits {
         limits
     }
 
-    /// These settings are asked for.
+    /// Widens the limits to cover a requested config change.
     pub fn widen(&mut self, configs: &Configs) {
         for (key, value) in configs {
             let number = || value.as_ref().and_then(|value| value.parse::<i64>().ok());
@@ -84,14 +83,14 @@ impl Limits {
         }
     }
 
-    /// Whether records may go.
+    /// Whether retention may delete records.
     #[must_use]
     pub fn trims(&self) -> bool {
         self.retention_ms.is_some() || self.retention_bytes.is_some()
     }
 }
 
-/// Settings that a topic is made with; one that coordinators write to keeps all its records as they are.
+/// Random configs for a new topic. A topic of test coordinators keeps all its records unchanged.
 #[must_use]
 pub fn for_new(rng: &mut Rng, is_coordinated: bool) -> Configs {
     let mut configs = Configs::new();
@@ -110,7 +109,7 @@ pub fn for_new(rng: &mut Rng, is_coordinated: bool) -> Configs {
     configs
 }
 
-/// A setting that changes in a topic's life.
+/// A random config change.
 #[must_use]
 pub fn change(rng: &mut Rng) -> Configs {
     let codecs = ["gzip", "snappy", "lz4", "zstd", "uncompressed", "producer"];

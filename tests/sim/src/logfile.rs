@@ -1,4 +1,4 @@
-//! What lies in a partition's log files: records from the first segment on, and where bytes are damaged.
+//! Parses a partition's log files into records and corrupt ranges.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,15 +16,15 @@ use crate::payload::{Found, records_of};
 pub struct LogSeen {
     /// By offset.
     pub records: BTreeMap<i64, Found>,
-    /// The base of the first segment, where records may go; otherwise 0.
+    /// The base offset of the first segment if retention applies, otherwise 0.
     pub start: i64,
     /// Bytes of all segments.
     pub size: usize,
-    /// Offsets that nothing holds, between those that something holds.
+    /// The ranges of missing offsets between records.
     pub holes: Vec<(i64, i64)>,
-    /// Behind the last record.
+    /// The offset after the last record.
     pub end: i64,
-    /// Behind the last record in front of which nothing is damaged.
+    /// The end offset of the intact prefix.
     pub dense_end: i64,
 }
 
@@ -47,7 +47,7 @@ pub fn log_of(files: &Files, topic: &Topic, part: i32) -> LogSeen {
         (seen.end, seen.dense_end) = (seen.start, seen.start);
     }
     let mut is_dense = true;
-    // Behind damage nothing goes on where it began: a base offset may be zeros there, and no checksum covers it.
+    // After corruption a base offset cannot be trusted: it may be zeroed, and no checksum covers it.
     let mut skipped = 0;
     for path in files.keys().filter(of_partition) {
         let bytes = &files[path];
@@ -81,15 +81,15 @@ pub fn log_of(files: &Files, topic: &Topic, part: i32) -> LogSeen {
     seen
 }
 
-/// Behind damage a batch counts only where what lies right behind it agrees: the other's base offset may be the torn one, or
-/// its own.
+/// After corruption a batch counts only if the next batch agrees with it, since either base offset may be
+/// torn.
 fn is_followed(batch: &BatchView<'_>, bytes: &[u8]) -> bool {
     let next = whole_batch(&bytes[batch.total_len()..]);
     next.is_none_or(|next| next.base_offset() == batch.next_offset())
 }
 
 fn whole_batch(bytes: &[u8]) -> Option<BatchView<'_>> {
-    // Most bytes that begin no batch are told by these.
+    // A cheap check rules out most positions that start no batch.
     if bytes.get(16) != Some(&2) || bytes[0] != 0 {
         return None;
     }

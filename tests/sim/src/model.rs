@@ -1,4 +1,4 @@
-//! What must hold: which topics there are, which records were sent, and where each was seen.
+//! The expected state: the topics, the records sent, and the offset at which each was seen.
 //!
 //! Learns from answers to clients and from the log files themselves, and panics at the first contradiction. The promises:
 //! - a record is only where somebody sent it; one of an idempotent producer is there once, any other at most as often as it
@@ -20,65 +20,61 @@ use crate::limits::{Configs, Limits};
 use crate::logfile::{LogSeen, log_of};
 use crate::payload::{Found, records_of};
 
-/// Where a topic stands.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TopicState {
-    /// Asked for; may be there.
+    /// Creation was requested, so the topic may exist.
     Creating,
     /// Acknowledged.
     Live,
-    /// Its deletion was asked for; may be there.
+    /// Deletion was requested, so the topic may still exist.
     Deleting,
     /// Its deletion was acknowledged.
     Deleted,
 }
 
-/// A topic; another one of the same name is another topic.
+/// A recreated topic gets a new entry.
 pub struct Topic {
-    /// Its name.
     pub name: String,
     /// Its id, once known.
     pub id: Uuid,
-    /// Where it stands.
     pub state: TopicState,
-    /// The settings it is made with.
+    /// The configs at creation.
     pub configs: Configs,
-    /// What its settings promise.
+    /// The bounds that the configs guarantee.
     pub limits: Limits,
-    /// It is written to through the coordinators of its partitions alone, and they keep what is in it.
+    /// Only test coordinators write to the topic, and they hold its content.
     pub is_coordinated: bool,
-    /// There was another one of that name: requests by name may still meet it.
+    /// An earlier topic had this name, and requests by name may still reach it.
     pub has_namesake: bool,
-    /// The partitions.
     pub parts: Vec<Part>,
 }
 
-/// What a crash of the machine must leave of each partition, by topic and number.
+/// The records that must survive a power loss, by topic and partition.
 pub type Least = BTreeMap<(usize, i32), Durable>;
 
-/// What lies on the disk of a partition for certain.
+/// The offsets of a partition that are certainly on disk.
 #[derive(Clone, Default, Debug)]
 pub struct Durable {
-    /// All below.
+    /// All offsets below this are durable.
     pub end: i64,
-    /// What lies behind a gap, by offset.
+    /// The durable offsets after a gap.
     pub behind: Vec<i64>,
 }
 
 /// A partition.
 #[derive(Default)]
 pub struct Part {
-    /// What was seen at each offset: the record's number and, once seen, its leader epoch.
+    /// For each offset: the record id and, once seen, its leader epoch.
     pub known: BTreeMap<i64, (u64, Option<i32>)>,
-    /// The highest log start seen, behind which nothing may be missing.
+    /// The highest log start seen. No later record may be missing.
     pub start: i64,
-    /// A start that was seen and that only the log's size can explain.
+    /// An observed log start that only size-based retention can explain.
     by_size: Option<i64>,
-    /// Behind the last record that was acknowledged.
+    /// The offset after the last acknowledged record.
     pub acked_end: i64,
-    /// How often a crash of the machine took something.
+    /// The number of power losses that lost records.
     pub losses: u32,
-    /// What it took out of the middle, from and to.
+    /// The offset ranges that power losses removed from the middle of the log.
     holes: Vec<(i64, i64)>,
 }
 
@@ -86,22 +82,21 @@ pub struct Part {
 struct Sent {
     topic: usize,
     part: i32,
-    /// Records of one lane stand in the order of their numbers.
+    /// The connection or idempotent producer, whose records must be in id order.
     lane: u64,
     attempts: u32,
     /// Its timestamp.
     at: i64,
-    /// Of an idempotent producer: it may be there once for each id that the producer had to take.
+    /// For an idempotent producer: the record may appear once per producer identity that sent it.
     once: Option<u32>,
     places: u32,
 }
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct Model {
     /// All topics there ever were.
     pub topics: Vec<Topic>,
-    /// Topics are deleted, and others made that bear their names: what is on its way to one by its name may reach the other.
+    /// Topic names are reused, so an in-flight request by name may reach a recreated topic.
     pub names_come_again: bool,
     sent: Map<u64, Sent>,
     /// Acknowledged records.
@@ -110,7 +105,7 @@ pub struct Model {
     pub read_count: u64,
     /// Audits of the log files.
     pub audits: u32,
-    /// Ids of producers that were given out.
+    /// The allocated producer ids.
     producers: Set<i64>,
     next_id: u64,
     next_lane: u64,
@@ -129,7 +124,7 @@ impl Model {
         self.next_lane
     }
 
-    /// A record goes out, for the first time or again.
+    /// Records a send or a retry.
     pub fn sends(&mut self, id: u64, at: i64, (topic, part): (usize, i32), lane: u64, once: bool) {
         let once = once.then_some(1);
         let sent =
@@ -162,14 +157,14 @@ impl Model {
         self.topics.iter().flat_map(|topic| &topic.parts).any(|part| !part.holes.is_empty())
     }
 
-    /// Where a reader goes on that is told that its offset is damaged; `None` if it cannot be.
+    /// The offset after the hole that contains `offset`, or `None` if there is no such hole.
     #[must_use]
     pub fn behind_hole(&self, topic: usize, part: i32, offset: i64) -> Option<i64> {
         let holes = &self.topics[topic].parts[part as usize].holes;
         holes.iter().find(|(from, end)| (*from..*end).contains(&offset)).map(|(_, end)| *end)
     }
 
-    /// Topics that clients may write to: through coordinators, or as everybody does.
+    /// The topics that clients may write to, through test coordinators or directly.
     #[must_use]
     pub fn topics_written(&self, through_coordinators: bool) -> Vec<usize> {
         let mut topics = self.live_topics();
@@ -177,7 +172,7 @@ impl Model {
         topics
     }
 
-    /// A coordinator has these numbers, right after an audit. Returns how many are in the log.
+    /// Checks a coordinator's numbers right after an audit. Returns how many are in the log.
     pub fn coordinates(&self, topic: usize, part: i32, numbers: &BTreeMap<i64, u64>) -> usize {
         let Topic { name, parts, .. } = &self.topics[topic];
         let known = &parts[part as usize].known;
@@ -203,7 +198,7 @@ impl Model {
         part.acked_end = part.acked_end.max(base + ids.len() as i64);
     }
 
-    /// A record was seen; in its batch, unless only its place was told.
+    /// Records a record's offset, with its content unless only an acknowledgement was seen.
     fn learn(&mut self, topic: usize, part: i32, (offset, id): (i64, u64), found: Option<&Found>, how: &str) {
         let Topic { name, parts, limits, .. } = &mut self.topics[topic];
         let Some(sent) = self.sent.get_mut(&id) else {
@@ -259,8 +254,8 @@ impl Model {
         }
     }
 
-    /// A log start was seen at a time of the wall clock: what lies in front of it is gone, and had to be old enough unless
-    /// the size counts as well.
+    /// Checks a log start observed at time `wall`. Earlier records must have expired, unless size-based
+    /// retention applies.
     pub fn log_starts(&mut self, topic: usize, part: i32, start: i64, wall: i64) {
         let Topic { name, parts, limits, .. } = &mut self.topics[topic];
         let entry = &mut parts[part as usize];
@@ -284,7 +279,7 @@ impl Model {
         entry.start = start;
     }
 
-    /// Takes in batches that a consumer was given for `from`; answers where to go on. A batch that is not whole ends them.
+    /// Checks batches fetched at `from`, up to the first partial batch. Returns the next fetch offset.
     pub fn read(&mut self, topic: usize, part: i32, from: i64, hw: i64, bytes: &[u8]) -> i64 {
         let mut next = from;
         for (number, batch) in Batches::new(bytes).map_while(Result::ok).enumerate() {
@@ -308,7 +303,7 @@ impl Model {
         next
     }
 
-    /// What a crash of the machine must leave: what is durable for certain.
+    /// The records that must survive a power loss.
     #[must_use]
     pub fn durable(&self, files: &Files) -> Least {
         let mut least = Least::new();
@@ -327,8 +322,8 @@ impl Model {
         least
     }
 
-    /// Holds the log files against what is known. After a crash of the machine `least` says what had to stay; without it
-    /// everything known must be there.
+    /// Checks the log files against the model. After a power loss, `least` lists the records that had to
+    /// survive. Otherwise all known records must exist.
     pub fn audit(&mut self, files: &Files, least: Option<&Least>, wall: i64) {
         self.audits += 1;
         for topic in self.live_topics() {
@@ -384,9 +379,9 @@ impl Model {
         }
     }
 
-    /// Holds the first segment against what may be gone.
+    /// Checks that the records before the first segment were eligible for deletion.
     fn audit_start(&mut self, topic: usize, part: i32, log: &LogSeen, least: Option<&Least>, wall: i64) {
-        // A crash of the machine may take what was not durable, whether or not it had to stay otherwise.
+        // A power loss may drop unsynced records regardless of retention.
         let sure = least.map_or(i64::MAX, |least| least.get(&(topic, part)).map_or(0, |least| least.end));
         self.log_starts(topic, part, log.start.min(sure), wall);
         let Topic { name, parts, limits, .. } = &mut self.topics[topic];
@@ -395,7 +390,7 @@ impl Model {
             let keep = limits.retention_bytes.unwrap_or(0);
             assert!(log.size as i64 >= keep, "{name}-{part}: {} bytes are left of {keep}", log.size);
         }
-        // Files go after the start has moved, and may be there again.
+        // Files are deleted after the log start advances, and may reappear.
         entry.start = log.start;
         entry.holes.retain(|(_, end)| *end > log.start);
     }

@@ -1,7 +1,8 @@
-//! Connections between simulated clients and the node: frames one way, bytes the other, each in order and late.
+//! Connections between simulated clients and the node. Request frames and response bytes are delayed but stay
+//! in order.
 //!
-//! Ranges of files are read when they are sent, which may be long after they were queued; one that comes up short breaks
-//! the connection. Bytes that are under way when the node crashes arrive soon or never.
+//! A file range is read when it is sent, possibly long after it was queued. A short read breaks the
+//! connection. Bytes in flight during a crash arrive soon or never.
 
 use std::collections::VecDeque;
 
@@ -18,12 +19,11 @@ use crate::disk::SimDisk;
 use crate::inode::resize;
 use crate::queue::{MS, Queue, Thing};
 
-/// Connections that a core has accepted have slots below this; those that it has dialed have others.
+/// Accepted connections have slots below this, and outgoing connections use the others.
 pub const SLOTS_COUNT: u64 = 64;
 
 /// Something queued for a client.
 pub enum Piece {
-    /// Bytes.
     Memory(Vec<u8>),
     /// Bytes shared with others.
     Shared(Bytes),
@@ -31,22 +31,19 @@ pub enum Piece {
     File(FileRef, u64, u32),
 }
 
-/// A connection.
 pub struct Conn {
-    /// Whose.
     pub client: usize,
-    /// The core that has it.
+    /// The owning core.
     pub core: u16,
-    /// As the node knows it.
+    /// The node's id for the connection.
     pub id: ConnId,
     /// The node's run that it belongs to.
     pub run: u32,
-    /// Whether the node may still be told of it.
+    /// Whether the node may still get events for the connection.
     server_open: bool,
-    /// Whether the client has it.
     client_open: bool,
     paused: bool,
-    /// It is on its way to `core`, which has yet to hear of it.
+    /// The connection is moving to `core` and has not arrived yet.
     is_moving: bool,
     closing: bool,
     frames: VecDeque<BytesMut>,
@@ -66,7 +63,6 @@ pub struct Net {
 }
 
 impl Net {
-    /// No connections.
     #[must_use]
     pub fn new(dice: Dice) -> Self {
         Self { conns: Vec::new(), by_id: Map::default(), dice, latency_max: 2 * MS }
@@ -105,7 +101,6 @@ impl Net {
         number
     }
 
-    /// One connection.
     #[must_use]
     pub fn get(&self, number: usize) -> &Conn {
         &self.conns[number]
@@ -117,7 +112,7 @@ impl Net {
         self.by_id.get(&(run, core, id)).copied()
     }
 
-    /// Whether the client still has it.
+    /// Whether the client's end is open.
     #[must_use]
     pub fn is_open(&self, number: usize) -> bool {
         self.conns[number].client_open
@@ -150,13 +145,13 @@ impl Net {
         }
     }
 
-    /// Connections that clients have now.
+    /// The connections whose client end is open.
     #[must_use]
     pub fn open_ones(&self) -> Vec<usize> {
         (0..self.conns.len()).filter(|number| self.conns[*number].client_open).collect()
     }
 
-    /// A frame has reached the node: for the core at once, unless it does not read.
+    /// Delivers a frame to its core, unless the connection is muted.
     pub fn arrived(&mut self, number: usize, frame: BytesMut) -> Option<(u16, Event)> {
         let conn = &mut self.conns[number];
         if !conn.server_open || conn.closing {
@@ -169,7 +164,7 @@ impl Net {
         Some((conn.core, Event::Frame { conn: conn.id, frame }))
     }
 
-    /// The client's end has reached the node.
+    /// Delivers the client's close to the node.
     pub fn hung_up(&mut self, number: usize) -> Option<(u16, Event)> {
         let conn = &mut self.conns[number];
         if !std::mem::take(&mut conn.server_open) {
@@ -192,7 +187,7 @@ impl Net {
         true
     }
 
-    /// The events for the new core: the connection, and what has happened to it on its way.
+    /// The events for the new core: the connection, and those that occurred during the move.
     pub fn arrive(&mut self, number: usize, moved: Box<MovedConnection>) -> Vec<Event> {
         let conn = &mut self.conns[number];
         conn.is_moving = false;
@@ -206,7 +201,7 @@ impl Net {
         events
     }
 
-    /// The client's last byte has reached the node, which may still answer.
+    /// Delivers the client's half-close. The node may still respond.
     #[must_use]
     pub fn finished(&self, number: usize) -> Option<(u16, Event)> {
         let conn = &self.conns[number];
@@ -214,7 +209,7 @@ impl Net {
         is_read.then_some((conn.core, Event::InputClosed { conn: conn.id }))
     }
 
-    /// The core stops or goes on reading; what waited comes out.
+    /// Mutes or unmutes the connection. Returns the buffered events.
     pub fn set_reading(&mut self, number: usize, on: bool) -> Vec<Event> {
         let conn = &mut self.conns[number];
         conn.paused = !on;
@@ -249,7 +244,7 @@ impl Net {
         }
     }
 
-    /// Sends some of what is queued. Answers the core's event when that ended the connection.
+    /// Sends part of the queued data. Returns the core's event if that closed the connection.
     pub fn flush(&mut self, queue: &mut Queue, number: usize, disk: &SimDisk) -> Option<(u16, Event)> {
         let at = self.later(queue.now());
         let mut share = if self.dice.is_script() { u64::MAX } else { 1 + self.dice.below(4) };
@@ -303,7 +298,7 @@ impl Net {
         self.conns[number].client_open
     }
 
-    /// The client has learned that its connection is gone; false if it knew.
+    /// Marks the client's end as closed. Returns false if it already was.
     pub fn gone(&mut self, number: usize) -> bool {
         std::mem::take(&mut self.conns[number].client_open)
     }

@@ -1,4 +1,4 @@
-//! What producers and readers of a life have done and seen: its history, and what groups have to have committed.
+//! The history of a run's producers and consumers, and the offsets that groups must have committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,16 +7,16 @@ use protocol::ErrorCode;
 
 use crate::payload::value_of;
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct Notes {
     pub events: Vec<Event>,
     /// Transactions that have written something.
     pub transactions: u32,
     pub commits: u32,
-    /// Producers that were told that a newer one has their place.
+    /// The number of fenced producers.
     pub fenced: u32,
-    /// For each producer the transactions that it has committed an offset in, if they were committed themselves. The offset is the transaction.
+    /// For each producer, the transactions that include an offset commit. The offset is the transaction's
+    /// number.
     offsets: BTreeMap<u32, Vec<u32>>,
     next_value: Value,
 }
@@ -34,12 +34,12 @@ impl Notes {
         self.next_value
     }
 
-    /// A group has taken an offset of a transaction.
+    /// Records a successful TxnOffsetCommit.
     pub fn has_offset(&mut self, producer: u32, transaction: u32) {
         self.offsets.entry(producer).or_default().push(transaction);
     }
 
-    /// What a producer's group has to have committed, now that everything is read: the offset of its last transaction that holds.
+    /// The offset that a producer's group must have at the end: that of the last committed transaction.
     pub fn offset_of(&self, producer: u32) -> Option<i64> {
         let mut holding = BTreeSet::new();
         let mut of = BTreeMap::new();
@@ -57,27 +57,27 @@ impl Notes {
     }
 }
 
-/// What producers know of transactions.
+/// A producer's transaction protocol version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// Partitions are added before they are written to, and an epoch lasts for many transactions. What comes late can harm the next one: who does
-    /// not hear an answer takes his id anew.
+    /// Partitions are added explicitly, and an epoch spans many transactions. A late request can corrupt the
+    /// next transaction, so a producer that misses a response repeats InitProducerId.
     First,
     /// KIP-890: writing adds the partition, and each end brings a new epoch.
     Second,
 }
 
-/// What an answer asks for.
+/// How a producer handles an error code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Good,
-    /// To ask again a little later.
+    /// Retry after a backoff.
     Again,
-    /// Another one has ended the transaction, or it cannot go on.
+    /// The transaction was ended by another party, or cannot continue.
     Over,
 }
 
-/// Panics where no producer should ever be told that.
+/// Panics on a code that no producer should get.
 pub fn judge(code: ErrorCode) -> Verdict {
     match code {
         ErrorCode::None => Verdict::Good,
@@ -100,7 +100,7 @@ pub fn judge(code: ErrorCode) -> Verdict {
     }
 }
 
-/// The error of a number on the wire.
+/// Decodes an error code.
 pub fn code(code: i16) -> ErrorCode {
     ErrorCode::try_from(code).expect("a known error")
 }

@@ -1,6 +1,6 @@
-//! Whoever runs a node through a life by seed: starts, stops and kills it, and asks it for what operators ask.
+//! The operator of a simulated node, which starts, stops and kills it and sends admin requests.
 //!
-//! [`Life`] is what lives of one kind add to that: clients, and what has to hold for them.
+//! Each kind of simulation adds its clients and invariants by implementing [`Life`].
 
 use std::path::PathBuf;
 
@@ -21,15 +21,15 @@ use crate::node::{Cast, RunningNode};
 use crate::queue::{MS, Thing};
 use crate::stage::Stage;
 
-/// How long the node may take to be ready or to answer.
+/// The timeout for startup and for responses.
 const PATIENCE_MS: u64 = 60_000;
-/// The operator among the clients, who count from 0.
+/// The operator's client index. Other clients count from 0.
 const OPERATOR: usize = usize::MAX;
 
-/// A topic to be made: its name, how many partitions, and its configs.
+/// The name, partition count and configs of a new topic.
 pub type New<'a> = (&'static str, i32, &'a [(&'static str, &'static str)]);
 
-/// What reaches a client.
+/// An event for a client.
 pub enum Heard {
     /// Its timer.
     Timer,
@@ -39,29 +39,28 @@ pub enum Heard {
     Gone(usize),
 }
 
-/// See the module's comment.
 pub struct Operator {
-    /// Everything follows from it.
+    /// The source of all randomness.
     pub rng: Rng,
-    /// What the next start finds.
+    /// The configuration for the next start.
     pub shape: Shape,
     /// The node, and what it runs on.
     pub stage: Stage,
-    /// What a disk that stops within an operation has met.
+    /// The kind of crash that applies when the disk stops within an operation.
     pub crash_at: Crash,
     /// How often a log was compacted.
     pub compactions: u64,
-    /// Of the runs that are over.
+    /// Summed over finished incarnations.
     pub deferred: DeferredCounts,
     link: Link<()>,
-    /// Nobody looks at it: it is of the clients of `world`.
+    /// Unused here. Only the clients of `world` need it.
     model: Model,
     is_stopping: bool,
     verbose: bool,
 }
 
 impl Operator {
-    /// Has a disk, and starts the node on it as soon as time passes.
+    /// Creates a disk and schedules the node's start.
     #[must_use]
     pub fn new(mut rng: Rng, mut shape: Shape) -> Self {
         // Drawn from a copy, so that a seed has the same faults either way.
@@ -84,14 +83,14 @@ impl Operator {
         }
     }
 
-    /// Tells what happens to whoever wants to know.
+    /// Prints a message if simulator logging is enabled.
     pub fn say(&self, what: std::fmt::Arguments<'_>) {
         if self.verbose {
             eprintln!("{:.3} {what}", self.stage.queue.now() as f64 / MS as f64);
         }
     }
 
-    /// What a client may use.
+    /// The context for client `me`.
     pub fn cx(&mut self, me: usize) -> Cx<'_> {
         let up = self.stage.node.as_ref().map(|node| Up {
             run: node.run,
@@ -106,7 +105,7 @@ impl Operator {
         self.stage.node.as_ref().is_some_and(|node| node.ready) && !self.is_stopping
     }
 
-    /// Lets things happen until a client hears something, or until the time is over.
+    /// Runs until the next client event or until `limit`.
     pub fn next(&mut self, limit: u64) -> Option<(usize, Heard)> {
         loop {
             self.look_after();
@@ -170,7 +169,7 @@ impl Operator {
         node.pause_one_in = 10;
     }
 
-    /// The run ends, if there is one, and the next one begins soon.
+    /// Kills the node if it runs, and schedules a restart.
     pub fn kill(&mut self, crash: Crash) {
         self.say(format_args!("run {} is over: {crash:?}", self.stage.run));
         self.is_stopping = false;
@@ -185,7 +184,7 @@ impl Operator {
         self.stage.queue.push(at, Thing::Boot);
     }
 
-    /// The node is told to stop, if it runs.
+    /// Starts a clean shutdown if the node runs.
     pub fn stop(&mut self) {
         let Stage { node, queue, .. } = &mut self.stage;
         if let Some(node) = node {
@@ -194,7 +193,7 @@ impl Operator {
         }
     }
 
-    /// A connection breaks.
+    /// Breaks a connection.
     pub fn cut(&mut self) {
         let open = self.stage.net.open_ones();
         if !open.is_empty() {
@@ -203,7 +202,7 @@ impl Operator {
         }
     }
 
-    /// A core does nothing for a while.
+    /// Stalls a core for a while.
     pub fn freeze(&mut self) {
         let (core, ms) = (self.rng.below(4) as u16, self.rng.below(700));
         let until = self.stage.queue.now() + ms * MS;
@@ -212,7 +211,7 @@ impl Operator {
         }
     }
 
-    /// One of the next writes to a partition's log finds no room.
+    /// Makes one of the next writes to a partition fail with ENOSPC.
     pub fn refuse_write(&mut self, topic: &str, partitions: u64) {
         let count = 1 + self.rng.below(6);
         let dir = PathBuf::from(format!("/d0/{topic}-{}", self.rng.below(partitions)));
@@ -221,12 +220,11 @@ impl Operator {
     }
 }
 
-/// See the module's comment.
+/// A single-node simulation with its own clients and invariants.
 pub trait Life {
-    /// Who runs the node.
     fn operator(&mut self) -> &mut Operator;
 
-    /// A client hears something.
+    /// Delivers an event to a client.
     fn hears(&mut self, client: usize, heard: Heard);
 
     /// Lets time pass.
@@ -248,7 +246,7 @@ pub trait Life {
         panic!("the node does not become ready");
     }
 
-    /// Asks as an operator, and waits for the answer.
+    /// Sends an admin request and waits for the response.
     fn ask<'m, Q: Request<'m>, T>(
         &mut self,
         door: Door,
@@ -273,7 +271,7 @@ pub trait Life {
         panic!("{:?} is not answered", Q::KEY)
     }
 
-    /// Lets the operator use his connection.
+    /// Runs `act` on the operator's connection.
     fn with_link(&mut self, act: impl FnOnce(&mut Link<()>, &mut Cx<'_>)) {
         let operator = self.operator();
         let mut link = std::mem::take(&mut operator.link);
@@ -281,7 +279,6 @@ pub trait Life {
         operator.link = link;
     }
 
-    /// Makes topics.
     fn make_topics<T>(&mut self, topics: &[New<'_>], read: impl Fn(&CreateTopicsResponse<'_>) -> T) -> T {
         let config = |(name, value): &(&'static str, &'static str)| CreatableTopicConfig {
             name: (*name).into(),

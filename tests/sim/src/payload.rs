@@ -1,6 +1,6 @@
-//! Batches as producers write them and readers find them: what a record holds, packing, breaking, unpacking.
+//! Builds, corrupts and decodes the record batches of simulated clients.
 //!
-//! Knows no topics; whether a record may be where it is found is the model's to say.
+//! The model, not this module, checks whether a record belongs where it is found.
 
 use std::cell::RefCell;
 
@@ -8,27 +8,25 @@ use protocol::compress::{Codec, Compression, Scratch, decompress};
 use protocol::records::{BatchBuilder, BatchView, Records, batch_crc};
 use protocol::{LeaderEpoch, Offset, Rng, Timestamp};
 
-/// More than any batch of a simulated producer unpacks to.
+/// Exceeds the decompressed size of any simulated batch.
 const BUDGET: u64 = 1 << 20;
-/// Where a batch of format 2 has its checksum, what it covers, and the number of its records.
+/// Positions in a v2 batch: the CRC, the start of its coverage, and the record count.
 const CRC_AT: usize = 17;
 const COVERED_AT: usize = 21;
 const COUNT_AT: usize = 57;
 
 thread_local! {
-    /// Made once, since the states of the codecs are large.
+    /// Reused, because codec states are large.
     static SCRATCH: RefCell<Scratch> = RefCell::default();
 }
 
-/// All codecs.
 pub const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 
 /// A record that was found.
 #[derive(Clone, Copy, Debug)]
 pub struct Found {
-    /// Where.
     pub offset: i64,
-    /// Its number; 0 if its value is nobody's.
+    /// The record id, or 0 if no producer sent this value.
     pub id: u64,
     /// Its timestamp.
     pub at: i64,
@@ -36,7 +34,7 @@ pub struct Found {
     pub epoch: i32,
 }
 
-/// The value of a record: its number over and over, for eight bytes more than `len`.
+/// A record value of `len` + 8 bytes that repeats the id.
 #[must_use]
 pub fn value_of(id: u64, len: usize) -> Vec<u8> {
     let mut value = id.to_be_bytes().repeat(len / 8 + 2);
@@ -49,7 +47,7 @@ fn id_of(value: &[u8]) -> Option<u64> {
     (value_of(id, value.len() - 8) == value).then_some(id)
 }
 
-/// A batch of records of these numbers and sizes. `dress` may say what the batch is besides.
+/// Builds a batch from record ids and sizes. `dress` can set other batch fields.
 #[must_use]
 pub fn pack(
     records: impl Iterator<Item = (u64, usize)>,
@@ -64,10 +62,10 @@ pub fn pack(
     builder.finish()
 }
 
-/// Breaks a batch so that no broker may take it.
+/// Corrupts a batch so that a broker must reject it.
 pub fn damage(batch: &mut [u8], rng: &mut Rng) {
     if rng.one_in(3) {
-        // A record more than there are, under a checksum that is right.
+        // The record count is too high, but the CRC is valid.
         batch[COUNT_AT + 3] += 1;
         let crc = batch_crc(batch);
         batch[CRC_AT..CRC_AT + 4].copy_from_slice(&crc.to_be_bytes());

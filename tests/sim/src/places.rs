@@ -1,11 +1,11 @@
-//! What the model says of offsets, times and epochs of a partition.
+//! Model checks for the offsets, timestamps and epochs of a partition.
 
 use protocol::Rng;
 
 use crate::model::Model;
 
 impl Model {
-    /// The largest timestamp of a record that is known; below every one if none is.
+    /// The largest known timestamp, or a value below all timestamps if none is known.
     #[must_use]
     pub fn largest_time(&self, topic: usize, part: i32) -> i64 {
         let known = &self.topics[topic].parts[part as usize].known;
@@ -34,14 +34,14 @@ impl Model {
         self.topics[topic].parts[part as usize].known.last_key_value().map_or(0, |(offset, _)| offset + 1)
     }
 
-    /// A record of this time is said to lie at an offset.
+    /// Checks that the record at `offset` has the timestamp `time`.
     pub fn is_at(&self, topic: usize, part: i32, offset: i64, time: i64) {
         let Some((id, _)) = self.topics[topic].parts[part as usize].known.get(&offset) else { return };
         let name = &self.topics[topic].name;
         assert_eq!(self.time_of(*id), Some(time), "{name}-{part}: the time of record {id} at {offset}");
     }
 
-    /// The record at an offset is said to be the first from this time on: what is in front of it and not older is gone.
+    /// Checks that `offset` is the first record at or after `time`. Earlier matches must have been deleted.
     pub fn is_first_of(&mut self, topic: usize, part: i32, offset: i64, time: i64, wall: i64) {
         let entry = &self.topics[topic].parts[part as usize];
         let earlier = entry.known.range(..offset).rfind(|(_, (id, _))| self.time_of(*id) >= Some(time));
@@ -50,9 +50,9 @@ impl Model {
         }
     }
 
-    /// An epoch is said to end at an offset, and to be `found` itself or the last one before it. What lies from `acked_end` on
-    /// may have come later. An epoch before all that are left ends where the log starts: what is in front of it and of
-    /// a later epoch is gone.
+    /// Checks an epoch's end offset, where `found` is the requested epoch or the last before it. Records from
+    /// `acked_end` on may postdate the request. An epoch older than all retained epochs ends at the log
+    /// start, so earlier records of later epochs must have been deleted.
     pub fn epoch_ends(
         &mut self,
         topic: usize,

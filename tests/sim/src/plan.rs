@@ -1,4 +1,4 @@
-//! What a seed stands for: the node's shape, its clients, and which faults come when.
+//! The plan that a seed generates: the node's configuration, its clients, and the fault schedule.
 
 use protocol::Rng;
 use protocol::compress::Codec;
@@ -11,14 +11,13 @@ use crate::payload::CODECS;
 use crate::producer;
 use crate::queue::MS;
 
-/// Something that goes wrong, or is done to the node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fault {
     /// The run ends now.
     Crash(Crash),
     /// The run ends at the `n`th file operation from now on.
     CrashAt(Crash, u64),
-    /// The node is told to stop, and started again.
+    /// A clean shutdown and a restart.
     CleanStop,
     /// A dir is full for a while.
     Full { dir: u16, ms: u64 },
@@ -30,14 +29,10 @@ pub enum Fault {
     Freeze { core: u16, ms: u64 },
 }
 
-/// See the module's comment.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The node.
     pub shape: Shape,
-    /// Producers.
     pub producers: Vec<producer::Settings>,
-    /// Consumers.
     pub consumers: Vec<consumer::Settings>,
     /// Topics alive at once.
     pub topics_max: usize,
@@ -45,13 +40,13 @@ pub struct Plan {
     pub delete_one_in: u64,
     /// See [`crate::admin::Admin::new`].
     pub alter_one_in: u64,
-    /// Nanoseconds between questions for offsets at most; 0 if nobody asks.
+    /// The most nanoseconds between offset lookups; 0 disables them.
     pub ask_pause: u64,
     /// Faults with their times, in nanoseconds.
     pub faults: Vec<(u64, Fault)>,
     /// When the workload ends.
     pub length: u64,
-    /// One start in so many finds other settings; 0 for none.
+    /// One in this many starts has a changed configuration; 0 for none.
     pub change_one_in: u64,
     /// One step of the administrator in so many moves a partition to another log dir; 0 for none.
     pub move_one_in: u64,
@@ -149,7 +144,7 @@ impl Plan {
     }
 
     fn faults(rng: &mut Rng, shape: &Shape, length: u64, coordinated: bool) -> Vec<(u64, Fault)> {
-        // What coordinators have to take back comes from writes that fail.
+        // Failed writes make coordinators roll back.
         let kinds = if coordinated && rng.one_in(2) { 3 } else { rng.below(8) };
         if kinds == 0 {
             return Vec::new();

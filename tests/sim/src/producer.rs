@@ -1,8 +1,8 @@
-//! Simulated producers: idempotent ones that send again what is not acknowledged, plain ones that may or may not.
+//! Simulated producers. Idempotent producers always retry, and plain producers may.
 //!
-//! An idempotent producer keeps the batches of a partition in order: after a failure it waits until nothing of the
-//! partition is in flight and sends everything from the first unacknowledged batch again, with the same sequences. It asks
-//! the node for its ids. What must be refused is given up: batches that are too large, and broken ones sent now and then.
+//! An idempotent producer keeps a partition's batches in order: after a failure it drains the partition's
+//! requests in flight, and resends from the first unacknowledged batch with the same sequences. It gets its
+//! ids from InitProducerId. It drops batches that must be rejected: oversized and deliberately corrupt ones.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -19,14 +19,13 @@ use crate::model::TopicState;
 use crate::payload::{damage, pack};
 use crate::queue::MS;
 
-/// What kind of producer.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
     /// Sequence numbers, and no record twice.
     pub idempotent: bool,
     /// 0, 1 or -1.
     pub acks: i16,
-    /// Whether what failed is sent again.
+    /// Whether failed batches are retried.
     pub retries: bool,
     /// Requests in flight.
     pub in_flight_max: usize,
@@ -38,8 +37,8 @@ pub struct Settings {
     pub codec: Codec,
     /// One request in so many holds a broken batch; 0 for none.
     pub broken_one_in: u64,
-    /// It speaks to coordinators. They say which records are in the log and which are not: the others are sent again, and
-    /// none is there twice.
+    /// Writes through test coordinators. They report which records are in the log, so retries cause no
+    /// duplicates.
     pub coordinated: bool,
 }
 
@@ -50,9 +49,8 @@ struct Batch {
     at: Timestamp,
     /// Bytes as sent.
     size: usize,
-    /// It was sent before.
     was_sent: bool,
-    /// It was sent more than once.
+    /// The batch was retried.
     again: bool,
 }
 
@@ -60,25 +58,25 @@ struct Target {
     topic: usize,
     part: i32,
     lane: u64,
-    /// The id and its epoch; none of a plain producer, or while it is asked for.
+    /// The producer id and epoch. `None` for a plain producer or during InitProducerId.
     pid: Option<(i64, i16)>,
-    /// An id is asked for.
+    /// InitProducerId is in flight.
     is_asking: bool,
     /// Sequence of the first unacknowledged batch.
     sequence: i32,
     unacked: VecDeque<Batch>,
-    /// So many of the unacknowledged are in flight.
+    /// The number of unacknowledged batches in flight.
     sent: usize,
-    /// Something failed: nothing is sent until nothing is in flight.
+    /// After a failure, sending pauses until no request is in flight.
     failed: bool,
     losses_seen: u32,
-    /// The last batch was acknowledged. Before that only one is in flight, since the node takes any sequence from a
-    /// producer of which it has nothing, as Kafka does.
+    /// The last batch was acknowledged. Until then only one batch is in flight, because the broker, like
+    /// Kafka, accepts any sequence from an unknown producer.
     confirmed: bool,
 }
 
 impl Target {
-    /// Begins anew, with the next epoch or another id as Kafka's own client does. What is sent again may then be there twice.
+    /// Bumps the epoch or takes a new id, as Kafka's client does. Retries may then be duplicated.
     fn renew(&mut self, cx: &mut Cx<'_>) {
         self.pid = self.pid.map(|(id, epoch)| (id, epoch + 1)).filter(|_| cx.rng.one_in(2));
         self.sequence = 0;
@@ -88,28 +86,26 @@ impl Target {
     }
 }
 
-/// What a request was for.
+/// The purpose of a request.
 enum Tag {
-    /// The rows of a Produce: which target, which record began the batch.
+    /// The target and first record id of each batch in a Produce.
     Batches(Vec<(usize, u64)>),
-    /// A Produce that must be refused.
+    /// A Produce that must be rejected.
     Broken,
     /// An id for this target.
     Id(usize),
 }
 
-/// See the module's comment.
 pub struct Producer {
     settings: Settings,
     link: Link<Tag>,
     targets: Vec<Target>,
-    /// Of the connection.
+    /// The ordering id of the current connection.
     lane: u64,
     timed: bool,
 }
 
 impl Producer {
-    /// A producer that has sent nothing.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self { settings, link: Link::default(), targets: Vec::new(), lane: 0, timed: false }
@@ -178,7 +174,7 @@ impl Producer {
         }
     }
 
-    /// Sends what may be sent.
+    /// Sends the batches that are ready.
     fn send(&mut self, cx: &mut Cx<'_>) {
         let door = if self.settings.coordinated { Door::Coordinators } else { Door::Broker };
         if !self.link.connect_to(cx, door) {
@@ -284,7 +280,7 @@ impl Producer {
         self.link.send(cx, version, &request, 0, tag);
     }
 
-    /// Asks for the id of a target that needs one.
+    /// Sends InitProducerId for a target that needs an id.
     fn ask_id(&mut self, cx: &mut Cx<'_>) -> bool {
         let needs = |target: &Target| target.pid.is_none() && !target.is_asking && !target.unacked.is_empty();
         let Some(number) = self.targets.iter().position(needs).filter(|_| self.settings.idempotent) else {
@@ -335,7 +331,7 @@ impl Producer {
         for (number, first) in tag {
             let target = &mut self.targets[*number];
             let topic = &cx.model.topics[target.topic];
-            // A topic that was named for each of its partitions has one place in the answer.
+            // A topic that the request repeats per partition has a single entry in the response.
             let row = response
                 .responses
                 .iter()
@@ -351,7 +347,8 @@ impl Producer {
             if code == ErrorCode::None {
                 let place = place.expect("a batch in flight is not forgotten");
                 if self.settings.idempotent && place > 0 {
-                    // One in front was refused after it was written: both are sent again, and must be there already.
+                    // An earlier batch failed after it was written. Both are retried, and must already be in
+                    // the log.
                     assert!(target.failed, "a batch is acknowledged before those in front of it");
                     continue;
                 }
@@ -365,7 +362,7 @@ impl Producer {
             }
             let follows = std::mem::replace(&mut target.failed, true);
             target.confirmed = false;
-            // What comes behind a batch that was given up has a gap before it.
+            // The batches after a dropped batch have a sequence gap.
             self.refused(cx, *number, code, place, follows);
             let may_be_there = self.settings.coordinated && code == ErrorCode::NotEnoughReplicasAfterAppend;
             if !self.settings.retries || may_be_there {
@@ -418,7 +415,7 @@ impl Producer {
                     target.part
                 );
                 let batch = place.and_then(|place| target.unacked.remove(place));
-                // It may be in the log all the same, and have its sequences used up.
+                // The batch may still be in the log and have used its sequences.
                 if self.settings.idempotent && batch.is_some_and(|batch| batch.again) {
                     target.renew(cx);
                 }

@@ -1,4 +1,4 @@
-//! What is still to happen, in the order of time; at equal times in the order in which it was said.
+//! Scheduled events, ordered by time and then by insertion.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -13,20 +13,20 @@ use storage::store::StoreRequest;
 
 use crate::node::files::FileOp;
 
-/// The wall clock at the begin of every simulation.
+/// The wall clock at the start of every simulation.
 pub const WALL_BEGIN: i64 = 1_700_000_000_000;
-/// The monotonic clock's.
+/// The monotonic clock at the start.
 const MONO_BEGIN: u64 = 1_000_000_000;
-/// A millisecond of it.
+/// A millisecond in nanoseconds.
 pub const MS: u64 = 1_000_000;
 
-/// Something that will happen.
+/// A scheduled event.
 pub enum Thing {
-    /// A core looks at what it has.
+    /// A core runs a turn.
     Turn(u16),
     /// A core gets an event.
     Deliver(u16, Event),
-    /// A core's job goes on.
+    /// A core's job resumes.
     JobStep(u16, JobQueue),
     /// A file operation is carried out.
     File(u16, FileOp),
@@ -40,7 +40,7 @@ pub enum Thing {
     Frame(usize, BytesMut),
     /// The node learns that the client has closed.
     Hangup(usize),
-    /// What is queued for a connection is sent.
+    /// A connection's queued data is sent.
     Flush(usize),
     /// Bytes reach a client.
     Bytes(usize, Vec<u8>),
@@ -61,14 +61,14 @@ pub enum Thing {
 /// A time, a sequence number and a slot in one number, which compares quickly.
 type Item = Reverse<u128>;
 const SLOT_BITS: u32 = 24;
-/// Most things happen within this time. They have a small heap of their own, apart from all the timers.
+/// Most events are due within this time. They have a small heap of their own, apart from the timers.
 const SOON: u64 = 50 * MS;
 
-/// The agenda, and the clock that follows from it.
+/// The event queue, which drives the clock.
 pub struct Queue {
     soon: BinaryHeap<Item>,
     later: BinaryHeap<Item>,
-    /// Each thing with its run.
+    /// Each event with the node incarnation that it belongs to.
     slots: Vec<Option<(u32, Thing)>>,
     free: Vec<usize>,
     sequence: u64,
@@ -91,18 +91,18 @@ impl Default for Queue {
 }
 
 impl Queue {
-    /// One that begins at another time of the wall clock.
+    /// A queue whose wall clock starts at `wall`.
     #[must_use]
     pub fn at(wall: Timestamp) -> Self {
         Self { wall_begin: wall.0, ..Self::default() }
     }
 
-    /// Adds something of whichever run.
+    /// Schedules an event that survives restarts.
     pub fn push(&mut self, at: u64, thing: Thing) {
         self.push_of(0, at, thing);
     }
 
-    /// Adds something that is forgotten when the run of that number ends.
+    /// Schedules an event that is dropped when incarnation `run` ends.
     pub fn push_of(&mut self, run: u32, at: u64, thing: Thing) {
         self.sequence += 1;
         let at = at.max(self.now);
@@ -116,17 +116,17 @@ impl Queue {
         heap.push(Reverse(u128::from(at) << 64 | u128::from(self.sequence << SLOT_BITS | slot as u64)));
     }
 
-    /// What is next; things of other runs than `run` are dropped.
+    /// The next event. Events of incarnations other than `run` are dropped.
     pub fn pop(&mut self, run: u32) -> Option<Thing> {
         self.pop_until(run, u64::MAX)
     }
 
-    /// The same, if it happens by `limit`.
+    /// Like `pop`, but only for events due by `limit`.
     pub fn pop_until(&mut self, run: u32, limit: u64) -> Option<Thing> {
         self.pop_of(|of| of == run, limit).map(|(_, thing)| thing)
     }
 
-    /// What is next by `limit`, and of which run, where several nodes run.
+    /// The next event due by `limit` and its incarnation, for simulations of several nodes.
     pub fn pop_of(&mut self, is_running: impl Fn(u32) -> bool, limit: u64) -> Option<(u32, Thing)> {
         loop {
             let heap = if self.soon.peek() > self.later.peek() { &mut self.soon } else { &mut self.later };
@@ -145,7 +145,7 @@ impl Queue {
         }
     }
 
-    /// Nothing happens until then.
+    /// Advances the clock without running events.
     pub fn pass_until(&mut self, at: u64) {
         self.now = self.now.max(at);
     }

@@ -1,7 +1,7 @@
-//! Many lives at the same time, each of its seed; one that fails says how to run it again.
+//! Runs many seeds in parallel. A failing seed prints how to rerun it.
 //!
-//! For lives called `SIM`, the environment says which: `SIM_SEED=7` that one, `SIM_SEEDS=5000` so many, `SIM_FROM=300` from there on.
-//! Tests that run seeds are named `seeded_*`: `tests/run --quick` runs one seed of each.
+//! For the prefix `SIM`: `SIM_SEED=7` selects one seed, `SIM_SEEDS=5000` sets the count, and `SIM_FROM=300`
+//! the first seed. Tests that run seeds are named `seeded_*`: `tests/run --quick` runs one seed of each.
 
 use std::any::Any;
 use std::fmt::Debug;
@@ -10,14 +10,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Lives at the same time; each is a world of its own.
+/// The most seeds that run in parallel. They share no state.
 const THREADS_MAX: usize = 4;
 
-/// What became of them.
 pub struct Outcome<R> {
-    /// Of those that have come to their end, in no order.
+    /// The reports of passing seeds, unordered.
     pub reports: Vec<R>,
-    /// Seeds of those that have not.
+    /// The failing seeds.
     pub failed: Vec<u64>,
 }
 
@@ -25,14 +24,14 @@ fn number(name: &str, what: &str) -> Option<u64> {
     std::env::var(format!("{name}_{what}")).ok()?.parse().ok()
 }
 
-/// What a life has panicked with.
+/// The message of a panic.
 #[must_use]
 pub fn message_of(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
     text.unwrap_or_default().trim_start_matches("assertion `left == right` failed: ")
 }
 
-/// Lives through the seeds that the environment says, or through the first `count`.
+/// Runs the seeds that the environment selects, or else the first `count`.
 pub fn live<R: Send + Debug>(name: &str, count: u64, life: impl Fn(u64) -> R + Sync) -> Outcome<R> {
     if let Some(seed) = number(name, "SEED") {
         let outcome = live_through(name, seed..seed + 1, life);
@@ -43,7 +42,7 @@ pub fn live<R: Send + Debug>(name: &str, count: u64, life: impl Fn(u64) -> R + S
     live_through(name, from..from + number(name, "SEEDS").unwrap_or(count), life)
 }
 
-/// Lives through these seeds.
+/// Runs the given seeds.
 pub fn live_through<R: Send>(name: &str, seeds: Range<u64>, life: impl Fn(u64) -> R + Sync) -> Outcome<R> {
     let next = AtomicU64::new(seeds.start);
     let outcome = Mutex::new(Outcome { reports: Vec::new(), failed: Vec::new() });

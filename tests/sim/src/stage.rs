@@ -1,7 +1,7 @@
-//! What a node runs on: a disk, connections and the clock; and the node itself while it runs.
+//! A simulated machine: its disk, connections and clock, and the running node.
 //!
-//! Starts it, ends it, and hands it what happens to it. Who its clients are, and when it is started again, is for those who
-//! use this: a simulation by seed (`world`) or a script (`rig`).
+//! It starts and stops the node and delivers its events. The caller, `world` or `rig`, provides the clients
+//! and decides on restarts.
 
 use broker::Identity;
 
@@ -12,13 +12,10 @@ use crate::node::{Cast, RunningNode};
 use crate::queue::{Queue, Thing};
 use crate::store::SimStore;
 
-/// See the module's comment.
 pub struct Stage {
-    /// What is to happen, and the clock.
+    /// Scheduled events and the clock.
     pub queue: Queue,
-    /// Connections.
     pub net: Net,
-    /// The disk.
     pub disk: SimDisk,
     /// The remote store.
     pub store: SimStore,
@@ -26,12 +23,12 @@ pub struct Stage {
     pub node: Option<RunningNode>,
     /// The number of the last start, from 1 on.
     pub run: u32,
-    /// The run of the operating system.
+    /// The boot count of the operating system.
     pub system_run: u32,
 }
 
 impl Stage {
-    /// A disk without anything, and no node.
+    /// No node runs yet.
     #[must_use]
     pub fn new(disk: SimDisk, net: Net) -> Self {
         Self {
@@ -52,14 +49,14 @@ impl Stage {
         self.node.insert(node)
     }
 
-    /// Something happens to the node or to one of its connections.
+    /// Handles an event of the node or of one of its connections.
     pub fn happens(&mut self, thing: Thing) {
         if let Some(node) = &mut self.node {
             node.happens(&mut self.queue, &mut self.net, thing);
         }
     }
 
-    /// The run is over; the disk refuses whatever is still under way, and keeps what the crash leaves.
+    /// Ends the run. The disk rejects operations in flight and applies the crash.
     pub fn end(&mut self, crash: Crash) {
         self.disk.stop();
         if let Some(node) = self.node.take() {

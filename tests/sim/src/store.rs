@@ -37,9 +37,9 @@ pub struct Bucket {
 
 #[derive(Clone, Copy, Default, Debug)]
 pub struct StoreFaults {
-    /// Every request takes this long,
+    /// The fixed latency of a request.
     pub delay_ms: u64,
-    /// and it and its response each up to this much more. In a script they do not.
+    /// The most extra latency in each direction. Scripted tests have none.
     pub jitter_ms_max: u64,
     /// One request in so many fails, with or without its effect; 0 for none.
     pub fail_one_in: u64,

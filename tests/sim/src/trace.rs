@@ -26,7 +26,6 @@ impl Trace {
         }
     }
 
-    /// What it has come to.
     #[must_use]
     pub fn digest(self) -> u64 {
         self.0

@@ -1,7 +1,7 @@
 //! One simulation: a node, its disk, its network, its clients and its faults, from the format to the last check.
 //!
-//! First the workload runs while faults come. Then faults end, the node is started if it is down, every client gets what
-//! it is owed, everything is read from the begin to the end, the node is stopped cleanly and started once more.
+//! First the workload runs with faults. Then the faults end, the node is started if it is down, pending
+//! requests complete, all logs are read in full, and the node is restarted cleanly.
 
 use broker::Identity;
 use broker::node::identity::LogDirError;
@@ -28,10 +28,10 @@ use crate::trace::Trace;
 /// How long the node may take to be ready, and clients to be done.
 const PATIENCE: u64 = 120_000 * MS;
 
-/// How a simulation went.
+/// The statistics of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Report {
-    /// Of everything that happened.
+    /// The digest of all events.
     pub digest: u64,
     /// Starts of the node.
     pub starts: u32,
@@ -56,9 +56,9 @@ struct World {
     draining: bool,
     /// How the next stop of the disk ends the run.
     crash_at: Crash,
-    /// A clean stop was asked for.
+    /// A clean shutdown was requested.
     stopping: bool,
-    /// What lies on the disk for sure, if the last crash was one of the machine.
+    /// The records that had to survive, if the last crash was a power loss.
     durable: Option<Least>,
     /// The last run ended cleanly: the next finds nothing to repair.
     was_clean: bool,
@@ -66,7 +66,7 @@ struct World {
     verbose: bool,
 }
 
-/// Runs the simulation of a seed. Panics where something does not hold.
+/// Runs one seed. Panics if an invariant is violated.
 #[must_use]
 pub fn run(seed: u64) -> Report {
     let mut rng = Rng::new(seed);
@@ -161,7 +161,7 @@ impl World {
         }
     }
 
-    /// Faults are over: everybody gets what he is owed, and everything is read.
+    /// After the faults, completes pending requests and reads all logs.
     fn settle(&mut self) {
         self.stage.disk.heal();
         if self.stage.node.as_ref().is_none_or(|node| node.fatal.is_some()) || self.has_failed_dir() {
@@ -189,7 +189,7 @@ impl World {
         self.stage.end(Crash::Process);
     }
 
-    /// Every coordinator is loaded, and has what is in its partition's log.
+    /// Loads every test coordinator and checks it against its log.
     fn load_coordinators(&mut self) {
         let topics = self.model.topics_written(true).into_iter();
         let parts: Vec<_> = topics
@@ -276,7 +276,7 @@ impl World {
         self.clients[number] = Some(client);
     }
 
-    /// What follows from what just happened.
+    /// Reacts to state changes after an event.
     fn look_after(&mut self) {
         if self.stage.disk.is_stopped() {
             self.crash(self.crash_at);
@@ -322,15 +322,15 @@ impl World {
         node.pause_one_in = self.plan.pause_one_in;
     }
 
-    /// Reads the log dirs, which the operator has formatted. Now and then the settings lead past the metadata log at first:
-    /// that is refused and changes nothing.
+    /// Reads the formatted log dirs. Sometimes it first tries a configuration that misses the metadata log,
+    /// which must be rejected without changes.
     fn identify(&mut self) -> Result<(Identity, bool), LogDirError> {
         let (seed, now) = (self.rng.next_u64(), self.stage.queue.clocks());
         let Stage { disk, system_run, .. } = &self.stage;
         let unreadable = |error| LogDirError::Unreadable(PathBuf::new(), error);
         self.plan.shape.format(disk, &mut self.rng, now).map_err(unreadable)?;
         let files = disk.files();
-        // Those on their way to deletion and those set aside are nobody's.
+        // Deleted and stray directories belong to no partition.
         let is_partition = |path: &PathBuf| {
             let dir = path.parent().and_then(|dir| dir.file_name()?.to_str()).and_then(DirName::parse);
             path.ends_with(names::PARTITION_METADATA)
@@ -367,7 +367,7 @@ impl World {
         // A stop before every log was open leaves no marker.
         let all_open = self.stage.node.as_ref().is_some_and(|node| node.logs_open);
         self.was_clean = self.stage.disk.faults_met() == 0 && all_open;
-        // Whatever goes wrong is left to the next start.
+        // The next start handles any failure.
         let _ = self.plan.shape.release(&self.stage.disk, self.stage.system_run);
         self.end_run(Crash::Process);
     }
@@ -429,7 +429,7 @@ impl World {
         }
     }
 
-    /// Holds the disk against the model.
+    /// Checks the disk against the model.
     fn audit(&mut self) {
         let files = self.stage.disk.files();
         let durable = self.durable.take();
@@ -456,7 +456,7 @@ impl World {
     }
 }
 
-/// Whether a partition moves to another log dir at this moment: its log has lost its name, and the copy has not got it yet.
+/// Whether a log dir move is between its two renames, so that no directory has the partition's name.
 fn is_between_names(files: &Files) -> bool {
     let dirs = || files.keys().filter_map(|path| path.parent()?.file_name()?.to_str());
     let moving = dirs().filter_map(|name| name.strip_suffix("-future")?.rsplit_once('.'));

@@ -174,7 +174,7 @@ fn the_last_replica_stays_and_serves_reads_until_another_is_in_sync() {
     assert_eq!(reported(&mut rig, 30), Some(directory::LOST));
 }
 
-/// All replicas have resigned at once. Kafka's controller elects nobody in the request that ends `LOST`.
+/// All replicas have resigned at once. Kafka's controller elects no leader in the request that ends `LOST`.
 #[test]
 fn a_replica_of_a_partition_without_a_leader_reports_its_log_dir_twice() {
     let mut rig = leader();

@@ -1,4 +1,4 @@
-//! What must hold of a group, whoever its members are: one owner in an epoch, and nothing committed is lost.
+//! Group invariants: a partition has one owner per epoch, and no committed offset is lost.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use protocol::Uuid;
 use super::TOPICS;
 use crate::queue::MS;
 
-/// A topic by its place in [`TOPICS`], and a partition.
+/// An index into [`TOPICS`], and a partition.
 pub type Part = (usize, i32);
 
 /// How long a request may still reach a coordinator after its connection was lost.
 const LATE_MS: u64 = 2_000;
 
-/// What came of a commit.
+/// The result of an offset commit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
     Granted,
     Refused,
-    /// It may hold or not.
+    /// The commit may or may not have been applied.
     Unknown,
 }
 
@@ -26,23 +26,22 @@ pub enum Outcome {
 struct Commit {
     offset: i64,
     sent_at: u64,
-    /// When it was taken in at the latest.
+    /// The latest time at which the commit can have been applied.
     ended_at: u64,
     outcome: Outcome,
 }
 
-/// See the module's comment.
 #[derive(Default, Debug)]
 pub struct Book {
     /// The ids of [`TOPICS`].
     pub ids: [Uuid; TOPICS.len()],
     /// How much longer than [`LATE_MS`] a network may hold a request back.
     pub held_ms_max: u64,
-    /// Who is asked may no longer be the coordinator without knowing it, and then tells offsets that are old.
+    /// A deposed coordinator may still respond, with stale offsets.
     pub may_be_stale: bool,
-    /// Who was given a partition in an epoch.
+    /// The owner of each partition in each epoch.
     owners: BTreeMap<(Part, i32), usize>,
-    /// Of each partition all that may hold or have held: who has asked earlier may read his answer later than others theirs.
+    /// All commits that may have been applied. Old ones stay because responses can be read out of order.
     committed: BTreeMap<Part, Vec<Commit>>,
     next: i64,
     /// Times that a member was given partitions.
@@ -52,21 +51,21 @@ pub struct Book {
 }
 
 impl Book {
-    /// Somebody who was no member is given partitions in that epoch. Members begin epochs by joining: if partitions were given in it before,
-    /// the group has been empty, and has begun to count anew.
+    /// Records that a new member got an assignment in `epoch`. A join starts an epoch, so earlier assignments
+    /// in the same epoch mean that the group was empty and its epoch was reset.
     pub fn begins(&mut self, epoch: i32) {
         if self.owners.keys().any(|(_, earlier)| *earlier >= epoch) {
             self.owners.clear();
         }
     }
 
-    /// A member is told that a partition is its own in an epoch.
+    /// Records that a partition is assigned to a member in an epoch.
     pub fn gives(&mut self, member: usize, part: Part, epoch: i32) {
         let owner = *self.owners.entry((part, epoch)).or_insert(member);
         assert_eq!(owner, member, "{part:?} has two owners in epoch {epoch}");
     }
 
-    /// Somebody is about to commit: the offset, which is higher than all before it.
+    /// Starts a commit. Returns its offset, which exceeds all earlier offsets.
     pub fn commits(&mut self, part: Part, now: u64) -> i64 {
         self.next += 1;
         let commit =
@@ -75,7 +74,7 @@ impl Book {
         self.next
     }
 
-    /// A commit was answered, or never will be.
+    /// Records the outcome of a commit.
     pub fn is_committed(&mut self, part: Part, offset: i64, outcome: Outcome, now: u64) {
         let commits = self.committed.get_mut(&part).expect("it was written down");
         let commit = commits.iter_mut().find(|commit| commit.offset == offset);
@@ -87,13 +86,13 @@ impl Book {
         commits.retain(|commit| commit.outcome != Outcome::Refused);
     }
 
-    /// Somebody is told what is committed, having asked and been answered at those times.
+    /// Checks a fetched offset, given the times of the request and the response.
     pub fn finds(&mut self, part: Part, offset: i64, (asked_at, answered_at): (u64, u64)) {
         let commits = self.committed.entry(part).or_default();
         let is_granted = |commit: &&Commit| commit.outcome == Outcome::Granted && commit.ended_at < asked_at;
         let newest = commits.iter().filter(is_granted).max_by_key(|commit| commit.sent_at);
         let newest = newest.filter(|_| !self.may_be_stale);
-        // What is older than the newest that is known to hold cannot come back.
+        // A commit older than the newest confirmed commit must not reappear.
         let may_hold = |commit: &&Commit| {
             commit.sent_at <= answered_at && newest.is_none_or(|newest| commit.ended_at >= newest.sent_at)
         };

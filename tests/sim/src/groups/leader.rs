@@ -1,5 +1,5 @@
-//! What a leader of the classic protocol does, and what members say in it: who reads what follows from their names alone, and cooperative
-//! members get what another still has only in the next generation.
+//! The classic protocol's subscriptions and leader-side assignor. Assignments depend only on member names. A
+//! cooperative member gets a partition that another still owns only in the next generation.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +31,7 @@ fn part(topic: &str, partition: i32) -> Part {
     (TOPICS.iter().position(|(name, _)| *name == topic).expect("nobody reads others"), partition)
 }
 
-/// What a member says when it joins.
+/// Encodes a member's JoinGroup subscription.
 pub fn subscription(topics: &[usize], owned: &BTreeSet<Part>, generation: i32) -> Vec<u8> {
     let owned = by_topic(owned).into_iter();
     let subscription = ConsumerProtocolSubscription {
@@ -47,7 +47,7 @@ pub fn subscription(topics: &[usize], owned: &BTreeSet<Part>, generation: i32) -
     bytes
 }
 
-/// What a member was given.
+/// Decodes a member's assignment.
 pub fn assignment(bytes: &[u8]) -> BTreeSet<Part> {
     let mut reader = Reader::new(bytes);
     let Ok(version) = reader.i16() else { return BTreeSet::new() };
@@ -58,7 +58,7 @@ pub fn assignment(bytes: &[u8]) -> BTreeSet<Part> {
         .collect()
 }
 
-/// What everybody gets of whom a leader was told.
+/// Computes the assignments of all members in the leader's JoinGroup response.
 pub fn assign(joined: &JoinGroupResponse<'_>) -> Vec<SyncGroupRequestAssignment<'static>> {
     let mut subscribers = [const { Vec::new() }; TOPICS.len()];
     let mut owners = Map::<Part, (i32, usize)>::default();
@@ -69,7 +69,7 @@ pub fn assign(joined: &JoinGroupResponse<'_>) -> Vec<SyncGroupRequestAssignment<
         said.topics.iter().for_each(|topic| subscribers[part(topic, 0).0].push(member));
         for owned in &said.owned_partitions {
             for partition in &owned.partitions {
-                // Who was here last has it.
+                // The most recent claim wins.
                 let owner =
                     owners.entry(part(&owned.topic, *partition)).or_insert((said.generation_id, member));
                 *owner = (*owner).max((said.generation_id, member));

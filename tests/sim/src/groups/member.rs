@@ -1,7 +1,8 @@
 //! A consumer as the coordinator sees it: a raw member that speaks the classic protocol, eager or cooperative, or KIP-848.
 //!
-//! It has one request under way at a time, does what it is told at once, and reads nothing: what it commits are the book's numbers. Now and
-//! then it is disturbed: it pauses, leaves, or dies and comes back, perhaps speaking the other protocol.
+//! A member has one request in flight, applies assignments immediately and consumes nothing: it commits
+//! offsets that the model generates. At random it pauses, leaves, or restarts, possibly with the other
+//! protocol.
 
 use std::collections::BTreeSet;
 
@@ -27,34 +28,32 @@ use super::{GROUP, HEARTBEAT_MS, REBALANCE_MS, SESSION_MS, TOPICS, leader};
 use crate::client::{Cx, Link};
 use crate::queue::MS;
 
-/// Who has not been heard of for that long may have been given up. A rebalance does not wait longer.
+/// A member that is silent for this long may have been removed. A rebalance waits no longer.
 const TOUCH_MS: u64 = REBALANCE_MS - 1_500;
 
-/// What a member speaks.
+/// A member's rebalance protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Speech {
-    /// Classic; gives up everything before it joins.
+    /// Classic: revokes all partitions before it rejoins.
     Eager,
-    /// Classic; keeps what it has until it is told otherwise.
+    /// Classic: keeps its partitions until they are reassigned.
     Cooperative,
     /// KIP-848.
     Consumer,
 }
 
-/// Where a member stands.
 #[derive(Clone, PartialEq, Debug)]
 enum Phase {
-    /// It has to join, for the first time or again.
+    /// The member must join or rejoin.
     Joining,
-    /// It has joined the classic way; a leader with everybody's assignment.
+    /// JoinGroup has completed. A leader holds the assignments of all members.
     Syncing(Vec<SyncGroupRequestAssignment<'static>>),
     In,
-    /// It is on its way out.
     Leaving,
     Out,
 }
 
-/// What was asked.
+/// The kind of an in-flight request.
 #[derive(Debug)]
 enum What {
     Join,
@@ -66,15 +65,13 @@ enum What {
     Leave,
 }
 
-/// See the module's comment.
 pub struct Member {
     pub number: usize,
-    /// It does nothing before.
     pub paused_until: u64,
-    /// It was told to look for its coordinator again.
+    /// The member must rediscover its coordinator.
     pub is_misled: bool,
     link: Link<(u64, What)>,
-    /// What it speaks of the classic protocol, and how often it prefers that to KIP-848.
+    /// The member's classic protocol, and how often it chooses that over KIP-848.
     classic: Speech,
     classic_in_ten: u64,
     instance: Option<String>,
@@ -86,17 +83,17 @@ pub struct Member {
     epoch: i32,
     owned: BTreeSet<Part>,
     gained: Vec<Part>,
-    /// It has been given nothing since it was no member.
+    /// The member has had no assignment since it joined.
     is_new: bool,
-    /// Whether offsets are to be looked at.
+    /// Whether an OffsetFetch is due.
     is_curious: bool,
-    /// The next heartbeat of KIP-848 says everything: an answer may have been missed.
+    /// The next KIP-848 heartbeat sets all fields, because a response may have been lost.
     is_full: bool,
-    /// It wants other topics than it has joined with.
+    /// The subscription has changed since the member joined.
     has_wish: bool,
     /// Its last request was a commit, which does not keep it in the group.
     owes_heartbeat: bool,
-    /// When the last request was sent that the coordinator has granted.
+    /// The send time of the last successful request.
     heard_at: u64,
     timer_at: u64,
     news: Option<String>,
@@ -114,7 +111,7 @@ impl std::fmt::Debug for Member {
 }
 
 impl Member {
-    /// One who is not in the group yet. `classic` is how it speaks the classic protocol, if it does.
+    /// A member that has not joined yet. `classic` applies when it uses the classic protocol.
     pub fn new(number: usize, classic: Speech, classic_in_ten: u64, is_static: bool) -> Self {
         Self {
             number,
@@ -146,7 +143,7 @@ impl Member {
         !matches!(self.phase, Phase::Out | Phase::Leaving)
     }
 
-    /// Whether it is in the group and has nothing left to do there.
+    /// Whether the member is stable in the group.
     pub fn is_at_rest(&self) -> bool {
         self.phase == Phase::In && !self.has_wish
     }
@@ -159,12 +156,12 @@ impl Member {
         self.owned.contains(&part)
     }
 
-    /// Whether the coordinator cannot have given it up.
+    /// Whether the member's session is certainly alive.
     pub fn is_in_touch(&self, now: u64) -> bool {
         self.is_wanted() && self.paused_until <= now && now < self.heard_at + TOUCH_MS * MS
     }
 
-    /// The partitions that it was given since this was asked last.
+    /// The partitions assigned since the last call.
     pub fn take_gained(&mut self) -> Vec<Part> {
         std::mem::take(&mut self.gained)
     }
@@ -186,7 +183,7 @@ impl Member {
         }
     }
 
-    /// Something happens to it.
+    /// Injects a random fault into the member.
     pub fn is_disturbed(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
         let now = cx.queue.now();
         match cx.rng.below(10) {
@@ -197,7 +194,7 @@ impl Member {
                 self.say("pauses");
             }
             3..6 => {
-                // It goes away without a word, and comes back soon or never.
+                // The member dies without leaving, and restarts soon or never.
                 self.forget(cx, book);
                 self.phase = Phase::Out;
                 self.say("dies");
@@ -210,7 +207,7 @@ impl Member {
                 self.phase = Phase::Leaving;
                 self.say("leaves");
             }
-            // It wants something else from now on.
+            // The member changes its subscription.
             _ => {
                 self.choose_topics(cx);
                 self.is_full = true;
@@ -234,7 +231,7 @@ impl Member {
     }
 
     fn choose_topics(&mut self, cx: &mut Cx<'_>) {
-        // Who comes back as a static member of the classic protocol is given what it had, whatever it wants by now: so it is with Kafka.
+        // As in Kafka, a returning classic static member gets its old assignment, whatever its subscription.
         if self.instance.is_some() && !self.topics.is_empty() {
             return;
         }
@@ -245,7 +242,7 @@ impl Member {
         };
     }
 
-    /// It is out of its generation, and owns nothing.
+    /// Drops the member's generation and partitions.
     fn lose_all(&mut self) {
         self.owned.clear();
         self.epoch = if self.speech == Speech::Consumer { 0 } else { -1 };
@@ -257,12 +254,12 @@ impl Member {
         self.phase = Phase::Joining;
     }
 
-    /// Whether it has no connection, or one on which an answer is so late.
+    /// Whether the member is disconnected or a response is `ms` late.
     pub fn is_cut_off(&self, now: u64, ms: u64) -> bool {
         self.link.conn().is_none() || self.link.is_late(now, ms)
     }
 
-    /// It gives its connection up, and what it has asked there.
+    /// Closes the connection and abandons its requests.
     pub fn forget(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
         let lost = self.link.hang_up(cx);
         let now = cx.queue.now();
@@ -280,7 +277,7 @@ impl Member {
         }
     }
 
-    /// Its connection is gone.
+    /// Handles a disconnect.
     pub fn loses(&mut self, cx: &mut Cx<'_>, book: &mut Book, conn: usize) {
         let now = cx.queue.now();
         if let Some(lost) = self.link.gone(conn) {
@@ -289,13 +286,13 @@ impl Member {
         self.again(cx, 50);
     }
 
-    /// Bytes have come. Who pauses looks at them later.
+    /// Handles received bytes. A paused member processes them later.
     pub fn hears(&mut self, cx: &mut Cx<'_>, book: &mut Book, conn: usize, bytes: &[u8]) {
         self.link.feed(conn, bytes);
         self.wakes(cx, book);
     }
 
-    /// Goes on with whatever is next.
+    /// Takes the member's next step.
     pub fn wakes(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
         let now = cx.queue.now();
         if self.paused_until > now {
@@ -377,8 +374,8 @@ impl Member {
         } else {
             "cooperative-sticky"
         };
-        // A static member that comes back begins no rebalance, though others may wait for what its earlier life has given up: so it is with
-        // Kafka. It joins once more (seed 105).
+        // As in Kafka, a returning static member triggers no rebalance, although others may wait for
+        // partitions that its previous incarnation revoked. So it rejoins (seed 105).
         self.has_wish = self.speech == Speech::Cooperative && self.instance.is_some() && self.id.is_empty();
         let metadata = leader::subscription(&self.topics, &self.owned, self.epoch);
         let request = JoinGroupRequest {
@@ -494,7 +491,7 @@ impl Member {
         let code = |code: i16| ErrorCode::try_from(code).expect("a known error");
         const SOUND: &str = "a sound answer";
         if self.phase == Phase::Leaving && !matches!(what, What::Commit(_) | What::Fetch | What::Leave) {
-            // It goes, whatever it was told meanwhile; but it may have to know who it is (seed 1701).
+            // The member leaves regardless of the response, but may need its member id (seed 1701).
             if let What::Join = what {
                 let answer = JoinGroupResponse::decode(&mut reader, version).expect(SOUND);
                 if matches!(code(answer.error_code), ErrorCode::None | ErrorCode::MemberIdRequired) {
@@ -525,7 +522,7 @@ impl Member {
                     self.phase = Phase::In;
                     let gives_up = self.is_given(book, leader::assignment(&answer.assignment));
                     if gives_up && self.speech == Speech::Cooperative {
-                        // Others wait for what it has given up.
+                        // Other members wait for the revoked partitions.
                         self.join_again();
                     }
                 }
@@ -563,7 +560,7 @@ impl Member {
                     };
                     book.is_committed(part, offset, outcome, cx.queue.now());
                 }
-                // Heartbeats say what is wrong.
+                // The next heartbeat reports the error.
                 return self.again(cx, if is_passing(last) { 100 } else { 1 });
             }
             What::Fetch => {
@@ -598,7 +595,7 @@ impl Member {
         self.is_told(error);
     }
 
-    /// Does what an error asks for.
+    /// Handles an error code.
     fn is_told(&mut self, error: ErrorCode) {
         if !error.is_none() && !is_passing(error) && error != ErrorCode::MemberIdRequired {
             self.say(&format!("is told {error:?}"));
@@ -620,14 +617,14 @@ impl Member {
                     self.id.clear();
                 }
             }
-            // Its own earlier life is waited for.
+            // The previous incarnation still holds the instance id.
             ErrorCode::UnreleasedInstanceId => {}
             _ => panic!("{error:?} for {self:?}"),
         }
         self.join_again();
     }
 
-    /// It is told what to own. Returns whether it has given anything up.
+    /// Applies an assignment. Returns whether any partition was revoked.
     fn is_given(&mut self, book: &mut Book, parts: BTreeSet<Part>) -> bool {
         if self.is_new && !parts.is_empty() {
             book.begins(self.epoch);
@@ -644,7 +641,7 @@ impl Member {
     }
 }
 
-/// Whether it may be right a little later.
+/// Whether the error is retriable.
 fn is_passing(error: ErrorCode) -> bool {
     matches!(
         error,
@@ -655,7 +652,7 @@ fn is_passing(error: ErrorCode) -> bool {
     )
 }
 
-/// OffsetFetch of everything, as somebody who is no member.
+/// An OffsetFetch request for all partitions, without membership.
 pub fn fetch_all() -> OffsetFetchRequest<'static> {
     let topic = |(name, count): &(&'static str, i32)| OffsetFetchRequestTopics {
         name: (*name).into(),
@@ -671,7 +668,7 @@ pub fn fetch_all() -> OffsetFetchRequest<'static> {
     OffsetFetchRequest { groups: vec![group], ..Default::default() }
 }
 
-/// What the answer to that says.
+/// The offsets in an OffsetFetch response.
 pub fn offsets_of(group: &OffsetFetchResponseGroup<'_>) -> Vec<(Part, i64)> {
     let rows = group.topics.iter().flat_map(|topic| {
         let number = TOPICS.iter().position(|(name, _)| *name == topic.name).expect("it was asked for");

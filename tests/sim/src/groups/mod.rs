@@ -1,7 +1,8 @@
-//! Lives of a group on a node: members of both protocols join, read, commit, pause, leave and die, while the node does too.
+//! Simulates a group on one node. Members of both protocols join, commit, pause, leave and die, and the node
+//! crashes.
 //!
-//! A life is a series of disturbances with too little time between them, and now and then enough: then the group has to be at rest. Its
-//! log is cut into small segments and compacted all the while, so that coordinators come back from what the cleaner has left.
+//! A run injects faults in quick succession, with occasional pauses in which the group must stabilize. The
+//! offsets log has small segments and is compacted continuously, so coordinators load from compacted logs.
 //!
 //! What must hold (`book`):
 //! - a partition is owned by one member in an epoch, and by nobody else who is in touch with the coordinator;
@@ -26,18 +27,17 @@ use crate::queue::MS;
 use book::Book;
 use member::{Member, Speech};
 
-/// How long a member may be silent, and how long it may take to join again or to give up partitions.
+/// The session timeout and the rebalance timeout.
 pub const SESSION_MS: u64 = 6_000;
 const REBALANCE_MS: u64 = 5_000;
-/// What a group may take beyond both.
+/// The time that a group may take to stabilize beyond both timeouts.
 const REST_MS: u64 = 5_000;
 pub const HEARTBEAT_MS: u64 = 1_000;
-/// The group that all are about.
 pub const GROUP: &str = "g";
 /// Topics, with their partitions.
 pub const TOPICS: [(&str, i32); 2] = [("t", 3), ("u", 2)];
 
-/// How a life went.
+/// The statistics of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Report {
     /// Starts of the node.
@@ -46,7 +46,7 @@ pub struct Report {
     pub assignments: u64,
     /// Commits that were acknowledged.
     pub commits: u64,
-    /// How often the group was at rest.
+    /// How often the group was stable.
     pub rests: u32,
     /// How often a log was compacted.
     pub compactions: u64,
@@ -60,7 +60,7 @@ struct Life {
     rests: u32,
 }
 
-/// Lives through a seed. Panics where something does not hold.
+/// Runs one seed. Panics if an invariant is violated.
 #[must_use]
 pub fn run(seed: u64) -> Report {
     let mut life = Life::new(seed);
@@ -91,7 +91,7 @@ pub fn run(seed: u64) -> Report {
     }
 }
 
-/// Whoever is in the group knows what is his, and together they have all that any of them wants, once.
+/// Whether all members are stable and every subscribed partition has exactly one owner.
 #[must_use]
 pub fn is_at_rest(members: &[Member]) -> bool {
     let members = || members.iter().filter(|member| member.is_wanted());
@@ -146,12 +146,12 @@ impl Life {
         Self { operator, book: Book::default(), members, rests: 0 }
     }
 
-    /// Starts the node and makes the topics. That of the groups has segments of a few records.
+    /// Starts the node and creates the topics. The offsets topic has segments of a few records.
     fn prepare(&mut self) {
         self.until_ready();
         let offsets: &[_] = &[
             ("cleanup.policy", "compact"),
-            // Room for all members at once: so they are written when the group changes its protocol (seed 598).
+            // A segment must fit all members, which a protocol change writes in one batch (seed 598).
             ("internal.segment.bytes", "4000"),
             ("min.cleanable.dirty.ratio", "0.01"),
             ("delete.retention.ms", "1000"),
@@ -176,7 +176,7 @@ impl Life {
         act(&mut member, &mut self.operator.cx(number), &mut book);
         self.book = book;
         let now = self.operator.stage.queue.now();
-        // Who has read an answer late may have been given up since it was sent (seed 1108).
+        // A member that reads a response late may have been removed since (seed 1108).
         let is_owner = member.is_in_touch(now);
         for gained in member.take_gained() {
             let others = self.members.iter().filter(|other| other.number != number && other.owns(gained));
@@ -193,7 +193,7 @@ impl Life {
         self.members[number] = member;
     }
 
-    /// Something happens to a member, or now and then to the node.
+    /// Injects a fault into a member, or occasionally into the node.
     fn disturb(&mut self) {
         match self.operator.rng.below(14) {
             0 => self.operator.kill(Crash::Process),
@@ -208,15 +208,15 @@ impl Life {
         }
     }
 
-    /// Nothing more is disturbed: after a while the group is at rest, and remains so.
+    /// Stops the faults, and checks that the group becomes and stays stable.
     fn rest(&mut self) {
         self.operator.stage.disk.heal();
         self.until_ready();
         let now = self.operator.stage.queue.now();
         let awake_at = self.members.iter().map(|member| member.paused_until).max().unwrap_or(0).max(now);
         self.pass((awake_at - now) / MS + 1);
-        // A static member that is gone is waited for three times: to join, to join again when others have given up partitions, and to ask for
-        // what it is given nevertheless (seeds 417, 8485).
+        // The group waits three times for a dead static member: for its join, for its rejoin after others
+        // have revoked partitions, and for its SyncGroup (seeds 417, 8485).
         self.pass(SESSION_MS + 3 * REBALANCE_MS + REST_MS);
         for _ in 0..20 {
             assert!(is_at_rest(&self.members), "not at rest: {:#?}", self.members);
@@ -243,7 +243,7 @@ impl Life {
         });
     }
 
-    /// Somebody who is no member looks what is committed.
+    /// Checks the committed offsets with an OffsetFetch from outside the group.
     fn check_commits(&mut self) {
         let sent_at = self.operator.stage.queue.now();
         let found = self.ask(Door::Broker, 9, &member::fetch_all(), |answer| {

@@ -1,7 +1,7 @@
-//! The smallest coordinator: it keeps numbers, and has them in the log of one partition.
+//! A minimal coordinator that stores numbers in the log of one partition.
 //!
-//! Knows no partition, no core and no connection. What it needs of its host is what every coordinator needs: that batches are
-//! appended for it, that it hears what becomes of them, and that it is loaded from the log before it is asked anything.
+//! It knows no partition, core or connection. Like every coordinator, it needs its host to append batches,
+//! report their outcome, and load it from the log before the first request.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,28 +10,27 @@ use protocol::Offset;
 
 /// Numbers that are appended and not committed yet.
 pub struct Parked<A> {
-    /// The end of the log behind them.
+    /// The log end offset after these records.
     pub end: Offset,
     /// The numbers, one a record.
     pub numbers: Vec<u64>,
-    /// Whom the answer is for.
+    /// The recipient of the response.
     pub asker: A,
 }
 
-/// What becomes of numbers.
+/// The outcome of an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fate {
-    /// They are kept; the first lies there.
+    /// Committed, with this base offset.
     Kept(Offset),
-    /// They are not in the log, and never will be.
+    /// The records are not in the log, and never will be.
     Refused,
-    /// Whoever leads next decides.
+    /// The outcome depends on the next leader.
     Unknown,
 }
 
-/// See the module's comment.
 pub struct Coordinator<A> {
-    /// What is committed, by offset.
+    /// The committed numbers, by offset.
     pub numbers: BTreeMap<i64, u64>,
     parked: VecDeque<Parked<A>>,
 }
@@ -43,12 +42,12 @@ impl<A> Default for Coordinator<A> {
 }
 
 impl<A> Coordinator<A> {
-    /// Numbers were appended: the answer waits until they are committed.
+    /// Delays the response to an append until it is committed.
     pub fn park(&mut self, parked: Parked<A>) {
         self.parked.push_back(parked);
     }
 
-    /// Something has become of the partition, and so of those who wait.
+    /// Completes pending appends after a partition change.
     pub fn changed(&mut self, change: PartitionChange, mut answer: impl FnMut(A, Fate)) {
         match change {
             PartitionChange::BecameLeader { .. } => {}

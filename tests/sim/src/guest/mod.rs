@@ -1,10 +1,10 @@
-//! A core with guests of the partitions: a coordinator for each partition that somebody writes to through it.
+//! A core that hosts test coordinators, one for each partition that clients write to through it.
 //!
-//! It has nothing of a partition but the door that is open to everybody: questions over the mesh, and the feed of changes. It
-//! appends for its coordinators, loads them by reading the log from its begin when the partition leads, and forgets them
-//! when it stops. Clients speak to it in Produce requests of one batch.
+//! It uses only the interface for internal callers: queries over the mesh, and change subscriptions. It loads
+//! a coordinator from the log start when the partition becomes leader, and unloads it when leadership ends.
+//! Clients send it Produce requests of one batch.
 //!
-//! Invariant: a coordinator hears of no append before it has heard of everything that stands in front of it.
+//! Invariant: a coordinator is notified of appends in log order.
 
 pub mod coordinator;
 
@@ -32,12 +32,12 @@ use storage::producers::Origin;
 use crate::guest::coordinator::{Coordinator, Fate, Parked};
 use crate::payload::records_of;
 
-/// The version of Produce that is spoken here: topics by id.
+/// This version identifies topics by id.
 pub const PRODUCE_VERSION: i16 = 13;
 /// How much of the log is read at once.
 const READ_BYTES_MAX: i32 = 1 << 16;
 
-/// A request that waits.
+/// A pending request.
 #[derive(Clone, Copy)]
 struct Request {
     conn: ConnId,
@@ -45,12 +45,11 @@ struct Request {
     key: PartitionKey,
 }
 
-/// How far a coordinator is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
-    /// Its partition does not lead here.
+    /// This broker does not lead the partition.
     Away,
-    /// It is read from the log, up to where the log ended when the partition began to lead.
+    /// Loading up to the log end offset at the time of the election.
     Loading {
         epoch: LeaderEpoch,
         next: Offset,
@@ -71,7 +70,6 @@ enum Question {
     Append(Vec<u64>, Request),
 }
 
-/// See the module's comment.
 pub struct Guests {
     core: CoreId,
     identity: Arc<Identity>,
@@ -81,13 +79,12 @@ pub struct Guests {
 }
 
 impl Guests {
-    /// No coordinators yet.
     #[must_use]
     pub fn new(core: CoreId, identity: Arc<Identity>) -> Self {
         Self { core, identity, hosted: Map::default(), asked: Map::default(), next: 0 }
     }
 
-    /// What the coordinator of a partition keeps, if it is loaded.
+    /// The numbers of a partition's coordinator, if it is loaded.
     #[must_use]
     pub fn numbers(&self, topic: Uuid, partition: i32) -> Option<&std::collections::BTreeMap<i64, u64>> {
         let hosted = self.hosted.get(&PartitionKey { topic, partition: PartitionIndex(partition) })?;
@@ -105,7 +102,7 @@ impl Guests {
         });
     }
 
-    /// The state of a partition's coordinator, which is here from the first question for it on.
+    /// The state of a partition's coordinator, which is created on first use.
     fn host(&mut self, key: PartitionKey, effects: &mut Effects) -> State {
         if let Some(hosted) = self.hosted.get(&key) {
             return hosted.state;
@@ -115,7 +112,7 @@ impl Guests {
         State::Away
     }
 
-    /// Somebody wants numbers to be kept.
+    /// Handles a client's request to store numbers.
     fn requested(&mut self, conn: ConnId, frame: &[u8], effects: &mut Effects) {
         let mut reader = Reader::new(frame);
         let header = RequestHeader::decode(&mut reader).expect("a client writes sound headers");
@@ -174,7 +171,7 @@ impl Guests {
         self.load(key, effects);
     }
 
-    /// Asks where the log goes on, unless that is under way or the coordinator has everything.
+    /// Requests the next part of the log, unless a read is in flight or loading is complete.
     fn load(&mut self, key: PartitionKey, effects: &mut Effects) {
         let hosted = self.hosted.get_mut(&key).expect("only what is here is loaded");
         let State::Loading { epoch, next, end, is_asking } = &mut hosted.state else { return };
@@ -202,9 +199,9 @@ impl Guests {
                 self.asked.insert(token, (key, Question::Load));
                 effects.push(Effect::Read { token, file: plan.file, position: plan.position, len: plan.len });
             }
-            // Damaged: what lies behind it counts.
+            // Skips the corrupt record.
             None if row.error == ErrorCode::KafkaStorageError => self.loaded(key, &[], effects),
-            // The rest is not committed yet, or the partition leads no more: the next change says so.
+            // The rest is uncommitted, or leadership is lost. The next change notification shows which.
             None => {
                 if let Some(Hosted { state: State::Loading { is_asking, .. }, .. }) =
                     self.hosted.get_mut(&key)
@@ -220,7 +217,7 @@ impl Guests {
         self.loaded(key, result.as_deref().unwrap_or_default(), effects);
     }
 
-    /// Takes in what was read; where that is nothing, the record there cannot be had.
+    /// Replays the bytes read. Empty bytes mean that the record is unreadable.
     fn loaded(&mut self, key: PartitionKey, bytes: &[u8], effects: &mut Effects) {
         let Some(Hosted { state: State::Loading { next, end, is_asking, .. }, coordinator }) =
             self.hosted.get_mut(&key)

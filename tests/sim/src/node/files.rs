@@ -1,7 +1,7 @@
-//! What cores do with files: appends, syncs and reads, and the jobs of each core's threads.
+//! The file I/O of cores: appends, syncs, reads and jobs.
 //!
-//! Appends are written with the turn that asks for them, or take the detour that the edge takes while the kernel holds
-//! writers back; then those behind them take it too. A script may hold any of it back and let it go later.
+//! An append is written in the turn that requests it, or takes the I/O layer's slow path for when the kernel
+//! throttles writers. Later appends then follow it. A test can hold and release any operation.
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
@@ -23,11 +23,10 @@ use crate::queue::{MS, Queue, Thing};
 
 /// A file operation that is carried out later.
 pub enum FileOp {
-    /// An append on its detour, and when its completion arrives.
+    /// An append on the slow path, and the time of its completion.
     Write(Append, u64),
     /// `fdatasync`.
     Sync(Token, FileRef),
-    /// A read.
     Read(Token, FileRef, u64, u32),
 }
 
@@ -39,7 +38,7 @@ pub struct Append {
     pub(super) buffers: Vec<Bytes>,
 }
 
-/// What one of a core's job threads has to do.
+/// The queue of one job thread.
 #[derive(Default)]
 struct JobLane {
     waiting: VecDeque<Job>,
@@ -47,12 +46,12 @@ struct JobLane {
     is_due: bool,
 }
 
-/// What a core has under way.
+/// A core's I/O in flight.
 #[derive(Default)]
 pub struct Files {
-    /// By [`JobQueue`]: each runs its jobs one after the other, beside the others.
+    /// Indexed by [`JobQueue`]. Each queue runs serially, and concurrently with the others.
     lanes: [JobLane; 4],
-    /// Files whose appends take the detour: when the last of them is written and when it has arrived.
+    /// For each file with slow-path appends: the write time and completion time of the last append.
     detours: Map<OsString, (u64, u64)>,
 }
 
@@ -65,25 +64,22 @@ fn lane_index(lane: JobQueue) -> usize {
     }
 }
 
-/// What a script holds back from now on.
+/// The kinds of operations that a test holds back.
 #[derive(Clone, Copy, Default)]
 pub struct Hold {
-    /// Appends.
     pub appends: bool,
-    /// Syncs.
     pub syncs: bool,
-    /// Jobs.
     pub jobs: bool,
-    /// What clients take: nothing that is sent to them leaves the node.
+    /// Clients stop reading, so no response leaves the node.
     pub drains: bool,
-    /// Eviction: the page cache has every range that it is asked about. Otherwise it has none.
+    /// If set, every range is in the page cache. Otherwise none is.
     pub evictions: bool,
     /// Connections that move do not reach their new shard.
     pub moves: bool,
 }
 
 impl Files {
-    /// The node is gone: the job under way runs out.
+    /// Runs the jobs in progress to their end after a crash.
     pub fn abandon(self) {
         self.lanes.into_iter().filter_map(|lane| lane.running).for_each(Running::abandon);
     }
@@ -95,7 +91,7 @@ impl RunningNode {
         self.dice.below(most)
     }
 
-    /// Writes the appends taken, or puts them on their detour. What lies one behind the other fails together.
+    /// Writes the collected appends, or defers them to the slow path. Contiguous appends fail together.
     pub(super) fn write_out(
         &mut self,
         queue: &mut Queue,
@@ -150,7 +146,7 @@ impl RunningNode {
             .map_err(|error| io_failure(&error))
     }
 
-    /// Puts a sync or a read off until the disk has time for it.
+    /// Schedules a sync or read after the disk latency.
     pub(super) fn file_soon(&mut self, queue: &mut Queue, core: u16, op: FileOp) {
         if self.hold.syncs && matches!(op, FileOp::Sync(..)) {
             self.held.push((core, op));
@@ -160,7 +156,7 @@ impl RunningNode {
         queue.push_of(self.run, at, Thing::File(core, op));
     }
 
-    /// Carries out a file operation that was put off.
+    /// Performs a deferred file operation.
     pub fn file(&mut self, queue: &mut Queue, core: u16, op: FileOp) {
         self.disk.set_now(self.clock.shows(queue).wall);
         let soon = queue.now() + self.dice.below(MS / 2);
@@ -192,7 +188,7 @@ impl RunningNode {
         self.held.len()
     }
 
-    /// Carries out the appends and syncs that were held back, in the order in which they were asked for.
+    /// Performs the held appends and syncs in request order.
     pub fn release(&mut self, queue: &mut Queue) {
         for (core, op) in std::mem::take(&mut self.held) {
             self.file(queue, core, op);
@@ -221,7 +217,7 @@ impl RunningNode {
         self.held_jobs.len()
     }
 
-    /// Runs one of the jobs that are held back, whatever stands in front of it.
+    /// Runs one held job, regardless of queue order.
     pub fn run_held_job(&mut self, queue: &mut Queue, place: usize) {
         let (core, job) = self.held_jobs.remove(place);
         let done = job(&self.disk, &mut Scratch::new());
@@ -237,7 +233,7 @@ impl RunningNode {
         }
     }
 
-    /// One of a core's job threads goes on.
+    /// Resumes one of a core's job threads.
     pub fn job_step(&mut self, queue: &mut Queue, core: u16, lane: JobQueue) {
         self.disk.set_now(self.clock.shows(queue).wall);
         let entry = &mut self.cores[usize::from(core)].files.lanes[lane_index(lane)];

@@ -1,9 +1,9 @@
-//! The cores of a node: machines, lanes between them, file effects and job threads, as the edge runs them.
+//! The cores of a node: state machines, channels, file effects and job threads, as the I/O layer runs them.
 //!
-//! A turn is the edge's: events, passes while something follows at once, effects in order. What may take time on a real
-//! machine takes time here as the dice say: lanes and completions are late but in order where the edge promises order,
-//! appends take the detour now and then, jobs run one after the other per lane and may be interrupted before every file
-//! operation. In a script nothing takes time but what the test holds back, and the test may speak for some cores itself.
+//! A turn matches the I/O layer's: events, passes while work remains, then effects in order. Delays are
+//! random. Messages and completions stay in order where the I/O layer guarantees it, some appends take the
+//! slow path, and jobs run serially per queue and may yield before each file operation. A scripted test has
+//! no delays except for held operations, and may act for some cores itself.
 
 pub mod files;
 pub mod watched;
@@ -35,14 +35,14 @@ use crate::queue::{MS, Queue, Thing};
 use crate::store::StoreClient;
 use crate::trace::Trace;
 
-/// Passes of one turn, as at the edge.
+/// The most passes per turn, as in the I/O layer.
 const PASSES_MAX: usize = 8;
-/// How soon a machine that is due without an end is run again.
+/// The delay before rerunning a state machine that is always due.
 const STEP: u64 = MS / 10;
-/// In one turn of so many a shard is told a random load.
+/// A shard gets a random load figure in one of this many turns.
 const LOAD_ONE_IN: u64 = 100;
 
-/// Which cores have their machines; the test speaks for the others.
+/// The cores that run real state machines. The test acts for the others.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Cast {
     /// All of them.
@@ -57,7 +57,7 @@ enum Seat {
     Shard(Box<Shard>),
     Quorum(Box<Quorum>),
     Guests(Box<Guests>),
-    /// The test's: what reaches it stays until the test takes it.
+    /// The test acts for this core. Events queue until the test takes them.
     Test,
 }
 
@@ -65,7 +65,7 @@ struct Core {
     seat: Seat,
     events: Vec<Event>,
     turn_at: Option<u64>,
-    /// Its deadline after the last turn, for which the queue has an entry. Most turns leave it as it is.
+    /// The scheduled deadline after the last turn. Most turns do not change it.
     timer_at: u64,
     frozen_until: u64,
     stopped: bool,
@@ -74,48 +74,44 @@ struct Core {
 
 /// A running node.
 pub struct RunningNode {
-    /// Its number; runs count from 1.
+    /// The incarnation, counted from 1.
     pub run: u32,
-    /// What does not change while it runs.
     pub identity: Arc<Identity>,
     shards: u16,
     cores: Vec<Core>,
     lanes: Map<(u16, u16), u64>,
-    /// Questions about partitions that are on their way to another core, or their answers back.
+    /// The partition queries in flight between cores.
     pub questions: Vec<Requester>,
     /// Empty between turns; kept for its memory.
     effects: Effects,
     disk: SimDisk,
     dice: Dice,
-    /// Its store is empty and its own until another is set.
+    /// Uses a private empty store unless another is set.
     pub remote: StoreClient,
-    /// What its clocks show.
     pub clock: Clock,
-    /// What its cores want of connections to other nodes, for a cluster to take; `None` of a node that is alone.
+    /// Effects on connections to other nodes, for the cluster to perform. `None` on a standalone node.
     pub outgoing: Option<Vec<(u16, Effect)>>,
-    /// It has said that it is ready.
+    /// The node has reported readiness.
     pub ready: bool,
     /// Every log that the first metadata named is open.
     pub logs_open: bool,
-    /// Why it cannot go on.
+    /// The fatal error, if any.
     pub fatal: Option<String>,
-    /// Lines about repaired logs.
+    /// The log messages about repaired logs.
     pub repaired: Vec<String>,
     /// How often a log was compacted.
     pub compactions: u64,
-    /// What happened, folded.
+    /// The digest of all events.
     pub trace: Trace,
-    /// One append in so many takes the detour; 0 for none.
+    /// One in this many appends takes the slow path; 0 for none.
     pub detour_one_in: u64,
     /// One job in so many is interrupted; 0 for none.
     pub pause_one_in: u64,
     /// Turns so far.
     pub turns: u64,
-    /// What a script wants to know.
     pub seen: Seen,
-    /// What a script holds back.
     pub hold: Hold,
-    /// What is held back.
+    /// The held file operations, with their cores.
     held: Vec<(u16, FileOp)>,
     held_jobs: Vec<(u16, Job)>,
     held_drains: Vec<(u16, ConnId)>,
@@ -123,16 +119,16 @@ pub struct RunningNode {
     verbose: bool,
 }
 
-/// What the machines did that no client notices.
+/// Internal activity that tests can inspect.
 #[derive(Default)]
 pub struct Seen {
-    /// The lines of the log, `message name=value ...`; kept for scripts only.
+    /// Log messages as `message name=value ...`, kept only in scripted tests.
     pub lines: Vec<String>,
-    /// The messages of those that a human has to look at.
+    /// The messages logged as errors.
     pub errors: Vec<&'static str>,
-    /// How much was read from a file, each time.
+    /// The size of each file read.
     pub reads: Vec<u32>,
-    /// Space asked for ahead of a log: from where, and how much.
+    /// The position and length of each preallocation.
     pub allocated: Vec<(u64, u64)>,
     /// How many messages cores have sent to one another.
     pub messages_count: u64,
@@ -177,7 +173,7 @@ impl RunningNode {
     ) -> Self {
         let identity = Arc::new(identity);
         let shards = identity.shards;
-        // Behind the quorum's core comes one that no real node has.
+        // An extra core after the quorum's hosts the test coordinators.
         let cores = (0..shards + 2).map(|core| {
             let seed = Rng::new(dice.seed());
             let is_quorum = core == shards;
@@ -244,7 +240,7 @@ impl RunningNode {
         self.shards
     }
 
-    /// Has the coordinator of a partition loaded, though nobody has a question for it.
+    /// Loads a partition's test coordinator without a client request.
     pub fn coordinate(&mut self, queue: &mut Queue, topic: Uuid, partition: i32) {
         let core = CoreId(self.shards + 1);
         let key = PartitionKey { topic, partition: PartitionIndex(partition) };
@@ -263,7 +259,7 @@ impl RunningNode {
         );
     }
 
-    /// What a core answers whoever looks at the node.
+    /// A core's result for a monitoring query.
     #[must_use]
     pub fn look(&self, core: u16, question: &ReportRequest) -> Option<Report> {
         match &self.cores[usize::from(core)].seat {
@@ -291,7 +287,7 @@ impl RunningNode {
         }
     }
 
-    /// The core of the guests.
+    /// The host of the test coordinators.
     #[must_use]
     pub fn guests(&self) -> &Guests {
         match &self.cores[usize::from(self.shards) + 1].seat {
@@ -300,26 +296,26 @@ impl RunningNode {
         }
     }
 
-    /// Whether every core has stopped; guests have no say in it.
+    /// Whether every core has stopped, ignoring the test coordinators.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.cores[..=usize::from(self.shards)].iter().all(|core| core.stopped)
     }
 
-    /// Tells every core to stop, as the edge does.
+    /// Starts the shutdown of every core, as the I/O layer does.
     pub fn stop(&mut self, queue: &mut Queue) {
         for core in 0..self.cores.len() as u16 {
             self.deliver(queue, core, Event::Stop);
         }
     }
 
-    /// A core does nothing for a while. The node may have fewer than when that was thought of.
+    /// Stalls a core. The node may have fewer cores than when the fault was planned.
     pub fn freeze(&mut self, core: u16, until: u64) {
         let count = self.cores.len();
         self.cores[usize::from(core) % count].frozen_until = until;
     }
 
-    /// The node is gone: its jobs run out on a disk that refuses them.
+    /// After a crash, runs the remaining jobs on a disk that rejects their operations.
     pub fn abandon(self) {
         for core in self.cores {
             core.files.abandon();
@@ -344,20 +340,20 @@ impl RunningNode {
         self.wake(queue, core, at);
     }
 
-    /// Some time later a client has taken what it was sent.
+    /// Schedules the event that a client has read its responses.
     fn drained(&mut self, queue: &mut Queue, core: u16, conn: ConnId) {
         let most = if self.dice.one_in(10) { 30 * MS } else { MS / 10 };
         let at = queue.now() + self.dice.below(most);
         queue.push_of(self.run, at, Thing::Deliver(core, Event::Drained { conn }));
     }
 
-    /// What has reached a core that the test speaks for.
+    /// The events queued for a core that the test acts for.
     pub fn take_events(&mut self, core: u16) -> Vec<Event> {
         assert!(self.cores[usize::from(core)].is_test(), "core {core} has a machine");
         std::mem::take(&mut self.cores[usize::from(core)].events)
     }
 
-    /// Something happens to the node or to one of its connections.
+    /// Handles an event of the node or of one of its connections.
     pub fn happens(&mut self, queue: &mut Queue, net: &mut Net, thing: Thing) {
         let event = match thing {
             Thing::Turn(core) => return self.turn(queue, net, core, &mut |_, _| {}),
@@ -587,10 +583,10 @@ impl RunningNode {
         }
     }
 
-    /// A question to another core is answered once, and before it is asked again.
+    /// Checks that a query to another core gets one result before it is repeated.
     fn note_question(&mut self, message: &Mesh) {
         let (asker, is_asked) = match message {
-            // The core that keeps the checkpoint answers, so either of the two may stay on one core.
+            // The core that owns the checkpoint responds, so the query or its result may not cross cores.
             Mesh::PartitionRequest { request: PartitionRequest::DeleteRecords { .. }, .. }
             | Mesh::Response { response: ShardResponse::DeleteRecords { .. }, .. } => return,
             Mesh::PartitionRequest { requester: asker, request: ask, .. }
@@ -621,7 +617,7 @@ impl RunningNode {
         }
     }
 
-    /// What goes to another core arrives late, and behind what went there before.
+    /// Delivers events to another core, delayed but in order.
     fn lane(&mut self, queue: &mut Queue, from: u16, to: CoreId, events: &mut Vec<Event>, event: Event) {
         if to.0 == from {
             events.push(event);
@@ -639,7 +635,7 @@ impl RunningNode {
     }
 }
 
-/// Whether an effect makes a connection to another node, or is for one that was made.
+/// Whether an effect opens or uses a connection to another node.
 fn is_outgoing(effect: &Effect) -> bool {
     match effect {
         Effect::Dial { .. } => true,
@@ -650,7 +646,7 @@ fn is_outgoing(effect: &Effect) -> bool {
     }
 }
 
-/// The same effect, without a need for the bytes of its pass.
+/// Copies the bytes of an effect so that it outlives its pass.
 fn owned(effect: Effect, bytes: &[u8]) -> Effect {
     let Effect::Send { conn, from, len } = effect else { return effect };
     Effect::SendBytes { conn, bytes: bytes[from as usize..(from + len) as usize].to_vec().into() }

@@ -1,4 +1,4 @@
-//! A shard that is looked at in the middle of a pass, before it takes newer metadata in.
+//! Lets a checker inspect a shard in mid-pass, before the shard applies new metadata.
 //!
 //! A replica that the metadata removes is gone when the turn ends, and with it whatever it has done in that turn.
 
@@ -9,7 +9,7 @@ use broker::{Effects, Shard};
 use metadata::image::Image;
 use protocol::{Mono, Now};
 
-/// Is shown a shard, and the image that it is about to get.
+/// Called with a shard and the image that it is about to apply.
 pub type BeforeImage<'a> = &'a mut dyn FnMut(&Shard, &Image);
 
 pub(super) struct Watched<'a> {

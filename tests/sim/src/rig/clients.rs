@@ -1,6 +1,6 @@
-//! A script's clients: each request is sent and remembered, so that its answer comes back as the type that answers it.
+//! The clients of scripted tests. Each request has a handle that decodes its response to the right type.
 //!
-//! A request goes over a connection, or to the controller over the peer seam as a broker forwards it.
+//! A request is sent over a connection, or to the controller as a broker would forward it.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -25,9 +25,9 @@ use crate::stage::Stage;
 
 /// The broker's listener.
 pub const PLAIN: ListenerId = ListenerId(BROKER_LISTENER);
-/// Another one of the broker, under another address.
+/// A second broker listener with a different address.
 pub const OTHER: ListenerId = ListenerId(OTHER_LISTENER);
-/// The quorum's.
+/// The controller listener.
 pub const CONTROLLER: ListenerId = ListenerId(CONTROLLER_LISTENER);
 
 /// A client at its end of a connection.
@@ -53,7 +53,7 @@ impl Client {
     }
 }
 
-/// What the script hears as a shard beside the quorum.
+/// The messages that the test receives from the quorum while it acts as a shard.
 #[derive(Default)]
 pub(super) struct Seam {
     answers: Map<Token, Result<Bytes, PeerError>>,
@@ -73,7 +73,6 @@ impl Seam {
     }
 }
 
-/// A connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ConnRef(usize);
 
@@ -83,7 +82,7 @@ enum Way {
     Seam(Token),
 }
 
-/// A request that was sent, and what will answer it.
+/// A handle to a sent request with response type `R`.
 pub struct Sent<R> {
     way: Way,
     key: ApiKey,
@@ -99,7 +98,7 @@ impl<R> Clone for Sent<R> {
 
 impl<R> Copy for Sent<R> {}
 
-/// An answer that nobody takes apart.
+/// Marks a response that is not decoded.
 pub struct Raw;
 
 impl Rig {
@@ -119,14 +118,14 @@ impl Rig {
         self.stage.net.get(conn.0).core
     }
 
-    /// Sends a request over a connection of its own: to core 0, or to the quorum where there is nothing else.
+    /// Sends a request on a new connection to core 0, or to the quorum if there are no shards.
     pub fn send<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Sent<Q::Response<'static>> {
         let listener = if self.cast == Cast::Quorum { CONTROLLER } else { PLAIN };
         let conn = self.connect(0, listener);
         self.send_over(conn, version, request)
     }
 
-    /// Sends a request over a connection that is there.
+    /// Sends a request on an existing connection.
     pub fn send_over<'m, Q: Request<'m>>(
         &mut self,
         conn: ConnRef,
@@ -137,7 +136,7 @@ impl Rig {
         Sent { way, key, version, response: PhantomData }
     }
 
-    /// Sends whatever bytes behind a sound header.
+    /// Sends an arbitrary body after a valid header.
     pub fn send_body(&mut self, conn: ConnRef, key: ApiKey, version: i16, body: &[u8]) -> Sent<Raw> {
         let (sent, frame) = self.frame(conn, key, version, body);
         self.stage.net.send(&mut self.stage.queue, conn.0, &frame);
@@ -177,7 +176,7 @@ impl Rig {
         (Sent { way: Way::Conn(conn, id), key, version, response: PhantomData }, frame)
     }
 
-    /// Asks the controller as shard 0 does, which the script speaks for.
+    /// Forwards a request to the controller on behalf of shard 0.
     pub fn forward<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Sent<Q::Response<'static>> {
         self.seam.next += 1;
         let token = Token::new(Issuer::Lifecycle, self.seam.next);
@@ -188,13 +187,13 @@ impl Rig {
         Sent { way: Way::Seam(token), key: Q::KEY, version, response: PhantomData }
     }
 
-    /// The same, and takes the answer, which comes at once.
+    /// Like `forward`, and returns the response, which must be immediate.
     pub fn ask_controller<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
         let sent = self.forward(version, request);
         self.answer(sent).unwrap_or_else(|| panic!("{:?} version {version} is not answered", Q::KEY))
     }
 
-    /// The body that has come for a request, if one has; it is handed out once.
+    /// Takes the response body, if it has arrived.
     pub fn body<R>(&mut self, sent: Sent<R>) -> Option<Vec<u8>> {
         match sent.way {
             Way::Seam(token) => {
@@ -210,18 +209,18 @@ impl Rig {
         }
     }
 
-    /// The answer that has come, if one has; it is handed out once.
+    /// Takes the response, if it has arrived.
     pub fn answer<R: Message<'static>>(&mut self, sent: Sent<R>) -> Option<R> {
         self.body(sent).map(|body| decode(&body, sent.version))
     }
 
-    /// Sends a request over a connection of its own and takes the answer, which comes at once.
+    /// Sends a request on a new connection and returns the response, which must be immediate.
     pub fn ask<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
         let sent = self.send(version, request);
         self.answer(sent).unwrap_or_else(|| panic!("{:?} version {version} is not answered", Q::KEY))
     }
 
-    /// The same for an answer that may take some time: what is cold is read first.
+    /// Sends a request and waits for the response, which may need a disk read.
     pub fn ask_and_wait<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
         let sent = self.send(version, request);
         for _ in 0..PATIENCE_MS {
@@ -266,7 +265,7 @@ impl Rig {
         assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
     }
 
-    /// The client of a request goes away.
+    /// Closes the connection of a request.
     pub fn hang_up<R>(&mut self, sent: Sent<R>) {
         if let Way::Conn(conn, _) = sent.way {
             self.stage.net.close(&mut self.stage.queue, conn.0);
@@ -295,7 +294,7 @@ pub fn encode<'m, M: Message<'m>>(version: i16, message: &M) -> Vec<u8> {
     body
 }
 
-/// A whole message, with nothing behind it. It borrows from bytes that are never freed, which a test can afford.
+/// Decodes a message without trailing bytes. It borrows from leaked memory, which a test can afford.
 #[must_use]
 pub fn decode<M: Message<'static>>(body: &[u8], version: i16) -> M {
     let mut reader = Reader::new(body.to_vec().leak());

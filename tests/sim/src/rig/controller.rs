@@ -1,4 +1,4 @@
-//! The script speaks for the controller: it writes the metadata that the shards see, and answers what they ask.
+//! Lets a test act as the controller: it publishes metadata to the shards and responds to their requests.
 
 use std::sync::Arc;
 
@@ -17,11 +17,10 @@ use crate::node::Cast;
 use crate::rig::Rig;
 use crate::rig::records::{partition, uuid};
 
-/// A question that waits for the controller's answer.
+/// A pending request to the controller.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Question(CoreId, Token);
 
-/// See the module's comment.
 #[derive(Default)]
 pub(super) struct Controller {
     records: Vec<Record>,
@@ -32,7 +31,7 @@ pub(super) struct Controller {
 
 impl Controller {
     pub(super) fn is_asked(&mut self, from: CoreId, token: Token, request: PeerRequest) {
-        // The broker's own life is no part of a script.
+        // Broker lifecycle requests are hidden from tests.
         if request.key == ApiKey::BrokerRegistration.code() {
             self.registration = Some(Question(from, token));
         } else if request.key != ApiKey::BrokerHeartbeat.code() {
@@ -67,7 +66,7 @@ impl Rig {
         self.controller.replay.as_ref().map(Replay::image)
     }
 
-    /// The shards of a new run see the metadata in one piece.
+    /// Publishes the whole image to the shards after a restart.
     pub(super) fn publish_again(&mut self) {
         self.controller.replay = None;
         self.controller.asked.clear();
@@ -78,19 +77,19 @@ impl Rig {
         }
     }
 
-    /// Makes a topic whose partitions all lie on broker 1 alone.
+    /// Creates a topic with broker 1 as the only replica.
     pub fn topic(&mut self, name: &str, id: u8, partitions: i32) {
         let mut records = vec![Record::Topic { name: name.into(), id: uuid(id) }];
         records.extend((0..partitions).map(|index| partition(id, index, &[1], &[1], 1)));
         self.apply(&records);
     }
 
-    /// What was asked of the controller since the last look, the broker's own life aside.
+    /// The requests to the controller since the last call, except broker lifecycle requests.
     pub fn asked(&mut self) -> Vec<(Question, PeerRequest)> {
         std::mem::take(&mut self.controller.asked)
     }
 
-    /// The controller answers.
+    /// Responds as the controller.
     pub fn controller_answers<'m, M: Message<'m>>(&mut self, question: Question, version: i16, answer: &M) {
         let mut body = Vec::new();
         answer.encode(&mut body, version).expect("the answer can be encoded");
@@ -109,7 +108,7 @@ impl Rig {
         );
     }
 
-    /// Nobody answers.
+    /// Fails a request to the controller.
     pub fn controller_fails(&mut self, question: Question, error: PeerError) {
         self.settle_question(question, Err(error));
     }
@@ -118,13 +117,13 @@ impl Rig {
         self.tell(core.0, Event::PeerResponse { token, result });
     }
 
-    /// The shards have stopped, and the quorum's core is told to do so.
+    /// Stops the quorum's core, as after the shards have stopped.
     pub fn stop_quorum(&mut self) {
         let quorum = self.running().shards();
         self.tell(quorum, Event::Mesh { from: CoreId(0), message: Mesh::Stop });
     }
 
-    /// The controlled shutdown has come so far that logs and log dirs are closed.
+    /// Advances the controlled shutdown to closing logs and log dirs.
     pub fn close(&mut self) {
         for message in [Mesh::CloseLogs, Mesh::CloseDirs(BrokerEpoch(1))] {
             self.tell(0, Event::Mesh { from: CoreId(0), message });

@@ -1,4 +1,5 @@
-//! What a script does to the disk under the node. Names are those of the first log dir: `t-0/00000000000000000000.log`.
+//! Disk access and faults for scripted tests. Names are relative to the first log dir, such as
+//! `t-0/00000000000000000000.log`.
 
 use std::path::PathBuf;
 
@@ -9,13 +10,12 @@ use crate::faults::{Kind, Reason};
 use crate::rig::Rig;
 
 impl Rig {
-    /// Where that lies on the simulated disk.
+    /// The absolute path of `name`.
     #[must_use]
     pub fn path(&self, name: &str) -> PathBuf {
         self.shape.log_dirs()[0].join(name)
     }
 
-    /// The disk.
     #[must_use]
     pub fn disk(&self) -> &SimDisk {
         &self.stage.disk
@@ -26,12 +26,12 @@ impl Rig {
         self.stage.disk.fail(kind, self.path(name), 1, reason);
     }
 
-    /// Operations of a kind on a file, or below a directory, find no room until [`Rig::heal`].
+    /// Operations of a kind on a file, or below a directory, fail with ENOSPC until [`Rig::heal`].
     pub fn refuse(&self, kind: Kind, name: &str) {
         self.stage.disk.refuse(kind, self.path(name));
     }
 
-    /// Nothing new finds room until [`Rig::heal`]: no file, no byte behind the end of one.
+    /// Fills the disk until [`Rig::heal`], so that no file can be created or extended.
     pub fn fill(&self) {
         self.stage.disk.set_full(Some(self.path("")));
         self.refuse(Kind::NewFile, "");
@@ -42,13 +42,13 @@ impl Rig {
         self.stage.disk.heal();
     }
 
-    /// The bytes of a file; none if it is not there.
+    /// The content of a file, or `None` if it is missing.
     #[must_use]
     pub fn read(&self, name: &str) -> Option<Vec<u8>> {
         self.stage.disk.read_all(&self.path(name), u64::MAX).ok()
     }
 
-    /// The same as text; empty if it is not there.
+    /// The content of a file as text, which is empty if the file is missing.
     #[must_use]
     pub fn text(&self, name: &str) -> String {
         String::from_utf8(self.read(name).unwrap_or_default()).expect("text")

@@ -1,7 +1,7 @@
-//! A node for scripts: a test says line by line what is asked, what fails and what is held back, and looks at what comes.
+//! A node for scripted tests, which send requests, inject faults, hold operations and check the results.
 //!
-//! Everything happens at once unless it is held back, and after each step of the script the node has nothing left to do at
-//! that time: it is quiet. Time passes only when the script says so. The cores are those that the simulator runs.
+//! Operations complete immediately unless they are held, so the node is idle after each step. Only the test
+//! advances time. The cores are the same as in the simulator.
 //!
 //! - [`Rig::node`] has all its cores; topics are made by asking for them.
 //! - [`Rig::shards`] has no quorum: the script writes the metadata and answers for the controller (`controller`).
@@ -33,11 +33,10 @@ use crate::stage::Stage;
 /// How long [`Rig::until`] waits.
 const PATIENCE_MS: u64 = 60_000;
 
-/// See the module's comment.
 pub struct Rig {
-    /// What the next start finds in `server.properties`, and how many shards it makes.
+    /// The configuration for the next start.
     pub shape: Shape,
-    /// The operating system has been started since the last run.
+    /// The machine has rebooted since the last run.
     pub is_rebooted: bool,
     cast: Cast,
     hold: Hold,
@@ -62,11 +61,12 @@ impl Rig {
         Self::shards_of(Shape::with(settings))
     }
 
-    /// The same with as many shards as `shape` says.
+    /// Like [`Rig::shards`], with the shard count of `shape`.
     #[must_use]
     pub fn shards_of(shape: Shape) -> Self {
         let mut rig = Self::new(Cast::Shards, shape);
-        // No log is written where nobody sits; a new one beside partitions would refuse the next start.
+        // Without a quorum no metadata log is written, and the next start would reject partitions without
+        // one.
         rig.write("__cluster_metadata-0/00000000000000000000.log", b"played");
         rig.apply(&[records::feature("metadata.version", 32), records::broker(1, false)]);
         rig
@@ -78,7 +78,7 @@ impl Rig {
         Self::new(Cast::Quorum, shape)
     }
 
-    /// A whole node on directories that others have written, begun at that time of the wall clock and ready for clients.
+    /// A ready node on existing directories, started at the time `wall`.
     #[must_use]
     pub fn on(disk: SimDisk, shape: Shape, wall: Timestamp) -> Self {
         let stage = Stage { queue: Queue::at(wall), ..Stage::new(disk, Net::new(Dice::for_script())) };
@@ -87,8 +87,7 @@ impl Rig {
         rig
     }
 
-    /// The same after whatever has befallen them: behind so many starts, and in that run of the operating system. Why it does not
-    /// start, where it does not.
+    /// Like [`Rig::on`], after a given number of starts and reboots. Returns the error if startup fails.
     pub fn try_on(
         disk: SimDisk,
         shape: Shape,
@@ -161,12 +160,12 @@ impl Rig {
         Ok(())
     }
 
-    /// The process is killed and started again, with whatever `shape` says by now.
+    /// Kills the process and restarts it with the current `shape`.
     pub fn restart(&mut self) {
         self.restart_after(Crash::Process);
     }
 
-    /// The same with another number of shards.
+    /// Restarts with another shard count.
     pub fn restart_with(&mut self, shards: u16) {
         self.shape.shards = shards;
         self.restart();
@@ -189,14 +188,14 @@ impl Rig {
         self.start();
     }
 
-    /// The operator asks to stop.
+    /// Starts a clean shutdown.
     pub fn begin_stop(&mut self) {
         let Stage { node, queue, .. } = &mut self.stage;
         node.as_mut().expect("it runs").stop(queue);
         self.settle();
     }
 
-    /// The operator asks to stop, and the node has stopped; the next [`Rig::restart`] finds what it left.
+    /// Shuts down cleanly. [`Rig::restart`] starts the node again.
     pub fn stop(&mut self) {
         let Stage { node, queue, .. } = &mut self.stage;
         node.as_mut().expect("it runs").stop(queue);
@@ -204,7 +203,6 @@ impl Rig {
         self.shape.release(&self.stage.disk, self.stage.system_run).expect("a sound disk");
     }
 
-    /// The node.
     #[must_use]
     pub fn running(&self) -> &RunningNode {
         self.stage.node.as_ref().expect("it runs between the steps of a script")
@@ -219,23 +217,23 @@ impl Rig {
         self.stage.store.bucket()
     }
 
-    /// What no client notices.
+    /// Internal activity that clients cannot see.
     pub fn seen(&mut self) -> &mut Seen {
         &mut self.running_mut().seen
     }
 
-    /// How many lines of the log of this run begin so.
+    /// Counts this run's log messages with the given prefix.
     #[must_use]
     pub fn lines(&self, begin: &str) -> usize {
         self.running().seen.lines.iter().filter(|line| line.starts_with(begin)).count()
     }
 
-    /// What is held back from now on, over restarts too.
+    /// The kinds of operations to hold. They persist across restarts.
     pub fn hold(&mut self) -> &mut Hold {
         &mut self.running_mut().hold
     }
 
-    /// Appends and syncs that were held back are carried out, and clients take what they were sent; what comes is no longer held.
+    /// Performs held appends, syncs and sends, and stops holding them.
     pub fn release(&mut self) {
         let Stage { node, queue, .. } = &mut self.stage;
         let node = node.as_mut().expect("it runs");
@@ -244,7 +242,7 @@ impl Rig {
         self.settle();
     }
 
-    /// Appends and syncs that are held back by now are carried out; those that follow are held back again.
+    /// Performs the appends and syncs held so far, and keeps holding new ones.
     pub fn let_pass(&mut self) {
         let Stage { node, queue, .. } = &mut self.stage;
         node.as_mut().expect("it runs").release(queue);
@@ -258,7 +256,7 @@ impl Rig {
         self.settle();
     }
 
-    /// Runs all of them; those that come are no longer held.
+    /// Runs all held jobs, and stops holding jobs.
     pub fn run_jobs(&mut self) {
         self.hold().jobs = false;
         while self.running().held_jobs() > 0 {
@@ -266,7 +264,6 @@ impl Rig {
         }
     }
 
-    /// The clocks.
     #[must_use]
     pub fn now(&self) -> Now {
         self.stage.queue.clocks()
@@ -292,7 +289,7 @@ impl Rig {
         self.until("it is ready", |rig| rig.running().ready);
     }
 
-    /// Everything that can happen now has happened.
+    /// Runs all events that are due now.
     fn settle(&mut self) {
         self.run_until(self.stage.queue.now());
     }
@@ -312,7 +309,7 @@ impl Rig {
         self.listen();
     }
 
-    /// What the cores say to those that the script speaks for.
+    /// Collects the messages for the cores that the test acts for.
     fn listen(&mut self) {
         let shards = self.running().shards();
         let played = match self.cast {
@@ -334,7 +331,7 @@ impl Rig {
         }
     }
 
-    /// Tells a core something.
+    /// Delivers an event to a core.
     pub fn tell(&mut self, core: u16, event: Event) {
         let Stage { node, queue, .. } = &mut self.stage;
         node.as_mut().expect("it runs").deliver(queue, core, event);

@@ -1,4 +1,4 @@
-//! The script speaks for other brokers: it takes what the node asks of them, and answers.
+//! Lets a test act as other brokers and respond to the node's requests.
 
 use broker::messages::effect::Effect;
 use broker::messages::event::Event;
@@ -12,9 +12,7 @@ use crate::rig::Rig;
 
 /// A request of the node to another broker.
 pub struct Call {
-    /// Its API.
     pub key: ApiKey,
-    /// That of the body.
     pub version: i16,
     /// Without the header.
     pub body: Vec<u8>,
@@ -24,7 +22,8 @@ pub struct Call {
 }
 
 impl Rig {
-    /// This run is registered as [`broker`](crate::rig::records::broker) has it, and whoever it dials is there.
+    /// Registers the node as in [`broker`](crate::rig::records::broker), and accepts its outgoing
+    /// connections.
     pub fn join(&mut self) {
         self.running_mut().outgoing = Some(Vec::new());
         let epoch = BrokerEpoch(self.running().identity.id.0.into());
@@ -62,7 +61,7 @@ impl Rig {
         }
     }
 
-    /// The other broker answers with this body, or hangs up.
+    /// Responds with `body`, or closes the connection if it is `None`.
     pub fn reply(&mut self, call: &Call, body: Option<&[u8]>) {
         let Some(body) = body else { return self.tell(call.core, Event::InputClosed { conn: call.conn }) };
         let mut frame = Vec::new();

@@ -1,4 +1,4 @@
-//! Records of the metadata, as a script that speaks for the controller writes them.
+//! Metadata records for tests that act as the controller.
 
 use std::sync::Arc;
 
@@ -15,7 +15,6 @@ pub fn uuid(last: u8) -> Uuid {
     Uuid(bytes)
 }
 
-/// A level.
 pub fn feature(name: &str, level: i16) -> Record {
     Record::FeatureLevel { name: name.to_owned(), level }
 }
@@ -75,7 +74,6 @@ pub fn partition_in(epoch: i32, topic: u8, index: i32, replicas: &[i32], isr: &[
     }
 }
 
-/// A config that is set.
 pub fn config(resource: Resource, key: &str, value: &str) -> Record {
     Record::Config { resource, key: key.to_owned(), value: Some(value.to_owned()) }
 }
