@@ -51,7 +51,7 @@ fn lead(rig: &mut Rig, leader: i32, epoch: i32) {
 }
 
 #[test]
-fn an_answer_waits_until_its_number_is_committed() {
+fn a_response_waits_until_its_record_is_committed() {
     let mut rig = two_cores();
     for index in [0, 1] {
         rig.hold().appends = true;
@@ -65,7 +65,7 @@ fn an_answer_waits_until_its_number_is_committed() {
 }
 
 #[test]
-fn a_number_is_committed_once_it_is_synced_where_the_topic_wants_that() {
+fn a_record_is_committed_after_the_sync_that_its_topic_requires() {
     let mut rig = two_cores();
     rig.apply(&[config(Resource::topic("t"), "flush.messages", "2")]);
     // The first sync is a job, as the file's name has to be made durable too.
@@ -80,7 +80,7 @@ fn a_number_is_committed_once_it_is_synced_where_the_topic_wants_that() {
 }
 
 #[test]
-fn a_failed_write_takes_back_what_stands_behind_it() {
+fn a_failed_write_rolls_back_later_appends() {
     let mut rig = two_cores();
     assert_eq!(add(&mut rig, 0, 7), "0");
     rig.hold().appends = true;
@@ -96,7 +96,7 @@ fn a_failed_write_takes_back_what_stands_behind_it() {
 }
 
 #[test]
-fn a_coordinator_goes_with_its_partition_and_comes_back_from_the_log() {
+fn a_coordinator_unloads_with_its_partition_and_reloads_from_the_log() {
     let mut rig = two_cores();
     let numbers: Vec<u64> = (1..2_000).collect();
     for number in &numbers {
@@ -118,7 +118,7 @@ fn a_coordinator_goes_with_its_partition_and_comes_back_from_the_log() {
 }
 
 #[test]
-fn a_coordinator_comes_back_on_however_many_cores() {
+fn a_coordinator_reloads_with_any_shard_count() {
     let mut rig = two_cores();
     for (number, shards) in (1..).zip([1, 3, 2, 8]) {
         for index in [0, 1] {

@@ -16,7 +16,7 @@ fn seeded_nodes_keep_their_invariants() {
 }
 
 #[test]
-fn lives_in_which_something_was_found_keep_every_promise_now() {
+fn regression_seeds_keep_their_invariants() {
     let fails = |seed: &u64| !seeds::live_through("SIM", *seed..seed + 1, world::run).failed.is_empty();
     let failed: Vec<u64> = FOUND.into_iter().filter(fails).collect();
     assert!(failed.is_empty(), "seeds that fail: {failed:?}");

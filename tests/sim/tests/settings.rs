@@ -44,7 +44,7 @@ fn batches(rig: &mut Rig, core: u16, partition: i32) -> usize {
 }
 
 #[test]
-fn records_stay_whatever_cores_and_log_dirs_the_next_start_has() {
+fn records_survive_a_change_of_shard_count_and_log_dirs() {
     for crash in [None, Some(Crash::Process)] {
         let mut rig = with_topic(Shape { shards: 3, dirs: vec![0, 1], ..Shape::default() });
         let settings = [(3, vec![1, 0]), (1, vec![1, 0]), (8, vec![2, 1, 0]), (2, vec![0, 1, 2])];

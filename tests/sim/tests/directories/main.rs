@@ -64,7 +64,7 @@ fn all() -> bool {
 }
 
 #[test]
-fn a_node_that_stopped_is_what_kafka_said_of_it() {
+fn a_cleanly_stopped_kafka_directory_matches_kafkas_description() {
     check("static-clean", &[]);
     if all() {
         check("dynamic-clean", &[]);
@@ -75,7 +75,7 @@ fn a_node_that_stopped_is_what_kafka_said_of_it() {
 }
 
 #[test]
-fn a_node_that_was_killed_is_what_kafka_said_after_its_recovery() {
+fn a_killed_kafka_directory_matches_kafkas_recovery() {
     // Both are compacted at once after the start, and come to the same records.
     let compacted = ("batches", "t.storm-compact\t");
     check("static-killed-2", &[compacted]);
@@ -163,7 +163,7 @@ const SHORT: [&str; 3] =
     ["damaged-dir-future", "damaged-partition-metadata-garbage", "damaged-quorum-state-garbage"];
 
 #[test]
-fn what_was_damaged_is_what_kafka_made_of_it_or_what_was_there_before() {
+fn a_corrupt_directory_matches_kafkas_recovery_or_its_earlier_state() {
     let mut tables = packed::of_all("damaged", &DAMAGED);
     let base = tables.remove("damaged-base").expect("it has some");
     let files = node::files("damaged");
