@@ -1,4 +1,4 @@
-//! A coordinator in a core of its own: all it has of its partition is the door that is open to every guest.
+//! A test coordinator on its own core, which reaches its partition only as an internal caller.
 
 use metadata::records::Resource;
 use protocol::client::produce::ProduceResponse;
@@ -21,7 +21,7 @@ fn two_cores() -> Rig {
     rig
 }
 
-/// Gives a number to the coordinator of a partition: its offset, why it is not kept, or `-` while nobody says anything.
+/// Sends a number to a partition's coordinator. Returns its offset, the error, or `-` while pending.
 fn add(rig: &mut Rig, index: i32, number: u64) -> String {
     let sent = rig.coordinate(topic(), index, number);
     answer(rig, sent)
@@ -40,12 +40,12 @@ fn answer(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> String {
     }
 }
 
-/// What a coordinator keeps, if it is loaded.
+/// A coordinator's numbers, if it is loaded.
 fn kept(rig: &Rig, index: i32) -> Option<Vec<u64>> {
     rig.running().guests().numbers(topic(), index).map(|numbers| numbers.values().copied().collect())
 }
 
-/// The metadata has another leader for both partitions.
+/// Changes the leader of both partitions.
 fn lead(rig: &mut Rig, leader: i32, epoch: i32) {
     rig.apply(&[0, 1].map(|index| partition_in(epoch, TOPIC, index, &[1, 2], &[leader], leader)));
 }
@@ -108,7 +108,7 @@ fn a_coordinator_unloads_with_its_partition_and_reloads_from_the_log() {
     assert_eq!(answer(&mut rig, waiting), "NotEnoughReplicasAfterAppend", "the next leader decides");
     assert_eq!((kept(&rig, 0), kept(&rig, 1)), (None, None));
     assert_eq!(add(&mut rig, 0, 2_001), "NotLeaderOrFollower");
-    // It was on its way to the file all the same, and is in the log that this broker leads with.
+    // The write was already in flight, so the record is in the log when this broker leads again.
     lead(&mut rig, 1, 7);
     assert_eq!(kept(&rig, 0), None, "what the log ends with is not committed");
     rig.release();

@@ -1,9 +1,9 @@
-//! Many lives of a group.
+//! Runs the group simulation over many seeds.
 
 use sim::groups;
 use sim::seeds::{self, Outcome};
 
-/// Lives of the default run.
+/// The default number of seeds.
 const COUNT: u64 = 100;
 
 #[test]

@@ -1,12 +1,12 @@
-//! Many seeds, each a node's life with clients and faults.
+//! Runs the single-node simulation over many seeds.
 
 use sim::{seeds, world};
 
 /// Seeds of the default run.
 const COUNT: u64 = 200;
-/// Lives beyond those in which something was found: a gap behind a failed deletion, metadata that a failed sync had left on no
-/// disk, the same of a partition, a search by time that ended at a hole, a move at a stop, and mistakes of the model.
-/// They change with the simulator; they are kept while they cost so little.
+/// Further seeds that once found bugs: a gap after a failed deletion, metadata and partition data lost by a
+/// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, and errors in the model.
+/// Their meaning changes with the simulator, but they are cheap to keep.
 const FOUND: [u64; 8] = [232, 360, 729, 1295, 1324, 1670, 1704, 4761];
 
 #[test]

@@ -1,4 +1,4 @@
-//! A node is started with other settings: it has what it had.
+//! A node keeps its data when it restarts with another configuration.
 
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -26,7 +26,7 @@ fn with_topic(shape: Shape) -> Rig {
     rig
 }
 
-/// How many batches a partition has, asked on that core.
+/// The number of batches in a partition, fetched through `core`.
 fn batches(rig: &mut Rig, core: u16, partition: i32) -> usize {
     let partitions = vec![FetchPartition { partition, partition_max_bytes: 1 << 20, ..Default::default() }];
     let request = FetchRequest {

@@ -1,6 +1,7 @@
-//! What clients of a life have sent, and by when they were promised what: for a crash at any of its moments.
+//! The expected state at each crash point: the requests sent and the time of their acknowledgements.
 //!
-//! Moments are numbered by the operations on the disk. What was answered before one holds at a crash there.
+//! Crash points are numbered by disk operation. An acknowledgement before a point must hold after a crash
+//! there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,34 +11,34 @@ use sim::limits::Limits;
 use sim::logfile::log_of;
 use sim::model;
 
-/// What may go out of a topic.
+/// The records that a topic may delete.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Goes {
     Nothing,
     /// The oldest segments, as long as so many bytes are left.
     BySize(usize),
-    /// What clients delete.
+    /// Records removed by DeleteRecords.
     Deleted,
-    /// What has a newer record of the same key.
+    /// Records superseded by a newer record of the same key.
     Older,
 }
 
-/// Something that was asked for.
+/// The timing of a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Asked {
-    /// How many operations there had been.
+    /// The disk operation count when the request was sent.
     pub at: u64,
-    /// The same when the answer was there.
+    /// The disk operation count when the response arrived.
     pub answered: u64,
 }
 
 impl Asked {
-    /// Whether the answer was there before a moment.
+    /// Whether the response arrived before `moment`.
     pub fn holds_at(self, moment: &Moment) -> bool {
         self.answered < moment.operation
     }
 
-    /// Whether it may have been done before a moment.
+    /// Whether the request may have been applied before `moment`.
     pub fn is_known_at(self, moment: &Moment) -> bool {
         self.at < moment.operation
     }
@@ -58,7 +59,7 @@ pub struct Record {
     pub id: u64,
     pub key: u64,
     pub timestamp: i64,
-    /// The place of its batch.
+    /// The index of the record's batch.
     pub batch: usize,
 }
 
@@ -73,7 +74,7 @@ pub struct Topic {
     pub is_transactional: bool,
     pub batches: Vec<Batch>,
     pub records: BTreeMap<i64, Record>,
-    /// Log starts that clients have asked for.
+    /// The log start offsets that clients requested.
     pub starts: Vec<(i64, Asked)>,
 }
 
@@ -85,7 +86,7 @@ pub struct Transaction {
 }
 
 impl Topic {
-    /// Offsets of which the records must be there after a crash, unless they may go for another reason.
+    /// The offsets that must survive a crash, unless the topic's policy deletes them.
     pub fn owed(&self, moment: &Moment, crash: Crash) -> BTreeSet<i64> {
         let acked =
             self.records.iter().filter(|(_, record)| self.batches[record.batch].asked.holds_at(moment));
@@ -93,7 +94,7 @@ impl Topic {
         if crash == Crash::Process || self.is_synced {
             return acked.collect();
         }
-        // With one it begins where its first file does.
+        // With retention, the log starts at its first segment.
         let retention_bytes = Some(0).filter(|_| self.goes != Goes::Nothing);
         let limits = Limits { retention_bytes, ..Limits::default() };
         let topic = model::Topic {
@@ -110,7 +111,7 @@ impl Topic {
         acked.filter(|offset| durable.contains_key(offset)).collect()
     }
 
-    /// The log starts that there may be after a crash.
+    /// The possible log start offsets after a crash.
     pub fn starts_at(&self, moment: &Moment) -> BTreeSet<i64> {
         let held =
             self.starts.iter().rfind(|(_, asked)| asked.holds_at(moment)).map_or(0, |(start, _)| *start);

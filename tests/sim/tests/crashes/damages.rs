@@ -1,5 +1,5 @@
-//! One file of a node's directories changes at rest: a bit flips, a page is lost, or the end is gone. Chance seldom hits the
-//! few bytes that say where a batch lies, so more damages are aimed at those.
+//! Corrupts one file at rest: a flipped bit, a lost page or a lost tail. Random positions seldom hit batch
+//! framing, so extra cases target it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -18,7 +18,7 @@ use crate::{Counts, EACH, promises, reader};
 
 const PAGE_BYTES: usize = 4096;
 
-/// What the damages of one life came to.
+/// Runs the corruption cases of one seed and counts them.
 pub fn damage_often(seed: u64) -> Counts {
     let life = life::live(seed, Scale { segment_bytes: 12_000, value_bytes: 3_000 });
     let mut rng = Rng::new(seed);
@@ -33,7 +33,7 @@ pub fn damage_often(seed: u64) -> Counts {
     counts
 }
 
-/// Files below a directory that hold anything, by what they are.
+/// Collects the non-empty files below a directory, by kind.
 fn files(disk: &SimDisk, dir: &Path, found: &mut BTreeMap<String, Vec<PathBuf>>) {
     for entry in disk.list(dir).expect("it is there") {
         let path = dir.join(&entry.name);
@@ -47,7 +47,7 @@ fn files(disk: &SimDisk, dir: &Path, found: &mut BTreeMap<String, Vec<PathBuf>>)
     }
 }
 
-/// Changes a file; which of its bytes are not what they were.
+/// Corrupts a file. Returns the kind of corruption and the changed range.
 fn change(disk: &SimDisk, path: &Path, rng: &mut Rng) -> (&'static str, Range<usize>) {
     let mut changed = ("", 0..0);
     disk.rot(path, |bytes| {
@@ -185,7 +185,7 @@ fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig,
     }
     let mut owed = topic.owed(moment, Crash::Process);
     if topic.goes == Goes::Older {
-        // Of each key the newest record, unless one is there that is newer and was not acknowledged yet.
+        // Each key's newest record is required, unless a newer unacknowledged record exists.
         let all: BTreeSet<i64> = owed.iter().chain(seen.records.keys()).chain(touched).copied().collect();
         let newest: BTreeMap<u64, i64> =
             all.iter().filter_map(|offset| Some((topic.records.get(offset)?.key, *offset))).collect();

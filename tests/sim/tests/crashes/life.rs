@@ -1,7 +1,7 @@
-//! A node's life from its first start to a clean stop, with clients that write, delete and end transactions, while logs roll,
-//! are compacted, lose their oldest segments, and checkpoints are written.
+//! A node's run from first start to clean shutdown. Clients produce, delete and end transactions, while
+//! rolls, compaction, retention and checkpoints proceed.
 //!
-//! Everything follows from the seed, and nothing fails: what goes wrong comes afterwards, at one of the life's moments.
+//! The run is seeded and has no faults. Crashes are applied afterwards, to its recorded moments.
 
 use std::collections::BTreeMap;
 
@@ -20,19 +20,19 @@ use sim::rig::Rig;
 
 use crate::books::{Asked, Batch, Goes, Record, Topic, Transaction};
 
-/// What clients do in one life.
+/// The number of client operations in a run.
 const STEPS: usize = 70;
-/// Records of as many keys.
+/// The number of distinct keys.
 const KEYS: u64 = 5;
 const TRANSACTIONAL_ID: &str = "tx";
 /// Bytes of records between two entries of an index.
 pub const INDEX_INTERVAL_BYTES: u32 = 200;
-/// Of a topic that shrinks by its size.
+/// For the topic with size-based retention.
 const RETENTION_BYTES: usize = 3_000;
-/// The topic that is deleted in the middle of the life.
+/// The topic that is deleted in mid-run.
 pub const BRIEF: &str = "brief";
 
-/// How large everything is.
+/// The sizes of a run's workload.
 #[derive(Clone, Copy)]
 pub struct Scale {
     pub segment_bytes: u32,
@@ -47,7 +47,7 @@ pub struct Producer {
     pub sequence: i32,
 }
 
-/// What a life leaves behind.
+/// The result of a run.
 pub struct Life {
     pub shape: Shape,
     pub topics: Vec<Topic>,
@@ -55,7 +55,7 @@ pub struct Life {
     /// The deletion of [`BRIEF`].
     pub removal: Asked,
     pub moments: Vec<Moment>,
-    /// As the clean stop has left it.
+    /// The disk after the clean shutdown.
     pub disk: SimDisk,
     pub wall: Timestamp,
 }
@@ -70,7 +70,7 @@ struct Living {
     last_id: u64,
 }
 
-/// Lives through a seed.
+/// Runs one seed.
 pub fn live(seed: u64, scale: Scale) -> Life {
     let mut rng = Rng::new(seed);
     let shape = shape(&mut rng);
@@ -127,7 +127,7 @@ fn shape(rng: &mut Rng) -> Shape {
     }
 }
 
-/// A batch of records with these keys; a value of nobody is a tombstone.
+/// A batch of records with these keys. Record id 0 is a tombstone.
 pub fn batch(
     producer: Producer,
     at: Timestamp,
@@ -143,7 +143,7 @@ pub fn batch(
     batch.finish()
 }
 
-/// Sends a batch to a partition 0. Where it begins, or the error.
+/// Produces a batch to partition 0. Returns the base offset or the error.
 pub fn send(rig: &mut Rig, topic: &'static str, is_transactional: bool, bytes: &[u8]) -> Result<i64, i16> {
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(bytes.to_vec().into()) }];
     let request = ProduceRequest {
@@ -247,7 +247,7 @@ impl Living {
             self.topics.iter().position(|topic| topic.is_transactional).expect("there is one");
         match self.rng.below(20) {
             0..9 => {
-                // Those before it.
+                // Picks among the topics before the transactional topic.
                 let place = self.rng.below(transactional as u64) as usize;
                 self.produce(place);
             }

@@ -1,8 +1,8 @@
-//! A whole node crashes at any step of what it does to its files: appends, rolls, compaction, deletion, checkpoints, its own
-//! recovery; and any one of its files is damaged at rest. What it serves afterwards is held against what its clients were promised.
+//! Crashes a node at any file operation of appends, rolls, compaction, deletion, checkpoints and recovery, or
+//! corrupts one file at rest. The data served afterwards is checked against the acknowledgements.
 //!
-//! Every operation of a life on the disk is a moment at which another life may end there (`SimDisk::keep_moments`), so that one life
-//! is good for any number of crashes. `CRASHES_SEEDS=50` and `DAMAGES_SEEDS=50` make a thousand of each, as `tests/run --full` does.
+//! Every disk operation of a run is a crash point (`SimDisk::keep_moments`), so one run yields any number of
+//! crashes. `CRASHES_SEEDS=50` and `DAMAGES_SEEDS=50` run a thousand of each, as `tests/run --full` does.
 
 mod books;
 mod damages;
@@ -20,12 +20,12 @@ use sim::disk::{Crash, Moment};
 use sim::rig::Rig;
 use sim::seeds;
 
-/// Lives of the default run.
+/// The default number of seeds.
 const COUNT: u64 = 2;
-/// Crashes of each, and damages.
+/// The crashes or corruptions per seed.
 const EACH: usize = 20;
 
-/// What an operation belongs to, by the name of what it changes.
+/// Classifies a disk operation by its path.
 fn step_of(path: &Path) -> &'static str {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let has = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
@@ -41,7 +41,7 @@ fn step_of(path: &Path) -> &'static str {
 
 type Counts = BTreeMap<&'static str, usize>;
 
-/// The steps of one life at which it crashed.
+/// Runs the crashes of one seed, and counts them by kind of operation.
 fn crash_often(seed: u64) -> Counts {
     let life = life::live(seed, Scale { segment_bytes: 900, value_bytes: 120 });
     let mut rng = Rng::new(seed);
@@ -60,7 +60,7 @@ fn any(rng: &mut Rng) -> Crash {
     if rng.one_in(2) { Crash::Process } else { Crash::Machine }
 }
 
-/// Has the life end at a moment, and the next one go on from there; and has that one end within its start as well.
+/// Crashes at `moment` and recovers, and also crashes during that recovery.
 fn crash(life: &Life, moment: &Moment, rng: &mut Rng) {
     let (first, second) = (any(rng), any(rng));
     if std::env::var_os("SIM_LOG").is_some() {
@@ -84,7 +84,7 @@ fn crash(life: &Life, moment: &Moment, rng: &mut Rng) {
     let mut again = start(disk, (2, system_run + u32::from(second == Crash::Machine)));
     let others = promises::check(life, moment, worst, &mut again);
     if first == worst {
-        // All that the first start has found was durable, or nothing is lost by a kill.
+        // Either the first recovery found only durable data, or the crash was a kill, which loses nothing.
         promises::compare(life, &all, &others);
     }
 

@@ -1,4 +1,4 @@
-//! What must hold on a node that is started after a crash, whichever moment that came at.
+//! The invariants of a node that restarts after a crash at any point.
 //!
 //! - Whatever is read lies where it was, and nothing is missing between (S1). What was acknowledged is there after a kill, and
 //!   after a loss of power if it was durable.
@@ -22,10 +22,10 @@ use crate::reader::{self, Seen};
 /// How often markers are waited for, ten milliseconds each.
 const MARKER_WAITS: usize = 500;
 
-/// What was read of each topic.
+/// The consumed content of each topic.
 pub type All = BTreeMap<&'static str, Seen>;
 
-/// Holds everything that a node serves against what was promised.
+/// Checks all data that a node serves against the acknowledgements.
 pub fn check(life: &Life, moment: &Moment, crash: Crash, rig: &mut Rig) -> All {
     let mut all = All::new();
     for topic in &life.topics {
@@ -64,7 +64,7 @@ fn check_records(topic: &Topic, moment: &Moment, crash: Crash, seen: &Seen) {
     }
     let lost: Vec<i64> = owed.iter().copied().filter(missing).collect();
     assert!(lost.is_empty(), "{name}: {lost:?} are gone, of {}..{}", seen.start, seen.end);
-    // Behind the last record there may be a marker that this life had not written.
+    // A marker that the original run had not written may follow the last record.
     let last = seen.records.keys().next_back().filter(|_| topic.is_transactional);
     let end = last.map_or(seen.end, |last| last + 1);
     let between = topic.records.range(seen.start..end).map(|(offset, _)| *offset);
@@ -90,7 +90,7 @@ fn check_keys(topic: &Topic, moment: &Moment, owed: &BTreeSet<i64>, seen: &Seen)
     assert!(lost.is_empty(), "{name}: {lost:?} are gone from the newest segment, which begins at {active}");
 }
 
-/// The log starts where it has a reason to.
+/// Checks that retention or DeleteRecords explains the log start offset.
 pub fn check_start(topic: &Topic, moment: &Moment, seen: &Seen) {
     let (name, start) = (topic.name, seen.start);
     match topic.goes {
@@ -107,7 +107,7 @@ pub fn check_start(topic: &Topic, moment: &Moment, seen: &Seen) {
     }
 }
 
-/// Offsets by time are what a walk over all records finds.
+/// Checks timestamp lookups against a scan of all records.
 fn check_times(rig: &mut Rig, topic: &Topic, seen: &Seen) {
     if !seen.refused.is_empty() {
         return;
@@ -153,7 +153,7 @@ fn check_transactions(life: &Life, moment: &Moment, rig: &mut Rig) {
     }
 }
 
-/// What every topic holds that only clients change.
+/// Reads every topic that only clients change.
 pub fn read(life: &Life, rig: &mut Rig) -> All {
     let kept = life.topics.iter().filter(|topic| is_kept(topic)).map(|topic| topic.name);
     let there: Vec<_> = kept.filter(|name| *name != BRIEF || reader::is_there(rig, name)).collect();
@@ -164,7 +164,7 @@ fn is_kept(topic: &Topic) -> bool {
     matches!(topic.goes, Goes::Nothing | Goes::Deleted) && !topic.is_transactional
 }
 
-/// Two starts have come to the same.
+/// Checks that two recoveries gave the same result.
 pub fn compare(life: &Life, one: &All, other: &All) {
     for topic in life.topics.iter().filter(|topic| is_kept(topic)) {
         let shown = |all: &All| all.get(topic.name).map(Seen::shown);
@@ -172,7 +172,7 @@ pub fn compare(life: &Life, one: &All, other: &All) {
     }
 }
 
-/// Each producer sends its last batch again, which lies where it was, and one more.
+/// Each producer resends its last batch, which must keep its offset, and then sends a new batch.
 pub fn go_on(life: &Life, rig: &mut Rig, all: &mut All) {
     for topic in life.topics.iter().filter(|topic| !topic.is_transactional) {
         let Some(seen) = all.get_mut(topic.name) else { continue };

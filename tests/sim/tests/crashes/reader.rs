@@ -1,6 +1,6 @@
-//! What a consumer gets of a partition, from its begin to its end.
+//! Consumes a partition from start to end.
 //!
-//! Every batch that comes whole has a right checksum, whatever lies on the disk.
+//! Every complete batch served must have a valid CRC, regardless of the disk's content.
 
 use std::collections::BTreeMap;
 
@@ -16,38 +16,38 @@ const NO_LEADER: i16 = 5;
 const NOT_LEADER: i16 = 6;
 const STORAGE_ERROR: i16 = 56;
 const FETCH_VERSION: i16 = 11;
-/// How long an answer may take, in milliseconds; what is cold is read first.
+/// The response timeout, which allows for disk reads.
 const PATIENCE_MS: usize = 10_000;
 
-/// What was read.
+/// The consumed content of a partition.
 #[derive(Default)]
 pub struct Seen {
     pub start: i64,
-    /// Behind the last offset that was to be read.
+    /// The exclusive end of the range read.
     pub end: i64,
     /// By offset.
     pub records: BTreeMap<i64, Found>,
-    /// Offsets that the node said are damaged.
+    /// The offsets that the node reported as corrupt.
     pub refused: Vec<i64>,
 }
 
 impl Seen {
-    /// The same without what follows from the time of the start.
+    /// The content without fields that depend on the time of startup.
     pub fn shown(&self) -> (i64, i64, Vec<(i64, u64)>) {
         (self.start, self.end, self.records.values().map(|found| (found.offset, found.id)).collect())
     }
 }
 
-/// What a fetch came to.
+/// The result of a fetch.
 enum Piece {
-    /// Records, and the offset behind them.
+    /// Records, and the next offset.
     Read(Vec<Found>, i64),
     Refused,
     /// The connection ended in the middle.
     Cut,
 }
 
-/// Reads a partition 0; for committed records as far as they are decided.
+/// Reads partition 0, up to the last stable offset if `is_committed`.
 pub fn read(rig: &mut Rig, topic: &str, is_committed: bool) -> Seen {
     let start = offset_at(rig, topic, -2, false).0;
     let end = offset_at(rig, topic, -1, is_committed).0;
@@ -72,12 +72,12 @@ pub fn read(rig: &mut Rig, topic: &str, is_committed: bool) -> Seen {
     seen
 }
 
-/// Whether there is a topic.
+/// Whether the topic exists.
 pub fn is_there(rig: &mut Rig, topic: &str) -> bool {
     list_offset(rig, topic, -1, false) != Err(UNKNOWN_TOPIC)
 }
 
-/// The first offset at or behind a time, or one of the ends, and its time.
+/// The offset and timestamp that ListOffsets returns for `timestamp`.
 pub fn offset_at(rig: &mut Rig, topic: &str, timestamp: i64, is_committed: bool) -> (i64, i64) {
     let answer = list_offset(rig, topic, timestamp, is_committed);
     answer.unwrap_or_else(|code| panic!("{topic} at {timestamp}: code {code}"))
@@ -96,7 +96,7 @@ fn list_offset(rig: &mut Rig, topic: &str, timestamp: i64, is_committed: bool) -
         let row = &answer.topics[0].partitions[0];
         match row.error_code {
             0 => return Ok((row.offset, row.timestamp)),
-            // Where metadata was lost the node has to be let in anew.
+            // After a loss of metadata, the broker must register again.
             NO_LEADER | NOT_LEADER => rig.pass(1),
             code => return Err(code),
         }
@@ -165,7 +165,7 @@ fn is_aborted(batch: &BatchView<'_>, aborted: &[(i64, i64)]) -> bool {
     batch.is_transactional() && aborted.iter().any(|(of, first)| *of == id && *first <= base)
 }
 
-/// A marker has come: what it aborts is over.
+/// Removes the aborted transaction that a marker ends.
 fn ends(batch: &BatchView<'_>, aborted: &mut Vec<(i64, i64)>) {
     let record = batch.records().and_then(|mut records| records.next()).and_then(Result::ok);
     let marker = record.and_then(|record| EndTxnMarker::parse(record.key, record.value));

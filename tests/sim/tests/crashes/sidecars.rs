@@ -1,5 +1,5 @@
-//! What lies beside the records after a clean stop says what the records say: a log that is read again without any of it comes to
-//! the same segments, indexes, aborted transactions, producers and leader epochs (S2, S3).
+//! After a clean shutdown, a log's auxiliary files must match its records: a rebuild without them yields the
+//! same segments, indexes, aborted transactions, producers and leader epochs (S2, S3).
 
 use std::path::Path;
 
@@ -12,11 +12,11 @@ use storage::{Disk, Loaded, LogConfig};
 
 use crate::life::INDEX_INTERVAL_BYTES;
 
-/// Everything but the records.
+/// All files of a log other than its records.
 const SIDECARS: [&str; 5] =
     [names::INDEX, names::TIMEINDEX, names::TXNINDEX, names::SNAPSHOT, names::LEADER_EPOCHS];
 
-/// Holds each log below `/d0` against itself.
+/// Compares each log below `/d0` with its rebuild.
 pub fn check(disk: &SimDisk) {
     let log_dir = open_log_dir(disk, Path::new("/d0")).expect("a sound disk");
     for found in &log_dir.partitions {
@@ -71,7 +71,7 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) {
         let path = names::segment_path(dir, segment.base, names::INDEX);
         assert_eq!(bytes(&with, &path), bytes(&without, &path), "{}", path.display());
     }
-    // Who has no batch left is known to the snapshots alone.
+    // A producer without remaining batches is only in the snapshots.
     for (id, entry) in made.producers.iter() {
         let known = kept.producers.get(id).unwrap_or_else(|| panic!("{name}: producer {id:?} is unknown"));
         let shown = |of: &storage::producers::ProducerEntry| (of.epoch, of.last_sequence(), of.txn_first);

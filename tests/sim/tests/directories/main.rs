@@ -1,8 +1,10 @@
-//! Directories that Apache Kafka left, opened by a whole node at the time at which Kafka's own tools described them: topics,
-//! configs, offsets, records, batches, producers, transactions and groups are what those said.
+//! Starts a node on directories written by Apache Kafka, at the time when Kafka's tools described them.
+//! Topics, configs, offsets, records, batches, producers, transactions and groups must match that
+//! description.
 //!
-//! `DIRECTORIES=all` opens all of them, which `tests/run --full` does. The tables lie beside the archives' names in `tests/data`, records and
-//! batches as a count and a digest for each partition. `DIRECTORIES_FROM=FOLDER` packs them anew out of `FOLDER/NAME.expect`.
+//! `DIRECTORIES=all` opens all of them, as `tests/run --full` does. The expected tables are in `tests/data`
+//! under the archives' names, with records and batches as a count and a digest per partition.
+//! `DIRECTORIES_FROM=FOLDER` regenerates them from `FOLDER/NAME.expect`.
 
 mod node;
 mod packed;
@@ -14,7 +16,7 @@ mod tar;
 use protocol::Timestamp;
 use tables::Tables;
 
-/// Rows that are not Kafka's, with the reason: a table, and what its rows begin with.
+/// An allowed difference from Kafka: a table and a row prefix.
 type Except = (&'static str, &'static str);
 
 fn check(name: &str, exceptions: &[Except]) {
@@ -48,8 +50,8 @@ fn differences(files: &node::Files, expected: &Tables, exceptions: &[Except], ho
     differ
 }
 
-/// Whether a producer has been silent for so long that it is forgotten when its log is opened, by Kafka at once and by Corelog some
-/// minutes later. Who has an open transaction never is.
+/// Whether a producer has expired. Kafka drops it when the log opens, and Corelog some minutes later. A
+/// producer with an open transaction never expires.
 fn is_forgotten(row: &str, now: Timestamp, tables: &Tables) -> bool {
     let settings = tables.get("server.properties").into_iter().flatten();
     let expires = settings.filter_map(|line| line.strip_prefix("producer.id.expiration.ms=")).next();
@@ -58,7 +60,7 @@ fn is_forgotten(row: &str, now: Timestamp, tables: &Tables) -> bool {
     columns[7] == "-" && now.0 - columns[5].parse::<i64>().expect("a time") >= expires
 }
 
-/// Whether those are looked at too that take long.
+/// Whether to include the slow directories.
 fn all() -> bool {
     std::env::var_os("DIRECTORIES").is_some_and(|which| which == "all")
 }
@@ -69,7 +71,7 @@ fn a_cleanly_stopped_kafka_directory_matches_kafkas_description() {
     if all() {
         check("dynamic-clean", &[]);
         check("kafka-4.0-clean", &[]);
-        // Coordinators before 4.0 ended a group without a word. It goes when offsets are looked through next.
+        // Coordinators before 4.0 removed a group without a record. The next offset expiration removes it.
         check("kafka-3.9-clean", &[("group-list", "t.g-removed\t")]);
     }
 }
@@ -81,7 +83,7 @@ fn a_killed_kafka_directory_matches_kafkas_recovery() {
     check("static-killed-2", &[compacted]);
     if all() {
         check("static-killed-1", &[compacted]);
-        // Killed when a commit was decided. Kafka has lost the markers, and shows its records to nobody.
+        // Killed after a commit was decided. Kafka has lost the markers and never exposes the records.
         let tables = ["offsets", "times", "producers", "records"];
         let mut exceptions = tables.map(|table| (table, "t.storm-tx\t")).to_vec();
         exceptions.extend([("offsets", "__transaction_state\t2\t"), compacted]);
@@ -89,7 +91,7 @@ fn a_killed_kafka_directory_matches_kafkas_recovery() {
     }
 }
 
-/// Those with a damaged `meta.properties` are refused before a node runs: see `tests/it`.
+/// Directories with a corrupt `meta.properties` are rejected before a node runs: see `tests/it`.
 const DAMAGED: [&str; 31] = [
     "damaged-base",
     "damaged-checkpoint-empty-recovery",
@@ -124,7 +126,7 @@ const DAMAGED: [&str; 31] = [
     "damaged-txnindex-garbage",
 ];
 
-/// Neither what Kafka made of the damage nor what was there before.
+/// Rows that match neither Kafka's recovery nor the state before the corruption.
 const OTHERWISE: [&str; 15] = [
     // A log start of 999999 has Kafka delete the log. These are the records from before.
     "damaged-checkpoint-hw-behind records: t.start\t0\t999999\t74\tc6b7863fca51dc15",
@@ -138,7 +140,7 @@ const OTHERWISE: [&str; 15] = [
     // The last batch is torn. Kafka goes back to offset 150.
     "damaged-files-marked offsets: t.plain\t10\t0\t195\t195\t194\t1700012008004",
     "damaged-files-marked times: t.plain\t10\t1700008009005\t150\t1700012000000",
-    // Kafka cuts the log at a broken batch; here the sound ones behind it are found.
+    // Kafka truncates at a corrupt batch. Corelog keeps the valid batches after it.
     "damaged-logs-unmarked times: t.plain\t2\t1700012003005\t175\t1700012005000",
     "damaged-logs-unmarked times: t.plain\t3\t1700004003005\t75\t1700004005000",
     "damaged-logs-unmarked times: t.plain\t4\t1700012003005\t175\t1700012005000",
@@ -150,7 +152,7 @@ const OTHERWISE: [&str; 15] = [
     "damaged-old-magic times: t.plain\t0\t750000000010\t9\t1500000000009",
 ];
 
-/// The partitions with a broken batch or a lost segment before sound ones.
+/// The partitions with a corrupt batch or a lost segment before valid data.
 const HOLES: [(&str, &[&str]); 4] = [
     ("damaged-files-marked", &["t.plain-11"]),
     ("damaged-flip-active-marked", &["t.plain-0"]),
@@ -158,7 +160,7 @@ const HOLES: [(&str, &[&str]); 4] = [
     ("damaged-logs-unmarked-recovery-point-kept", &["t.plain-1"]),
 ];
 
-/// Those of which Kafka says least: it does not start on them.
+/// Kafka does not start on these directories, so little is known of them.
 const SHORT: [&str; 3] =
     ["damaged-dir-future", "damaged-partition-metadata-garbage", "damaged-quorum-state-garbage"];
 

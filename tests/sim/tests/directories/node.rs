@@ -14,7 +14,7 @@ use crate::seen::Peer;
 use crate::tables::Tables;
 use crate::tar::{Packed, untar};
 
-/// Settings that say where a node listens and what it is; the simulator has its own.
+/// Listener and identity configs, which the simulator sets itself.
 const OWN: [&str; 9] = [
     "advertised.listeners",
     "controller.listener.names",
@@ -30,10 +30,10 @@ const OWN: [&str; 9] = [
 /// Files by their paths, the log dir first.
 pub type Files = BTreeMap<PathBuf, Packed>;
 
-/// More zeros than this behind the last byte of a file are left out: index files of a killed node are megabytes of them.
+/// Trailing zeros beyond this are dropped: the index files of a killed node have megabytes of them.
 const ZEROS_MAX: usize = 4096;
 
-/// The archives lie where the tests are that need no node.
+/// The archives are stored with the tests that need no node.
 fn archive(name: &str) -> Vec<u8> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let places = [

@@ -1,4 +1,4 @@
-//! The tables that Kafka's tools made of its directories. Packed, they lie in `tests/data/NAME.zst`.
+//! The tables that Kafka's tools produced for its directories, stored in `tests/data/NAME.zst`.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -25,7 +25,7 @@ fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(format!("{name}.zst"))
 }
 
-/// Packs tables anew, if that is wanted, out of a folder of them for each directory.
+/// Regenerates the packed tables on request, from one folder per directory.
 fn record(name: &str, directories: &[&str]) {
     let Some(folder) = std::env::var_os("DIRECTORIES_FROM") else { return };
     let text = |directory: &&str| {
@@ -56,7 +56,7 @@ pub fn of_all(name: &str, directories: &[&str]) -> BTreeMap<String, Tables> {
     all
 }
 
-/// Those of one directory.
+/// The tables of one directory.
 pub fn of(name: &str) -> Tables {
     of_all(name, &[name]).remove(name).expect("it has some")
 }
@@ -75,7 +75,7 @@ fn read(folder: &Path) -> Tables {
         text.lines().skip(1).map(|line| line.split('\t').map(str::to_owned).collect()).collect()
     };
     let mut tables = Tables::default();
-    // Those of damaged directories are all the same.
+    // All corrupted directories have the same properties.
     let properties = std::fs::read_to_string(folder.join("server.properties")).unwrap_or_default();
     properties.lines().for_each(|line| tables.add("server.properties", line.to_owned()));
     for (name, columns) in KEPT {
@@ -88,9 +88,10 @@ fn read(folder: &Path) -> Tables {
             tables.add(name, row.join("\t"));
         }
     }
-    // Of what was damaged on purpose the batches that lay there are of no use.
+    // The batch listing of a deliberately corrupted directory is of no use.
     let is_damaged = folder.to_string_lossy().contains("damaged-");
-    // How far a partition is compared: what lay there when the archive was made, and was still there when it was described.
+    // A partition is compared over the records that existed both when it was archived and when it was
+    // described.
     let mut ends: BTreeMap<(String, String), i64> = BTreeMap::new();
     let mut starts = ends.clone();
     let mut batches: BTreeMap<(String, String), Vec<(i64, String)>> = BTreeMap::new();
@@ -120,7 +121,7 @@ fn read(folder: &Path) -> Tables {
         tables.add("batches", format!("{}\t{}\t{end}\t{}", key.0, key.1, digest.text()));
     }
     let mut records: BTreeMap<(String, String), Digest> = BTreeMap::new();
-    // Where nobody has read Kafka's records after the damage, those from before count, between Kafka's offsets.
+    // Without a dump from after the corruption, the earlier records between Kafka's offsets are expected.
     let is_unread = is_damaged && !folder.join("records.tsv.gz").exists();
     for row in rows(if is_unread { "../damaged-base.expect/records" } else { "records" }) {
         let key = (row[0].clone(), row[1].clone());

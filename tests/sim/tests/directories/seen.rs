@@ -1,4 +1,4 @@
-//! The same tables as a client of the node sees them.
+//! Builds the description tables from a node's responses.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ use protocol::{Offset, ProducerId, Reader, Request};
 
 use super::tables::{Digest, Tables};
 
-/// Whoever answers as a broker.
+/// A broker to query.
 pub trait Peer {
     fn question<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static>;
 }
@@ -37,7 +37,7 @@ fn ask<'m, Q: Request<'m>>(peer: &mut impl Peer, version: i16, request: &Q) -> Q
     peer.question(version, request)
 }
 
-/// Everything there are rows of. Only the partitions named in `holes`, as `topic-0`, may have offsets that cannot be read.
+/// Builds all tables. Only the partitions in `holes`, named like `topic-0`, may have unreadable offsets.
 pub fn tables(peer: &mut impl Peer, expected: &Tables, holes: &[&str]) -> Tables {
     let mut seen = Tables::default();
     metadata(peer, &mut seen);
@@ -57,7 +57,7 @@ fn list(ids: &[i32]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// What stands for nothing and for an empty text in the tables.
+/// Formats a string with the tables' placeholders for null and empty.
 fn word(text: Option<&str>) -> String {
     match text {
         None => "-".to_owned(),
@@ -90,7 +90,7 @@ fn metadata(peer: &mut impl Peer, seen: &mut Tables) {
     }
 }
 
-/// What was set for a resource: key, value and where it was set.
+/// The key, value and source of each dynamic config of a resource.
 fn dynamic(peer: &mut impl Peer, kind: i8, name: &str, source: i8) -> Vec<(String, String, i8)> {
     let resource = DescribeConfigsResource {
         resource_type: kind,
@@ -233,7 +233,7 @@ fn read(
             return (records, all);
         }
         records.extend(more);
-        // The last one may be there in part.
+        // The last batch may be partial.
         let whole = Batches::new(bytes).map_while(Result::ok).map(|batch| batch.total_len()).sum();
         all.extend_from_slice(&bytes[..whole]);
         at = next;

@@ -1,8 +1,7 @@
-//! What can be said of a node: tables by name, each row a line.
+//! The description of a node: named tables with one line per row.
 
 use std::collections::BTreeMap;
 
-/// See the module's comment.
 #[derive(Clone, Default)]
 pub struct Tables(BTreeMap<String, Vec<String>>);
 

@@ -59,7 +59,7 @@ struct Life {
     marks: BTreeSet<&'static str>,
 }
 
-/// Returns what has happened at least once.
+/// Returns the coverage events that occurred.
 pub fn run(seed: u64) -> BTreeSet<&'static str> {
     let mut life = Life {
         rig: requests::node(1 + (seed % 3) as u16),

@@ -7,7 +7,7 @@ mod truncation;
 
 use std::collections::BTreeSet;
 
-/// What the default seeds must reach, or they show too little.
+/// The coverage events that the default seeds must reach.
 const MARKS: [&str; 9] = [
     "served",
     "denied",

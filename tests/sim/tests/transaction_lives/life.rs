@@ -1,4 +1,4 @@
-//! One life: a node with producers and readers, which is stopped, killed and loses power again and again.
+//! One run: a node with producers and consumers, and repeated shutdowns, kills and power losses.
 
 use protocol::Rng;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
@@ -16,7 +16,7 @@ use crate::{PARTITIONS, TOPIC};
 /// How long producers may take to come to an end, and open transactions to be aborted.
 const PATIENCE_MS: u64 = 60_000;
 
-/// How a life went.
+/// The statistics of a run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Report {
     pub starts: u32,
@@ -32,7 +32,7 @@ struct Life {
     operator: Operator,
     /// Records are synced before they are acknowledged: a loss of power takes none of them.
     is_synced: bool,
-    /// Crashes are those of the machine now and then.
+    /// Some crashes are power losses.
     has_blackouts: bool,
     losses_of_power: u32,
     notes: Notes,
@@ -40,12 +40,12 @@ struct Life {
     readers: Vec<Reader>,
 }
 
-/// Lives through a seed. Panics where something does not hold.
+/// Runs one seed. Panics if an invariant is violated.
 pub fn run(seed: u64) -> Report {
     let mut life = Life::new(seed);
     life.prepare();
     for _ in 0..3 + life.operator.rng.below(6) {
-        // A killed broker is let in again when its session is over.
+        // A killed broker can register again once its session has expired.
         life.until_ready();
         let most = [100, 4_000][life.operator.rng.below(2) as usize];
         let ms = life.operator.rng.below(most);
@@ -77,7 +77,7 @@ impl sim::operator::Life for Life {
         let mut cx = operator.cx(client);
         match producers.len() {
             count if client < count => producers[client].hears(&mut cx, notes, heard),
-            // One that has drained is gone.
+            // A reader that has drained no longer exists.
             count => {
                 if let Some(reader) = readers.get_mut(client - count) {
                     reader.hears(&mut cx, notes, heard);
@@ -127,7 +127,8 @@ impl Life {
         }
     }
 
-    /// Starts the node and makes the topics, with segments of a few records: those of coordinators are compacted all the while.
+    /// Starts the node and creates the topics with tiny segments, so the internal topics are compacted
+    /// continuously.
     fn prepare(&mut self) {
         self.until_ready();
         let compacted: &[_] = &[
@@ -179,7 +180,7 @@ impl Life {
         }
     }
 
-    /// Nothing more is disturbed: every transaction comes to an end, and what is there then is held against the history.
+    /// Stops the faults, lets every transaction end, and checks the logs against the history.
     fn settle(&mut self) {
         self.operator.stage.disk.heal();
         self.until_ready();
@@ -193,7 +194,8 @@ impl Life {
         self.until("everything is read", |life| life.readers.iter().all(Reader::is_at_end));
         let drained = self.readers.pop().expect("it was pushed a few lines ago");
         self.notes.events.extend(drained.into_events());
-        // Where records are not synced, a loss of power takes any of them, and those that say who is fenced: nobody waits for ever, and that is all.
+        // Without syncs a power loss may drop any record, including fencing records, so only liveness is
+        // checked.
         if self.is_synced || self.losses_of_power == 0 {
             let found = history::check(&self.notes.events);
             assert!(found.is_empty(), "{} violations: {:#?}", found.len(), &found[..found.len().min(10)]);
@@ -214,7 +216,7 @@ impl Life {
         panic!("it takes too long until {what}: {clients:#?}");
     }
 
-    /// Each group has committed the offset of its last transaction that holds.
+    /// Checks that each group has the offset of its last committed transaction.
     fn check_offsets(&mut self) {
         for number in 0..self.producers.len() as u32 {
             let topic = OffsetFetchRequestTopics {
@@ -231,7 +233,7 @@ impl Life {
                 OffsetFetchRequest { groups: vec![group], require_stable: true, ..Default::default() };
             let mut told = None;
             for _ in 0..PATIENCE_MS / 100 {
-                // Its coordinator may be on its way, and so may the end of its last transaction.
+                // The coordinator may still be loading, or the last transaction still completing.
                 told = self.ask(Door::Broker, 9, &request, |answer| {
                     let row = answer.groups[0].topics.first().map(|topic| &topic.partitions[0]);
                     row.filter(|row| row.error_code == 0).map(|row| row.committed_offset)

@@ -1,4 +1,4 @@
-//! Lives of transactions on the simulated node: what producers and readers did and saw is held against `history::check`.
+//! Simulates transactions on one node, and verifies the clients' history with `history::check`.
 
 mod life;
 mod producer;
@@ -7,7 +7,7 @@ mod reader;
 use life::Report;
 use sim::seeds::{self, Outcome};
 
-/// Lives of the default run.
+/// The default number of seeds.
 const COUNT: u64 = 40;
 /// The topic that all write to.
 const TOPIC: &str = "t";

@@ -1,10 +1,10 @@
-//! A producer with transactions, as a client library has it: it writes to several partitions at once, sends again what was not answered, and takes its
-//! id anew when it does not know where it stands.
+//! A transactional producer that behaves like a client library: it writes to several partitions at once,
+//! retries, and repeats InitProducerId when its state is uncertain.
 //!
-//! On its own account it dies, sleeps until others have ended its transaction, and has requests to end one arrive twice or late. Others may have its
-//! transactional id: whoever takes it last fences them.
+//! At random it dies, sleeps until its transaction is aborted, or sends duplicate or late EndTxn requests.
+//! Producers may share a transactional id, and the latest fences the others.
 //!
-//! Invariant: an event stands in the history before its request is sent, or after its answer has come.
+//! Invariant: an event enters the history before its request is sent, or after its response arrives.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -30,9 +30,8 @@ use sim::queue::{MS, Thing};
 
 use crate::{PARTITIONS, TOPIC};
 
-/// Requests of one producer that are under way at once.
+/// The most requests in flight per producer.
 const WINDOW_COUNT: usize = 3;
-/// Who has no id yet.
 const NOBODY: (ProducerId, ProducerEpoch) = (ProducerId::NONE, ProducerEpoch::NONE);
 
 /// A batch that is not acknowledged.
@@ -47,19 +46,19 @@ struct Batch {
 #[derive(Debug)]
 struct Transaction {
     number: u32,
-    /// Where the batches go that are still to be made.
+    /// The partitions of the batches still to be built.
     targets: VecDeque<usize>,
     /// The oldest first.
     batches: Vec<Batch>,
-    /// What is still to be added by the first protocol.
+    /// The partitions that still need AddPartitionsToTxn.
     to_add: BTreeSet<i32>,
     group: Group,
     decision: Decision,
-    /// Its end was asked for.
+    /// EndTxn was sent.
     is_ending: bool,
 }
 
-/// How far a group's offset is.
+/// The progress of the transaction's offset commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Group {
     ToAdd,
@@ -69,14 +68,14 @@ enum Group {
 
 #[derive(Debug)]
 enum Phase {
-    /// It has to take its id.
+    /// The producer must send InitProducerId.
     Begins,
     In(Transaction),
     /// Its process is gone, until it is started again.
     Dead,
 }
 
-/// What was asked.
+/// The kind of an in-flight request.
 #[derive(Debug)]
 enum What {
     Init,
@@ -88,7 +87,6 @@ enum What {
     End,
 }
 
-/// See the module's comment.
 pub struct Producer {
     number: u32,
     id: String,
@@ -99,10 +97,10 @@ pub struct Producer {
     identity: (ProducerId, ProducerEpoch),
     sequences: [i32; PARTITIONS],
     link: Link<What>,
-    /// For what arrives late. Nobody waits for the answers.
+    /// Carries the late requests, whose responses are ignored.
     other: Link<()>,
     late: Vec<(u64, EndTxnRequest<'static>)>,
-    /// It does nothing before.
+    /// The producer is idle until this time.
     rests_until: u64,
     timer_at: u64,
     /// No transaction begins any more.
@@ -128,7 +126,7 @@ impl Producer {
         }
     }
 
-    /// It begins nothing new, or is gone at once: what it leaves open is ended by its timeout.
+    /// Stops starting transactions, or dies at once and leaves the open transaction to time out.
     pub fn leave(&mut self, cx: &mut Cx<'_>) {
         self.is_leaving = true;
         if cx.rng.one_in(2) {
@@ -140,7 +138,6 @@ impl Producer {
         self.is_leaving && matches!(self.phase, Phase::Dead)
     }
 
-    /// What it is at.
     pub fn describe(&self) -> String {
         let Self { number, id, protocol, phase, identity, link, .. } = self;
         format!("{number} as {id} {identity:?}, {protocol:?}, {} in flight: {phase:?}", link.in_flight())
@@ -175,7 +172,7 @@ impl Producer {
         self.arm(cx);
     }
 
-    /// Has itself called when there is something to do.
+    /// Sets the timer for the next step.
     fn arm(&mut self, cx: &mut Cx<'_>) {
         let now = cx.queue.now();
         let late = self.late.iter().map(|(at, _)| *at).min().unwrap_or(u64::MAX);
@@ -191,7 +188,7 @@ impl Producer {
         self.rests_until = cx.queue.now() + cx.rng.below(ms_max * MS);
     }
 
-    /// Requests were not answered, and may arrive all the same.
+    /// Handles requests without a response, which may still reach the broker.
     fn loses(&mut self, cx: &mut Cx<'_>, lost: Vec<What>) {
         let Phase::In(transaction) = &mut self.phase else { return };
         transaction.batches.iter_mut().for_each(|batch| batch.is_under_way = false);
@@ -202,7 +199,7 @@ impl Producer {
         self.rest(cx, 50);
     }
 
-    /// The process is gone, and everything that it knew.
+    /// Kills the producer and drops its state.
     fn die(&mut self, cx: &mut Cx<'_>, ms_max: u64) {
         drop(self.link.hang_up(cx));
         self.phase = Phase::Dead;
@@ -245,7 +242,7 @@ impl Producer {
         while self.sends(cx, notes) {}
     }
 
-    /// As the same producer that goes on, or as one that has just been started and knows nothing.
+    /// Sends InitProducerId, with the current identity or as a new instance.
     fn takes_id(&mut self, cx: &mut Cx<'_>) {
         if cx.rng.one_in(3) {
             self.identity = NOBODY;
@@ -260,7 +257,7 @@ impl Producer {
         self.link.send(cx, 5, &request, 0, Some(What::Init));
     }
 
-    /// In that epoch it has written nothing.
+    /// Adopts an identity in whose epoch nothing is written yet.
     fn begins(&mut self, cx: &mut Cx<'_>, notes: &mut Notes, identity: (ProducerId, ProducerEpoch)) {
         if self.identity != identity {
             self.sequences = [0; PARTITIONS];
@@ -290,7 +287,8 @@ impl Producer {
         self.rest(cx, 60);
     }
 
-    /// Sends the next request of the transaction, if one can be sent now. The window is for batches alone: what comes behind them waits for all.
+    /// Sends the transaction's next request, if possible. Only batches are pipelined, and later requests wait
+    /// for all of them.
     fn sends(&mut self, cx: &mut Cx<'_>, notes: &mut Notes) -> bool {
         let Phase::In(transaction) = &mut self.phase else { return false };
         let in_flight = self.link.in_flight();
@@ -367,7 +365,7 @@ impl Producer {
         true
     }
 
-    /// Sends batches to one partition or to several: those that have to be sent again first.
+    /// Sends batches to one or more partitions, retries first.
     fn produces(&mut self, cx: &mut Cx<'_>, notes: &mut Notes) {
         let Phase::In(transaction) = &mut self.phase else { return };
         let Transaction { number, targets, batches, .. } = transaction;
@@ -427,7 +425,7 @@ impl Producer {
                 Verdict::Over => self.identity = NOBODY,
             };
         }
-        // Of a transaction that was given up.
+        // Ignores the response if its transaction was abandoned.
         let Phase::In(transaction) = &mut self.phase else { return };
         let verdict = match what {
             What::Produce(sent) => {
@@ -486,7 +484,7 @@ impl Producer {
             Verdict::Over => {
                 notes.fenced += 1;
                 self.phase = Phase::Begins;
-                // Whoever has fenced it has some time before it is fenced in turn.
+                // Gives the fencing producer some time before it is fenced in turn.
                 self.rest(cx, 2_000);
             }
         }
@@ -494,7 +492,7 @@ impl Producer {
 }
 
 impl Transaction {
-    /// Takes in what became of batches, named by their first values.
+    /// Handles the results of batches, which their first values identify.
     fn are_produced(&mut self, notes: &mut Notes, answer: &ProduceResponse<'_>, sent: &[Value]) -> Verdict {
         let rows: Vec<_> = answer.responses.iter().flat_map(|topic| &topic.partition_responses).collect();
         assert_eq!(rows.len(), sent.len(), "one row for each partition");
@@ -516,7 +514,7 @@ impl Transaction {
                 Verdict::Over if code(row.error_code) != ErrorCode::OutOfOrderSequenceNumber || !follows => {
                     worst = Verdict::Over;
                 }
-                // What it follows was refused, and both are sent again.
+                // The previous batch was rejected, and both are retried.
                 Verdict::Again | Verdict::Over => {
                     self.batches[place].is_under_way = false;
                     if worst == Verdict::Good {

@@ -1,4 +1,4 @@
-//! A reader of committed records: it chooses its partitions itself, and goes on wherever it was when something breaks.
+//! A read_committed consumer with manual assignment, which resumes at its position after a failure.
 
 use client::unpack_committed;
 use history::Event;
@@ -15,20 +15,19 @@ use crate::{PARTITIONS, TOPIC};
 const VERSION: i16 = 12;
 const WAIT_MS: i32 = 200;
 
-/// See the module's comment.
 pub struct Reader {
     number: u32,
     link: Link<()>,
     next: [Offset; PARTITIONS],
-    /// How far each partition reaches, as it was told last, and how far of that is stable.
+    /// The last reported high watermark and last stable offset of each partition.
     ends: [(Offset, Offset); PARTITIONS],
-    /// It keeps everything for itself, and stops at the end.
+    /// Set for a reader that collects all records and stops at the end.
     drained: Option<[Vec<(i64, u64)>; PARTITIONS]>,
     timer_at: u64,
 }
 
 impl Reader {
-    /// One that begins with the first record. Who drains reads all there is, once.
+    /// Starts at the first record. With `drains`, reads all records once.
     pub fn new(number: u32, drains: bool) -> Self {
         Self {
             number,
@@ -45,12 +44,11 @@ impl Reader {
         self.next.iter().zip(&self.ends).all(|(next, (end, _))| next >= end)
     }
 
-    /// Where it stands.
     pub fn describe(&self) -> String {
         format!("reads from {:?}, up to (high watermark, last stable offset) {:?}", self.next, self.ends)
     }
 
-    /// All that it has drained, as it stands in a history.
+    /// The drained records as history events.
     pub fn into_events(self) -> Vec<Event> {
         let drained = self.drained.into_iter().flatten();
         (0..).zip(drained).map(|(partition, records)| Event::Drained { partition, records }).collect()
@@ -103,9 +101,9 @@ impl Reader {
         let place = row.partition_index as usize;
         let code = ErrorCode::try_from(row.error_code).expect("a known error");
         match code {
-            // Power was lost, and what had been read with it.
+            // A power loss dropped records that were already consumed.
             ErrorCode::OffsetOutOfRange => return self.next[place] = Offset::ZERO,
-            // Or it has left damage there: what lies behind that is kept.
+            // A power loss left corruption here. Later records are kept.
             ErrorCode::KafkaStorageError => return self.next[place] = self.next[place].plus(1),
             _ => {}
         }
