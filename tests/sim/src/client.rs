@@ -185,7 +185,7 @@ impl<T> Link<T> {
         }
         let frame = self.buffer[4..4 + len].to_vec();
         self.buffer.drain(..4 + len);
-        let asked = self.asked.pop_front().expect("an answer nobody asked for");
+        let asked = self.asked.pop_front().expect("a response has a request");
         let mut reader = Reader::new(&frame);
         let id = read_response_header(&mut reader, asked.key, asked.version).expect("a header");
         assert_eq!(id, asked.correlation_id, "answers come in the order of the requests");

@@ -392,7 +392,8 @@ impl Client for Consumer {
             for position in self.positions.values_mut() {
                 position.hw = 0;
             }
-            // A session outlives its connection; whether it was continued is not known once a request was lost.
+            // A session outlives its connection; whether it was continued is not known once a request was
+            // lost.
             self.forget_session();
             self.again(cx, 30 * MS);
         }

@@ -1,15 +1,15 @@
 //! A disk in memory that loses what was not synced, runs full, fails, and stops the machine at any operation.
 //!
-//! A crash of the process keeps all that was written. A crash of the machine keeps of each file
-//! the synced bytes and, by chance, pages written later (none, all, the first ones or any), and of each directory the
+//! A crash of the process keeps all that was written. A crash of the machine keeps of each file the synced
+//! bytes and, by chance, pages written later (none, all, the first ones or any), and of each directory the
 //! first few of its pending changes in order.
 //!
 //! Invariants:
-//! - Every operation that changes something may be the machine's last; it is carried out in part then.
-//! - Once stopped, every operation fails until the next start; handles of an earlier start fail for ever.
-//! - After a failed sync the pages count as clean without being durable, as with Linux; and `.lock` says so, as with the
-//!   disk of the binary.
-//! - What changes at rest ([`SimDisk::rot`]) is told to nobody, and no crash brings the old bytes back.
+//! - The machine may stop in any mutating operation, which is then partly applied.
+//! - Once stopped, every operation fails until the next start. Handles of an earlier start always fail.
+//! - After a failed sync the pages are clean but not durable, as on Linux. `.lock` records that, as in the
+//!   binary.
+//! - Corruption at rest ([`SimDisk::rot`]) is silent, and no crash restores the old bytes.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, IoSlice};
@@ -146,7 +146,7 @@ impl SimDisk {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().expect("nobody panics while holding the disk")
+        self.0.lock().expect("the lock is not poisoned")
     }
 
     /// The number of open files, plus a constant.

@@ -1,14 +1,13 @@
 //! The expected state: the topics, the records sent, and the offset at which each was seen.
 //!
-//! Learns from answers to clients and from the log files themselves, and panics at the first contradiction. The promises:
-//! - a record is only where somebody sent it; one of an idempotent producer is there once, any other at most as often as it
-//!   was sent; at one offset lies one record for ever;
-//! - offsets are dense, and what one connection (or one idempotent producer) sent stands in that order;
-//! - after a crash of the process everything seen is still there; after a crash of the machine, what was durable is, and
-//!   what is left is the beginning of what was there;
-//! - the log start rises only over records that retention gives up, and never goes back while the node runs;
-//! - no id of a producer is given out twice;
-//! - a topic that was acknowledged stays until its deletion was asked for, and is gone once that was acknowledged.
+//! The model learns from responses and log files, and panics at the first contradiction. Invariants:
+//! - a record is only in the partition it was sent to: once if idempotent, otherwise at most once per send;
+//! - the record at an offset never changes;
+//! - offsets are dense, and the records of one connection or idempotent producer stay in order;
+//! - a process crash loses no observed record; a power loss leaves a prefix with all durable records;
+//! - the log start advances only as retention allows, and never decreases while the node runs;
+//! - no producer id is allocated twice;
+//! - a created topic exists until its deletion is requested, and is gone once that is acknowledged.
 
 use std::collections::BTreeMap;
 
@@ -134,7 +133,7 @@ impl Model {
     }
 
     /// An idempotent producer sends a record again under another id, since the node has lost its state.
-    pub fn sends_anew(&mut self, id: u64) {
+    pub fn resend_with_new_id(&mut self, id: u64) {
         if let Some(once) = self.sent.get_mut(&id).and_then(|sent| sent.once.as_mut()) {
             *once += 1;
         }

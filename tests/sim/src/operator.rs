@@ -22,7 +22,7 @@ use crate::queue::{MS, Thing};
 use crate::stage::Stage;
 
 /// The timeout for startup and for responses.
-const PATIENCE_MS: u64 = 60_000;
+const SETTLE_TIMEOUT_MS: u64 = 60_000;
 /// The operator's client index. Other clients count from 0.
 const OPERATOR: usize = usize::MAX;
 
@@ -237,7 +237,7 @@ pub trait Life {
 
     /// Lets time pass until the node is ready for clients.
     fn until_ready(&mut self) {
-        for _ in 0..PATIENCE_MS {
+        for _ in 0..SETTLE_TIMEOUT_MS {
             if self.operator().is_ready() {
                 return;
             }
@@ -261,7 +261,7 @@ pub trait Life {
             assert!(link.connect_to(cx, door), "the node is ready");
             link.send(cx, version, request, 0, Some(()));
         });
-        for _ in 0..PATIENCE_MS {
+        for _ in 0..SETTLE_TIMEOUT_MS {
             self.pass(1);
             if let Some((version, body, ())) = self.operator().link.next_answer() {
                 self.with_link(|link, cx| drop(link.hang_up(cx)));

@@ -81,7 +81,7 @@ impl Target {
         self.pid = self.pid.map(|(id, epoch)| (id, epoch + 1)).filter(|_| cx.rng.one_in(2));
         self.sequence = 0;
         for id in self.unacked.iter().flat_map(|batch| &batch.ids) {
-            cx.model.sends_anew(*id);
+            cx.model.resend_with_new_id(*id);
         }
     }
 }

@@ -56,7 +56,7 @@ pub fn live_through<R: Send>(name: &str, seeds: Range<u64>, life: impl Fn(u64) -
                         return;
                     }
                     let report = catch_unwind(AssertUnwindSafe(|| life(seed)));
-                    let mut outcome = outcome.lock().expect("nobody panics with it");
+                    let mut outcome = outcome.lock().expect("the lock is not poisoned");
                     match report {
                         Ok(report) => outcome.reports.push(report),
                         Err(panic) => {
@@ -69,5 +69,5 @@ pub fn live_through<R: Send>(name: &str, seeds: Range<u64>, life: impl Fn(u64) -
             });
         }
     });
-    outcome.into_inner().expect("nobody panics with it")
+    outcome.into_inner().expect("the lock is not poisoned")
 }

@@ -1,7 +1,8 @@
 //! The remote store of tiered storage. It outlives the nodes that share it.
 //!
-//! A request takes effect some time after it was sent, and its response arrives later still, so a crash may fall before or between
-//! the two. A request may fail without an effect, or with it: then its response was lost. A failed copy may leave part of a segment.
+//! A request takes effect some time after it was sent, and its response arrives later still, so a crash may
+//! fall before or between the two. A request may fail without an effect, or with it: then its response was
+//! lost. A failed copy may leave part of a segment.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};

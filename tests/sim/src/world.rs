@@ -1,4 +1,5 @@
-//! One simulation: a node, its disk, its network, its clients and its faults, from the format to the last check.
+//! One simulation: a node, its disk, its network, its clients and its faults, from the format to the last
+//! check.
 //!
 //! First the workload runs with faults. Then the faults end, the node is started if it is down, pending
 //! requests complete, all logs are read in full, and the node is restarted cleanly.
@@ -26,7 +27,7 @@ use crate::stage::Stage;
 use crate::trace::Trace;
 
 /// How long the node may take to be ready, and clients to be done.
-const PATIENCE: u64 = 120_000 * MS;
+const SETTLE_TIMEOUT: u64 = 120_000 * MS;
 
 /// The statistics of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -208,7 +209,7 @@ impl World {
     }
 
     fn until(&mut self, what: &str, done: impl Fn(&Self) -> bool) {
-        let limit = self.stage.queue.now() + PATIENCE;
+        let limit = self.stage.queue.now() + SETTLE_TIMEOUT;
         while !done(self) {
             self.step();
             if self.stage.queue.now() > limit {

@@ -57,7 +57,7 @@ fn a_response_waits_until_its_record_is_committed() {
         rig.hold().appends = true;
         let waiting = [7, 8].map(|number| rig.coordinate(topic(), index, number));
         assert_eq!(waiting.map(|sent| answer(&mut rig, sent)), ["-", "-"]);
-        assert_eq!(kept(&rig, index), Some(vec![]), "nobody may count on them yet");
+        assert_eq!(kept(&rig, index), Some(vec![]), "they are not committed yet");
         rig.release();
         assert_eq!(waiting.map(|sent| answer(&mut rig, sent)), ["0", "1"]);
         assert_eq!(kept(&rig, index), Some(vec![7, 8]));
@@ -91,7 +91,7 @@ fn a_failed_write_rolls_back_later_appends() {
     assert_eq!(waiting.map(|sent| answer(&mut rig, sent)), ["NotLeaderOrFollower"; 2]);
     assert_eq!(answer(&mut rig, other), "0");
     rig.heal();
-    assert_eq!(add(&mut rig, 0, 11), "1", "as if nobody had asked");
+    assert_eq!(add(&mut rig, 0, 11), "1", "the failed appends left no trace");
     assert_eq!((kept(&rig, 0), kept(&rig, 1)), (Some(vec![7, 11]), Some(vec![10])));
 }
 
@@ -126,7 +126,7 @@ fn a_coordinator_reloads_with_any_shard_count() {
         }
         rig.restart_with(shards);
         for index in [0, 1] {
-            assert_eq!(add(&mut rig, index, 0), "NotLeaderOrFollower", "it is loaded once somebody asks");
+            assert_eq!(add(&mut rig, index, 0), "NotLeaderOrFollower", "the first request loads it");
             assert_eq!(kept(&rig, index), Some((1..=number).collect()), "{shards} cores");
         }
     }

@@ -22,7 +22,8 @@ const SHARDS: u16 = 4;
 /// Requests to another shard until a connection's first move.
 const WINDOW: usize = 16;
 
-/// A node with the topic `t`, whose partitions are on different shards, and a connection to a shard that lacks partition 0.
+/// A node with the topic `t`, whose partitions are on different shards, and a connection to a shard that
+/// lacks partition 0.
 fn node(settings: &[(&'static str, &str)]) -> (Rig, ConnRef) {
     let mut rig = Rig::shards_of(Shape { shards: SHARDS, ..Shape::with(settings) });
     rig.topic("t", 1, SHARDS.into());

@@ -116,7 +116,8 @@ fn a_log_start_outlasts_garbage_in_its_checkpoint() {
     }
 }
 
-/// The restart begins a leader epoch at the log start, so `leader-epoch-checkpoint` no longer shows that records were deleted.
+/// The restart begins a leader epoch at the log start, so `leader-epoch-checkpoint` no longer shows that
+/// records were deleted.
 #[test]
 fn a_log_start_between_two_epochs_outlasts_the_loss_of_its_checkpoint() {
     for text in [&b"junk"[..], b"", b"0\n", b"0\n1\n"] {

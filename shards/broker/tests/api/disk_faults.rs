@@ -91,7 +91,7 @@ fn a_new_segment_is_created_after_the_previous_one_is_written() {
         assert_eq!(answers(&mut rig, &[slow, next]), "- -");
         let Some(is_whole) = ends else {
             rig.restart();
-            assert_eq!(fetch(&mut rig, 0, 1 << 20), "0:", "nobody was told of anything");
+            assert_eq!(fetch(&mut rig, 0, 1 << 20), "0:", "no record was acknowledged");
             continue;
         };
         if !is_whole {
@@ -425,7 +425,7 @@ fn fetch_fails_only_inside_a_corrupt_range() {
     let mut rig = cold();
     break_second(&rig);
     assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0");
-    assert_eq!(damage_lines(&rig), 0, "only whoever wants it meets it");
+    assert_eq!(damage_lines(&rig), 0, "corruption is found only when fetched");
     for _ in 0..2 {
         assert_eq!(fetch(&mut rig, 2, 1 << 20), "56:");
         assert_eq!(fetch(&mut rig, 3, 1 << 20), "56:");

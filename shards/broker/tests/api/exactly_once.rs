@@ -329,7 +329,8 @@ fn a_kill_between_any_two_writes_leaves_a_transaction_whole_or_undone() {
     assert!(outcomes.contains(&false) && outcomes.len() > 8, "{outcomes:?}");
 }
 
-/// Sends batches of one record each while the coordinator has not yet written that the partition belongs to the transaction.
+/// Sends batches of one record each while the coordinator has not yet written that the partition belongs to
+/// the transaction.
 fn send_early(script: &mut Script, values: &[&str]) -> Vec<Sent<ProduceResponse<'static>>> {
     script.rig.hold().appends = true;
     let conn = script.rig.connect(0, PLAIN);
@@ -441,7 +442,7 @@ fn a_power_loss_does_not_cause_a_partial_commit() {
     script.rig.pass(500);
     let request = script.batch(1, "b");
     let answer = script.ask(12, &request).expect("it lives");
-    assert_eq!(answer.responses[0].partition_responses[0].error_code, 47, "it has to begin anew");
+    assert_eq!(answer.responses[0].partition_responses[0].error_code, 47, "the producer is fenced");
     script.begin().expect("it lives");
     script.write(0, "c").expect("it lives");
     script.end(true).expect("it lives");

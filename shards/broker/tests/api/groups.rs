@@ -119,7 +119,7 @@ fn a_response_is_sent_once_its_records_are_committed() {
         let groups = vec![OffsetFetchRequestGroup { group_id: group.into(), ..Default::default() }];
         let later = rig.send(9, &OffsetFetchRequest { groups, require_stable: true, ..Default::default() });
         assert_eq!(codes(&mut rig, sent), "-");
-        assert!(rig.answer(later).is_none(), "nobody is told what may be lost");
+        assert!(rig.answer(later).is_none(), "uncommitted state is not returned");
         assert_eq!(committed(&mut rig, &[group]), format!("{group}=-1,-1"), "as of the high watermark");
         rig.release();
         assert_eq!(codes(&mut rig, sent), "0:0 1:0");
@@ -190,7 +190,7 @@ fn a_loading_coordinator_returns_coordinator_load_in_progress() {
     let loading = ErrorCode::CoordinatorLoadInProgress.code();
     assert_eq!(committed(&mut rig, &["a"]), format!("a:{loading}"));
     let heartbeat = HeartbeatRequest { group_id: "a".into(), ..Default::default() };
-    assert_eq!(rig.ask(4, &heartbeat).error_code, 0, "nobody is put out of a group because it is being read");
+    assert_eq!(rig.ask(4, &heartbeat).error_code, 0, "loading removes no member");
     assert_eq!(rig.ask(5, &ListGroupsRequest::default()).error_code, loading);
     rig.run_jobs();
     assert_eq!(committed(&mut rig, &["a"]), "a=1,-1");
@@ -259,7 +259,7 @@ fn only_the_oversized_write_is_rejected() {
     let mut rig = two_cores();
     let sent = rig.send(3, &join("a"));
     rig.pass(5);
-    let member_id = rig.answer(sent).expect("nobody else is waited for").member_id;
+    let member_id = rig.answer(sent).expect("no other member is awaited").member_id;
     let sync = |rig: &mut Rig, size: usize| {
         let assignments = vec![SyncGroupRequestAssignment {
             member_id: member_id.clone(),
@@ -285,7 +285,7 @@ fn pending_member_requests_fail_when_the_coordinator_moves() {
     let mut rig = two_cores();
     let first = rig.send(3, &join("a"));
     rig.pass(5);
-    let first = rig.answer(first).expect("nobody else is waited for");
+    let first = rig.answer(first).expect("no other member is awaited");
     assert_eq!((first.error_code, first.generation_id), (0, 1));
     let waiting = rig.send(3, &join("a"));
     rig.pass(5);
@@ -651,7 +651,7 @@ fn rebalance_is_logged_and_steady_heartbeats_and_commits_are_not() {
     let mut rig = two_cores();
     let sent = rig.send(3, &join("a"));
     rig.pass(5);
-    let member_id = rig.answer(sent).expect("nobody else is waited for").member_id;
+    let member_id = rig.answer(sent).expect("no other member is awaited").member_id;
     let sync = SyncGroupRequest {
         group_id: "a".into(),
         generation_id: 1,

@@ -70,7 +70,7 @@ fn a_log_is_synced_before_its_file_is_closed() {
         rig.produce("t", 0, 1_700_000_000_000);
         let log = rig.path("t-0/00000000000000000000.log");
         let is_lost = |rig: &Rig| rig.disk().durable_files().get(&log).is_none_or(Vec::is_empty);
-        assert!(is_lost(&rig), "nobody has asked for more");
+        assert!(is_lost(&rig), "no sync was requested");
         if fails {
             rig.fail_next(Kind::Sync, "t-0", Reason::Broken);
         }

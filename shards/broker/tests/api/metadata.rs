@@ -86,7 +86,7 @@ fn a_missing_topic_is_auto_created_once_in_the_background() {
     );
     assert_eq!(rig.ask(4, &named(&["new"])).topics[0].error_code, 3);
     let asked = rig.asked();
-    assert_eq!(asked.len(), 1, "while the first is under way nothing more is asked");
+    assert_eq!(asked.len(), 1, "only one request is in flight");
     let (question, request) = &asked[0];
     assert_eq!((request.key, request.version), (ApiKey::CreateTopics.code(), 7));
     assert_eq!(request.client.as_ref().map(|client| &*client.id), Some("rig"));

@@ -57,7 +57,8 @@ impl Broker {
         id
     }
 
-    /// The most replicas on one shard, of those that `counts` by their position among the partition's replicas.
+    /// The most replicas on one shard, of those that `counts` by their position among the partition's
+    /// replicas.
     fn fullest(&self, owners: &Owners, counts: impl Fn(usize) -> bool) -> usize {
         let mut by_shard = vec![0; usize::from(self.shards)];
         for (topic, partition, state) in self.image.partitions() {
@@ -88,7 +89,8 @@ fn of_200_leaders_on_63_shards_the_fullest_has_at_most_1_3_times_the_mean() {
     }
 }
 
-/// The share of the partitions that broker 1 follows on the shard number that their leader has them on, in per cent.
+/// The share of the partitions that broker 1 follows on the shard number that their leader has them on, in
+/// per cent.
 fn aligned_percent(shards: u16, topics: usize, partitions: i32, seed: u64) -> usize {
     let brokers = [1, 2, 3].map(|id| {
         let mut broker =
@@ -140,7 +142,8 @@ fn new_partitions_fill_the_room_of_deleted_ones_but_a_topic_is_still_spread() {
     assert_eq!(broker.fullest(&broker.owners, |_| true), 6);
 }
 
-/// One shard is the emptiest whenever a short-lived topic is created, and the slots of deleted topics keep their owners.
+/// One shard is the emptiest whenever a short-lived topic is created, and the slots of deleted topics keep
+/// their owners.
 #[test]
 fn short_lived_topics_do_not_crowd_later_partitions_onto_one_shard() {
     let mut broker = Broker::new(16, 1);
@@ -154,7 +157,8 @@ fn short_lived_topics_do_not_crowd_later_partitions_onto_one_shard() {
     assert!(fullest <= 115, "{fullest} replicas on one shard, and the mean is 101");
 }
 
-/// A shard with an older image may ask for an owner before the replica is assigned here, or after its topic is deleted.
+/// A shard with an older image may ask for an owner before the replica is assigned here, or after its topic
+/// is deleted.
 #[test]
 fn an_owner_that_was_once_looked_up_never_changes() {
     let mut broker = Broker::new(8, 1);

@@ -76,7 +76,8 @@ fn a_consumer_over_its_quota_gets_nothing_until_it_has_waited() {
     assert!(size > 0 && waits == 0, "{size} {waits}");
 }
 
-/// A client of four connections, each on another core, that always has something to send. After the first burst it gets its quota.
+/// A client of four connections, each on another core, that always has something to send. After the first
+/// burst it gets its quota.
 #[test]
 fn quota_usage_is_shared_between_shards() {
     let mut rig = Rig::node(Shape { shards: 4, ..Shape::default() });

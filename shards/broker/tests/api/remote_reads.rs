@@ -1,4 +1,5 @@
-//! The local side of tiered storage: the two start offsets, local retention, and Fetch and ListOffsets below the local start.
+//! The local side of tiered storage: the two start offsets, local retention, and Fetch and ListOffsets below
+//! the local start.
 
 use broker::messages::event::Event;
 use broker::messages::ids::CoreId;
@@ -69,7 +70,8 @@ fn empty(partitions: i32) -> Rig {
     rig
 }
 
-/// Offsets 0 to 6 of each partition, of which only the last is local. Offset `n` has the timestamp `WALL_BEGIN + 10 n`.
+/// Offsets 0 to 6 of each partition, of which only the last is local. Offset `n` has the timestamp
+/// `WALL_BEGIN + 10 n`.
 fn offloaded(partitions: i32) -> Rig {
     let mut rig = empty(partitions);
     for (offset, partition) in (0..7).flat_map(|offset| (0..partitions).map(move |it| (offset, it))) {
@@ -417,7 +419,8 @@ fn remote_fetches_do_not_shrink_while_others_wait_for_a_slow_store() {
     assert_eq!(Vec::from_iter(rig.bucket().reads.iter().map(|read| read.bytes_max >> 10)), [256; 6]);
 }
 
-/// The controller of this rig responds to no heartbeat. It might have undeleted the topic, or tiered it again.
+/// The controller of this rig responds to no heartbeat. It might have undeleted the topic, or tiered it
+/// again.
 #[test]
 fn a_broker_that_is_cut_off_from_the_controller_deletes_no_whole_remote_tier() {
     let disable = [("remote.log.delete.on.disable", "true"), ("remote.storage.enable", "false")];
@@ -433,7 +436,8 @@ fn a_broker_that_is_cut_off_from_the_controller_deletes_no_whole_remote_tier() {
     }
 }
 
-/// Seven records in segments of two, in a topic that is not tiered yet. `change` gets the files of the stopped node.
+/// Seven records in segments of two, in a topic that is not tiered yet. `change` gets the files of the
+/// stopped node.
 fn tiered_after(change: impl FnOnce(&mut Rig)) -> Rig {
     let mut rig = empty(1);
     set(&mut rig, &[("remote.storage.enable", "false")]);

@@ -72,8 +72,8 @@ fn a_quota_is_used_up_by_the_same_request_on_many_shards_as_on_one() {
     assert_eq!(first, Some(50));
 }
 
-/// Broker 2 fetches the same batch 100 times at once, through each shard in turn. Returns the turns that this took,
-/// and how many responses had the batch.
+/// Broker 2 fetches the same batch 100 times at once, through each shard in turn. Returns the turns that this
+/// took, and how many responses had the batch.
 fn catch_up(isr: &[i32], rate: Option<u32>) -> (u64, usize) {
     let (mut rig, conns) = many_shards();
     (0..2).for_each(|_| rig.produce_sized("t", 0, 10_000));

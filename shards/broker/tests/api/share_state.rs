@@ -132,7 +132,8 @@ fn persist(rig: &mut Rig, group: &str, partition: i32) {
     rig.tell(0, Event::Mesh { from: CoreId(0), message: Mesh::ShareStateRequest { requester, request } });
 }
 
-/// Responds as the other broker, to each Initialize with the next code. Returns the group and the partitions of each.
+/// Responds as the other broker, to each Initialize with the next code. Returns the group and the partitions
+/// of each.
 fn serve_remotely(rig: &mut Rig, codes: &[i16]) -> Vec<(String, Vec<i32>)> {
     let mut requests = Vec::new();
     while let Some(call) = rig.call() {

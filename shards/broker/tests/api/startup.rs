@@ -120,7 +120,7 @@ fn a_pending_produce_fails_if_log_creation_hits_a_full_disk() {
     rig.run_jobs();
     assert_eq!(code(&mut rig, sent), Some(56));
     let sent = produce(&mut rig, 1, 30_000);
-    assert_eq!(code(&mut rig, sent), Some(6), "nobody waits a second time");
+    assert_eq!(code(&mut rig, sent), Some(6), "a retry does not wait");
     rig.heal();
     rig.pass(2_000);
     let sent = produce(&mut rig, 1, 30_000);

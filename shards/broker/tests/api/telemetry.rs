@@ -42,7 +42,7 @@ fn a_client_gets_the_union_of_its_matching_subscriptions() {
         subscription("b", "metrics", "org.apache.kafka.consumer"),
         subscription("b", "match", "client_id=r.g, client_source_address=.*"),
         subscription("c", "metrics", "*"),
-        subscription("c", "match", "client_id=nobody"),
+        subscription("c", "match", "client_id=absent"),
     ]);
     let found = ask(&mut rig, conn, uuid(1));
     assert_eq!(found.requested_metrics, ["org.apache.kafka.consumer", "org.apache.kafka.producer"]);
@@ -152,14 +152,14 @@ fn client_metrics_are_exported_while_the_client_is_connected() {
         assert_eq!(shown(&rig), expected, "{codec:?}");
     }
     // A subscription for other clients does not affect this client.
-    rig.apply(&[subscription("b", "match", "client_id=nobody")]);
+    rig.apply(&[subscription("b", "match", "client_id=absent")]);
     assert_eq!(push(&mut rig, conn, id, Codec::None, &[]), 0);
     assert_eq!(shown(&rig).len(), 3);
     assert_eq!(push(&mut rig, conn, id, Codec::None, b"\x0a\x01"), 87, "a message that is cut");
     assert_eq!(shown(&rig).len(), 0);
     let data = measured(&[sum("org.sum", &[(&[], 1.0)])]);
     assert_eq!(push(&mut rig, conn, id, Codec::None, &data), 0);
-    assert_eq!(shown(&rig), [r#"org.sum["group_id=g"] true 1"#], "it begins anew");
+    assert_eq!(shown(&rig), [r#"org.sum["group_id=g"] true 1"#], "the sum restarts");
     let last = rig.send_over(conn, 0, &GetTelemetrySubscriptionsRequest::default());
     rig.hang_up(last);
     assert_eq!(shown(&rig).len(), 0);

@@ -1,4 +1,5 @@
-//! Copying to the remote store and deleting from it, on a whole node: lag, failures, retention, disabling, topic deletion.
+//! Copying to the remote store and deleting from it, on a whole node: lag, failures, retention, disabling,
+//! topic deletion.
 
 use ::metadata::controller::undelete::{UNDELETE, is_window_closed, window_request};
 use protocol::client::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};

@@ -34,7 +34,7 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("cleanup.policy", In(CLEANING, "gaps_are_not_data_loss_after_compaction_is_disabled")),
     ("compression.gzip.level", By(|rig| levels(rig, "gzip", "1", "9"))),
     ("compression.lz4.level", By(|rig| levels(rig, "lz4", "1", "17"))),
-    ("compression.type", By(batches_are_compressed_anew)),
+    ("compression.type", By(batches_are_recompressed)),
     ("compression.zstd.level", By(|rig| levels(rig, "zstd", "-50", "19"))),
     ("delete.retention.ms", By(tombstones_go)),
     ("errors.deadletterqueue.group.enable", Waits("share groups")),
@@ -301,7 +301,7 @@ fn last_batch(rig: &Rig) -> (Codec, usize) {
     (view.codec().expect("a known codec"), view.total_len())
 }
 
-fn batches_are_compressed_anew(rig: &mut Rig) {
+fn batches_are_recompressed(rig: &mut Rig) {
     let now = rig.now().wall;
     assert_eq!(send(rig, &[b'x'; 500], now, Codec::Gzip).0, 0);
     assert_eq!(last_batch(rig).0, Codec::Gzip);

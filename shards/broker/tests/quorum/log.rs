@@ -219,8 +219,8 @@ fn every_start_leads_a_new_epoch_with_one_record_of_its_own() {
         let end = log_end(&rig);
         rig.restart();
         assert!(rig.published().is_some());
-        // The leader's own record, and the registration of the controller that is new with each run. The first one
-        // fences the broker of the run before.
+        // The leader's own record, and the registration of the controller that is new with each run. The
+        // first one fences the broker of the run before.
         assert_eq!(log_end(&rig), Offset(end.0 + 2 + i64::from(number == 1)));
     }
 }

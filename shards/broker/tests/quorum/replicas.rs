@@ -119,7 +119,8 @@ fn fetch(offset: i64, epoch: i32, wait_ms: i32, bytes_max: i32) -> FetchRequest<
     }
 }
 
-/// Fetches in the newest version: the partition's error, high watermark, snapshot's end, and the records' bytes.
+/// Fetches in the newest version: the partition's error, high watermark, snapshot's end, and the records'
+/// bytes.
 fn fetched(rig: &mut Rig, request: &FetchRequest<'_>) -> (i16, i64, i64, Vec<u8>) {
     let answer = rig.ask(18, request);
     let row = &answer.responses[0].partitions[0];

@@ -1,4 +1,5 @@
-//! Replicas that give way: one that cannot write, one whose log is gone, and a leader that a reassignment removes.
+//! Replicas that give way: one that cannot write, one whose log is gone, and a leader that a reassignment
+//! removes.
 
 use std::sync::Arc;
 
@@ -53,7 +54,8 @@ fn reach(rig: &mut Rig, replica_id: i32, offset: i64) {
     row(rig, &FetchRequest { replica_state, ..fetch(offset) });
 }
 
-/// Lets time pass, and accepts every AssignReplicasToDirs. Returns the last directory that was reported for partition 0.
+/// Lets time pass, and accepts every AssignReplicasToDirs. Returns the last directory that was reported for
+/// partition 0.
 fn reported(rig: &mut Rig, ms: u64) -> Option<Uuid> {
     let mut last = None;
     for _ in 0..=ms / 10 {

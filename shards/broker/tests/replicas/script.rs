@@ -25,7 +25,8 @@ use storage::Disk;
 
 pub type Produced = Sent<ProduceResponse<'static>>;
 
-/// One of brokers 1 to 3, which are all alive. Broker 1 leads so many partitions in epoch 5, with all of `replicas` in sync.
+/// One of brokers 1 to 3, which are all alive. Broker 1 leads so many partitions in epoch 5, with all of
+/// `replicas` in sync.
 pub fn broker_of(id: i32, mut shape: Shape, replicas: &[i32], partitions: i32) -> Rig {
     shape
         .props

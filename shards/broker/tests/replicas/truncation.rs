@@ -27,7 +27,8 @@ fn diverge(mut pair: Pair) -> Pair {
     pair
 }
 
-/// Every way in which two brokers can lead in turn four times and write nothing or something unseen by the other (KIP-101, KIP-279).
+/// Every way in which two brokers can lead in turn four times and write nothing or something unseen by the
+/// other (KIP-101, KIP-279).
 #[test]
 fn a_follower_converges_to_the_leaders_log_after_any_divergence() {
     for (case, is_clean) in (0..81).flat_map(|case| [(case, false), (case, true)]) {
@@ -119,7 +120,7 @@ fn truncation_completes_despite_concurrent_events() {
         pair.two.hold().jobs = true;
         pair.pass(100);
         (0..jobs_done).for_each(|_| pair.two.run_job(0));
-        assert_eq!(row(&mut pair.two, &fetch(0)).error_code, 6, "it serves nobody meanwhile");
+        assert_eq!(row(&mut pair.two, &fetch(0)).error_code, 6, "no fetch is served meanwhile");
         happen(&mut pair);
     }
 }

@@ -28,7 +28,7 @@ fn by_topic(parts: &BTreeSet<Part>) -> BTreeMap<usize, Vec<i32>> {
 }
 
 fn part(topic: &str, partition: i32) -> Part {
-    (TOPICS.iter().position(|(name, _)| *name == topic).expect("nobody reads others"), partition)
+    (TOPICS.iter().position(|(name, _)| *name == topic).expect("a known topic"), partition)
 }
 
 /// Encodes a member's JoinGroup subscription.

@@ -1,4 +1,5 @@
-//! A consumer as the coordinator sees it: a raw member that speaks the classic protocol, eager or cooperative, or KIP-848.
+//! A consumer as the coordinator sees it: a raw member that speaks the classic protocol, eager or
+//! cooperative, or KIP-848.
 //!
 //! A member has one request in flight, applies assignments immediately and consumes nothing: it commits
 //! offsets that the model generates. At random it pauses, leaves, or restarts, possibly with the other

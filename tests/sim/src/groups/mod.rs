@@ -4,10 +4,10 @@
 //! A run injects faults in quick succession, with occasional pauses in which the group must stabilize. The
 //! offsets log has small segments and is compacted continuously, so coordinators load from compacted logs.
 //!
-//! What must hold (`book`):
-//! - a partition is owned by one member in an epoch, and by nobody else who is in touch with the coordinator;
-//! - what is committed stays until something newer is;
-//! - a group is at rest, with every partition owned, as soon as its timeouts and [`REST_MS`] are over.
+//! Invariants (`book`):
+//! - a partition has one owner per epoch, and no second owner with a live session;
+//! - a committed offset stays until a newer commit;
+//! - the group is stable, with every partition owned, after its timeouts and [`REST_MS`].
 
 pub mod book;
 mod leader;
@@ -227,7 +227,8 @@ impl Life {
         self.check_overview();
     }
 
-    /// ListGroups shows the group once while it has members, and DescribeGroups keeps the order of its request.
+    /// ListGroups shows the group once while it has members, and DescribeGroups keeps the order of its
+    /// request.
     fn check_overview(&mut self) {
         let listed = self.ask(Door::Broker, 5, &ListGroupsRequest::default(), |answer| {
             assert_eq!(answer.error_code, 0, "groups are listed");

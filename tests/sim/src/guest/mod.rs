@@ -157,7 +157,7 @@ impl Guests {
     }
 
     fn changed(&mut self, key: PartitionKey, change: PartitionChange, effects: &mut Effects) {
-        let hosted = self.hosted.get_mut(&key).expect("whoever follows is here");
+        let hosted = self.hosted.get_mut(&key).expect("a subscriber is hosted");
         hosted.coordinator.changed(change, |request, fate| respond(request, fate, effects));
         match (&mut hosted.state, change) {
             (state, PartitionChange::Resigned) => *state = State::Away,

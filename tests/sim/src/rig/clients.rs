@@ -20,7 +20,7 @@ use crate::assemble::{BROKER_LISTENER, CONTROLLER_LISTENER, OTHER_LISTENER};
 use crate::guest::PRODUCE_VERSION;
 use crate::node::Cast;
 use crate::payload::pack;
-use crate::rig::{PATIENCE_MS, Rig};
+use crate::rig::{Rig, SETTLE_TIMEOUT_MS};
 use crate::stage::Stage;
 
 /// The broker's listener.
@@ -223,7 +223,7 @@ impl Rig {
     /// Sends a request and waits for the response, which may need a disk read.
     pub fn ask_and_wait<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
         let sent = self.send(version, request);
-        for _ in 0..PATIENCE_MS {
+        for _ in 0..SETTLE_TIMEOUT_MS {
             if let Some(answer) = self.answer(sent) {
                 return answer;
             }

@@ -96,7 +96,8 @@ impl Rig {
         self.settle_question(question, Ok(Bytes::from(body)));
     }
 
-    /// Accepts the broker's registration, with its id as the broker epoch. From then on it reports the log dirs of its replicas.
+    /// Accepts the broker's registration, with its id as the broker epoch. From then on it reports the log
+    /// dirs of its replicas.
     pub fn register(&mut self) {
         self.until("the broker registers", |rig| rig.controller.registration.is_some());
         let question = self.controller.registration.take().expect("it was waited for");

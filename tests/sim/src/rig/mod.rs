@@ -3,10 +3,10 @@
 //! Operations complete immediately unless they are held, so the node is idle after each step. Only the test
 //! advances time. The cores are the same as in the simulator.
 //!
-//! - [`Rig::node`] has all its cores; topics are made by asking for them.
-//! - [`Rig::shards`] has no quorum: the script writes the metadata and answers for the controller (`controller`).
-//! - [`Rig::quorum`] has nothing but: the script speaks for the shards.
-//! - [`Rig::on`] is a whole node on what lies on a disk already.
+//! - [`Rig::node`] runs all cores, and topics are created by request.
+//! - [`Rig::shards`] has no quorum: the test acts as the controller (`controller`).
+//! - [`Rig::quorum`] runs only the quorum: the test acts for the shards.
+//! - [`Rig::on`] runs a whole node on an existing disk.
 
 pub mod clients;
 pub mod controller;
@@ -31,7 +31,7 @@ use crate::rig::controller::Controller;
 use crate::stage::Stage;
 
 /// How long [`Rig::until`] waits.
-const PATIENCE_MS: u64 = 60_000;
+const SETTLE_TIMEOUT_MS: u64 = 60_000;
 
 pub struct Rig {
     /// The configuration for the next start.
@@ -98,7 +98,7 @@ impl Rig {
         let stage = Stage { queue: Queue::at(wall), run, system_run, ..stage };
         let mut rig = Self::idle(Cast::Whole, shape, stage);
         rig.try_start().map_err(|refusal| refusal.to_string())?;
-        for _ in 0..PATIENCE_MS {
+        for _ in 0..SETTLE_TIMEOUT_MS {
             let node = rig.running();
             if let Some(why) = &node.fatal {
                 return Err(why.clone());
@@ -276,7 +276,7 @@ impl Rig {
 
     /// Lets time pass until something holds.
     pub fn until(&mut self, what: &str, holds: impl Fn(&Self) -> bool) {
-        for _ in 0..PATIENCE_MS {
+        for _ in 0..SETTLE_TIMEOUT_MS {
             if holds(self) {
                 return;
             }

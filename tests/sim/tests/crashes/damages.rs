@@ -75,8 +75,8 @@ fn change(disk: &SimDisk, path: &Path, rng: &mut Rng) -> (&'static str, Range<us
     changed
 }
 
-/// Flips a bit in the base offset, length, format or last offset of a batch that has no gap on either side, if there is one.
-/// Elsewhere a wrong base offset may look like a right one.
+/// Flips a bit in the base offset, length, format or last offset of a batch that has no gap on either side,
+/// if there is one. Elsewhere a wrong base offset may look like a right one.
 fn change_header(
     disk: &SimDisk,
     path: &Path,
@@ -115,8 +115,8 @@ fn touched(bytes: &[u8], changed: &Range<usize>) -> BTreeSet<i64> {
     offsets
 }
 
-/// The offsets that a log's last batch claims, if its base offset was raised. Nothing tells that from a gap (`storage/FORMAT.md`),
-/// so its records are served there.
+/// The offsets that a log's last batch claims, if its base offset was raised. Nothing tells that from a gap
+/// (`storage/FORMAT.md`), so its records are served there.
 fn moved_last(before: &[u8], after: &[u8]) -> Range<i64> {
     let [old, new] = [before, after].map(|bytes| Batches::new(bytes).map_while(Result::ok).last());
     let raised =

@@ -1,12 +1,13 @@
 //! The invariants of a node that restarts after a crash at any point.
 //!
-//! - Whatever is read lies where it was, and nothing is missing between (S1). What was acknowledged is there after a kill, and
-//!   after a loss of power if it was durable.
-//! - Offsets by time are those of a walk over the records (S2). The last batch of a producer is known again, and the next one
-//!   follows it (S3).
-//! - Of a compacted log each key has its newest record or a newer one, and the newest segment is whole (S8).
-//! - Nothing goes but for the reason that the topic has (S9).
-//! - A transaction is seen whole if it is committed, and not at all otherwise.
+//! - Records keep their offsets, without gaps (S1). Acknowledged records survive a kill, and durable records
+//!   a power loss.
+//! - Timestamp lookups match a scan (S2). A producer's last batch is deduplicated, and its next is accepted
+//!   (S3).
+//! - In a compacted log each key has its newest record or a newer one, and the active segment is complete
+//!   (S8).
+//! - Only the topic's policy deletes records (S9).
+//! - A transaction is fully visible if committed, and otherwise invisible.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,7 +53,7 @@ pub fn check(life: &Life, moment: &Moment, crash: Crash, rig: &mut Rig) -> All {
 fn check_records(topic: &Topic, moment: &Moment, crash: Crash, seen: &Seen) {
     let name = topic.name;
     for (offset, found) in &seen.records {
-        let known = topic.records.get(offset).unwrap_or_else(|| panic!("{name}: nobody has sent {found:?}"));
+        let known = topic.records.get(offset).unwrap_or_else(|| panic!("{name}: no client sent {found:?}"));
         assert_eq!((found.id, found.at), (known.id, known.timestamp), "{name} at {offset}");
     }
     assert!(crash == Crash::Machine || seen.refused.is_empty(), "{name}: a kill damages nothing");

@@ -17,7 +17,7 @@ const NOT_LEADER: i16 = 6;
 const STORAGE_ERROR: i16 = 56;
 const FETCH_VERSION: i16 = 11;
 /// The response timeout, which allows for disk reads.
-const PATIENCE_MS: usize = 10_000;
+const SETTLE_TIMEOUT_MS: usize = 10_000;
 
 /// The consumed content of a partition.
 #[derive(Default)]
@@ -91,7 +91,7 @@ fn list_offset(rig: &mut Rig, topic: &str, timestamp: i64, is_committed: bool) -
         topics: vec![ListOffsetsTopic { name: topic.to_owned().into(), partitions: vec![partition] }],
         ..ListOffsetsRequest::default()
     };
-    for _ in 0..PATIENCE_MS {
+    for _ in 0..SETTLE_TIMEOUT_MS {
         let answer = rig.ask_and_wait(8, &request);
         let row = &answer.topics[0].partitions[0];
         match row.error_code {
@@ -125,7 +125,7 @@ fn fetch(rig: &mut Rig, topic: &str, from: i64, is_committed: bool) -> Piece {
         ..FetchRequest::default()
     };
     let sent = rig.send(FETCH_VERSION, &request);
-    for _ in 0..PATIENCE_MS {
+    for _ in 0..SETTLE_TIMEOUT_MS {
         if let Some(body) = rig.body(sent) {
             let answer =
                 FetchResponse::decode(&mut Reader::new(&body), FETCH_VERSION).expect("a sound answer");

@@ -28,7 +28,8 @@ fn check(name: &str, exceptions: &[Except]) {
 /// Starts a node on these files; the rows that differ, Kafka's with a minus.
 fn differences(files: &node::Files, expected: &Tables, exceptions: &[Except], holes: &[&str]) -> Vec<String> {
     let mut rig = node::on(files, expected);
-    // Kafka was described when it had waited out the session of its killed run, and its cleaner had worked meanwhile.
+    // Kafka was described when it had waited out the session of its killed run, and its cleaner had worked
+    // meanwhile.
     if !files.keys().any(|path| path.ends_with(".kafka_cleanshutdown")) {
         rig.pass(18_000);
     }

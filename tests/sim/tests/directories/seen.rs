@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use client::FetchedRecord;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use client::FetchedRecord;
 use protocol::client::consumer_group_describe::ConsumerGroupDescribeRequest;
 use protocol::client::consumer_protocol_assignment::ConsumerProtocolAssignment;
 use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
@@ -382,7 +382,8 @@ fn committed_offsets(peer: &mut impl Peer, name: &str) -> BTreeMap<(String, i32)
     rows
 }
 
-/// The start offset, the leader epoch and the lag of each partition. Kafka's admin client has none of them without a start offset.
+/// The start offset, the leader epoch and the lag of each partition. Kafka's admin client has none of them
+/// without a start offset.
 fn share_offsets(peer: &mut impl Peer, name: &str) -> BTreeMap<(String, i32), String> {
     let of = DescribeShareGroupOffsetsRequestGroup { group_id: name.to_owned().into(), topics: None };
     let answer = ask(peer, 1, &DescribeShareGroupOffsetsRequest { groups: vec![of] });

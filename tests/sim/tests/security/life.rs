@@ -1,5 +1,5 @@
-//! One seeded run: clients log in rightly, wrongly or not at all, while ACLs, passwords and tokens change, time passes and the node
-//! is killed. A model with its own authorizer predicts every outcome.
+//! One seeded run: clients log in rightly, wrongly or not at all, while ACLs, passwords and tokens change,
+//! time passes and the node is killed. A model with its own authorizer predicts every outcome.
 //!
 //! Invariants:
 //! - S1: a request is served if and only if its connection has a session that has not ended;

@@ -1,4 +1,5 @@
-//! SASL, sessions, delegation tokens and ACLs on a whole simulated node: seeded runs against a model (`life`), and scripts.
+//! SASL, sessions, delegation tokens and ACLs on a whole simulated node: seeded runs against a model
+//! (`life`), and scripts.
 
 mod life;
 mod requests;

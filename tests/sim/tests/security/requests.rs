@@ -1,4 +1,5 @@
-//! A secured node, and the requests of its users and of its administrator, who is `User:ANONYMOUS` on the plaintext listener.
+//! A secured node, and the requests of its users and of its administrator, who is `User:ANONYMOUS` on the
+//! plaintext listener.
 
 use metadata::access::Acl;
 use protocol::client::alter_user_scram_credentials::{
@@ -88,7 +89,8 @@ pub fn token_credentials(id: &str, hmac: &[u8]) -> Login {
     Login { is_token: true, ..credentials(SCRAM, id, &security::token::password(hmac)) }
 }
 
-/// The session's lifetime; `None` if the login is rejected. A user's SCRAM password stands in for the salted one.
+/// The session's lifetime; `None` if the login is rejected. A user's SCRAM password stands in for the salted
+/// one.
 pub fn log_in(rig: &mut Rig, conn: ConnRef, login: &Login) -> Option<i64> {
     let handshake = SaslHandshakeRequest { mechanism: login.mechanism.name().into() };
     assert_eq!(call(rig, conn, 1, &handshake)?.error_code, 0);

@@ -1,4 +1,5 @@
-//! Scripts for what seeds do not reach: work that must leave the shard or be sliced, the sweep of tokens, and user quotas.
+//! Scripts for what seeds do not reach: work that must leave the shard or be sliced, the sweep of tokens, and
+//! user quotas.
 
 use protocol::client::alter_client_quotas::{AlterClientQuotasRequest, EntityData, OpData, RequestEntryData};
 use protocol::client::create_delegation_token::CreateDelegationTokenRequest;

@@ -1,4 +1,5 @@
-//! A controller authenticates by its own uncommitted log until it has caught up. The script is the leader that truncates that log.
+//! A controller authenticates by its own uncommitted log until it has caught up. The script is the leader
+//! that truncates that log.
 
 use metadata::cluster::Controller;
 use metadata::features::MetadataVersion;

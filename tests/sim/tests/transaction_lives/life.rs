@@ -14,7 +14,7 @@ use crate::reader::Reader;
 use crate::{PARTITIONS, TOPIC};
 
 /// How long producers may take to come to an end, and open transactions to be aborted.
-const PATIENCE_MS: u64 = 60_000;
+const SETTLE_TIMEOUT_MS: u64 = 60_000;
 
 /// The statistics of a run.
 #[derive(Clone, Copy, Debug, Default)]
@@ -205,7 +205,7 @@ impl Life {
     }
 
     fn until(&mut self, what: &str, done: impl Fn(&Self) -> bool) {
-        for _ in 0..PATIENCE_MS / 10 {
+        for _ in 0..SETTLE_TIMEOUT_MS / 10 {
             if done(self) {
                 return;
             }
@@ -232,7 +232,7 @@ impl Life {
             let request =
                 OffsetFetchRequest { groups: vec![group], require_stable: true, ..Default::default() };
             let mut told = None;
-            for _ in 0..PATIENCE_MS / 100 {
+            for _ in 0..SETTLE_TIMEOUT_MS / 100 {
                 // The coordinator may still be loading, or the last transaction still completing.
                 told = self.ask(Door::Broker, 9, &request, |answer| {
                     let row = answer.groups[0].topics.first().map(|topic| &topic.partitions[0]);

@@ -32,7 +32,7 @@ use crate::{PARTITIONS, TOPIC};
 
 /// The most requests in flight per producer.
 const WINDOW_COUNT: usize = 3;
-const NOBODY: (ProducerId, ProducerEpoch) = (ProducerId::NONE, ProducerEpoch::NONE);
+const NO_PRODUCER: (ProducerId, ProducerEpoch) = (ProducerId::NONE, ProducerEpoch::NONE);
 
 /// A batch that is not acknowledged.
 #[derive(Debug)]
@@ -115,7 +115,7 @@ impl Producer {
             protocols,
             protocol: protocols[0],
             phase: Phase::Dead,
-            identity: NOBODY,
+            identity: NO_PRODUCER,
             sequences: [0; PARTITIONS],
             link: Link::default(),
             other: Link::default(),
@@ -203,7 +203,7 @@ impl Producer {
     fn die(&mut self, cx: &mut Cx<'_>, ms_max: u64) {
         drop(self.link.hang_up(cx));
         self.phase = Phase::Dead;
-        self.identity = NOBODY;
+        self.identity = NO_PRODUCER;
         self.rest(cx, ms_max);
     }
 
@@ -245,7 +245,7 @@ impl Producer {
     /// Sends InitProducerId, with the current identity or as a new instance.
     fn takes_id(&mut self, cx: &mut Cx<'_>) {
         if cx.rng.one_in(3) {
-            self.identity = NOBODY;
+            self.identity = NO_PRODUCER;
         }
         let request = InitProducerIdRequest {
             transactional_id: Some(self.id.clone().into()),
@@ -422,7 +422,7 @@ impl Producer {
                     self.begins(cx, notes, identity);
                 }
                 Verdict::Again => self.rest(cx, 100),
-                Verdict::Over => self.identity = NOBODY,
+                Verdict::Over => self.identity = NO_PRODUCER,
             };
         }
         // Ignores the response if its transaction was abandoned.

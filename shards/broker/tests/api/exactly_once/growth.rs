@@ -1,4 +1,5 @@
-//! Work that must not grow with the square of its size: wide transactions, and read_committed fetches among many aborts.
+//! Work that must not grow with the square of its size: wide transactions, and read_committed fetches among
+//! many aborts.
 
 use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,
@@ -85,7 +86,8 @@ fn with_remote_coordinator() -> Script {
     script
 }
 
-/// Responds for the remote coordinator, which rejects partition 1. Returns the partitions that each request named.
+/// Responds for the remote coordinator, which rejects partition 1. Returns the partitions that each request
+/// named.
 fn respond_as_coordinator(rig: &mut Rig) -> Vec<Vec<i32>> {
     let mut named = Vec::new();
     while let Some(call) = rig.call() {
@@ -156,7 +158,8 @@ fn batches_that_arrive_one_by_one_do_not_each_name_all_partitions() {
     assert_eq!(codes(&script.rig.answer(sent).expect("a response"))[..3], [0, 120, 0]);
 }
 
-/// For each partition of `t`: the first offsets of the aborted transactions that a fetch lists, and of those that its batches hold.
+/// For each partition of `t`: the first offsets of the aborted transactions that a fetch lists, and of those
+/// that its batches hold.
 fn fetch_aborted(rig: &mut Rig, offset: i64, partition_max_bytes: i32, max_bytes: i32) -> Vec<[Vec<i64>; 2]> {
     let partition = |partition| FetchPartition {
         partition,

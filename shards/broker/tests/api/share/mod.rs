@@ -1,7 +1,7 @@
 //! ShareFetch and ShareAcknowledge: a scripted share consumer, and the tests that use it.
 //!
-//! A partition of a response is shown as its acquired ranges, `first-last` and `xN` for a delivery count above one; `!N` is a
-//! fetch error and `ack!N` an acknowledgement error.
+//! A partition of a response is shown as its acquired ranges, `first-last` and `xN` for a delivery count
+//! above one; `!N` is a fetch error and `ack!N` an acknowledgement error.
 
 mod dead_letters;
 mod delivery;
@@ -70,7 +70,8 @@ fn configure(rig: &mut Rig, key: &str, value: &str) {
     rig.apply(&[config(Resource { kind: ResourceKind::GROUP, name: "g".to_owned() }, key, value)]);
 }
 
-/// The stored state of `g` on partition 0: the start offset, and each range with its state and delivery count.
+/// The stored state of `g` on partition 0: the start offset, and each range with its state and delivery
+/// count.
 fn stored(rig: &mut Rig) -> String {
     let leader_epoch =
         rig.applied().and_then(|it| it.partition(uuid(TOPIC), 0.into())).unwrap().leader_epoch.0;
@@ -182,7 +183,8 @@ impl Member {
         wait(rig, sent)
     }
 
-    /// Acknowledges ranges of partition 0 by ShareAcknowledge. The error of the request, or else of the partition.
+    /// Acknowledges ranges of partition 0 by ShareAcknowledge. The error of the request, or else of the
+    /// partition.
     fn acknowledge(&mut self, rig: &mut Rig, acknowledgements: &[(i64, i64, &[i8])]) -> i16 {
         let batch = |&(first_offset, last_offset, types): &(i64, i64, &[i8])| {
             share_acknowledge::AcknowledgementBatch {
@@ -231,7 +233,8 @@ fn poll(rig: &mut Rig, sent: Fetched) -> Option<String> {
     rig.answer(sent).as_ref().map(show)
 }
 
-/// Also checks that the records are whole batches, from that of the first acquired offset to that of the last.
+/// Also checks that the records are whole batches, from that of the first acquired offset to that of the
+/// last.
 fn show(response: &ShareFetchResponse<'_>) -> String {
     if response.error_code != 0 {
         return format!("error {}", response.error_code);

@@ -5,7 +5,8 @@ use storage::store::StoreError;
 use super::*;
 use crate::remote_reads::{SETTINGS, end_transaction, produce_in_transaction, starts, tier};
 
-/// Offsets 0 to 6, of which only the last is local. The transaction at 1 is aborted at 4, and the one at 2 is committed at 3.
+/// Offsets 0 to 6, of which only the last is local. The transaction at 1 is aborted at 4, and the one at 2 is
+/// committed at 3.
 fn offloaded() -> Rig {
     let mut rig = started(&SETTINGS);
     tier(&mut rig);

@@ -86,7 +86,7 @@ fn bad_requests_get_kafkas_codes() {
         (|it| it.topics[0].partitions[0].acknowledgement_batches.push(Default::default()), "error 42"),
         (|it| it.share_acquire_mode = 7, "error -1"),
         (|it| it.topics[0].topic_id = uuid(9), "!100"),
-        (|it| it.group_id = Some("nobody".into()), "!-1"),
+        (|it| it.group_id = Some("absent".into()), "!-1"),
     ];
     for (change, expected) in cases {
         assert_eq!(Member::new(&mut rig, "a").with(change).fetch(&mut rig), expected);

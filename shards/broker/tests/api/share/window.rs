@@ -1,4 +1,5 @@
-//! The state machine of a share-partition by itself: scripts, and random histories against a model with one state per offset.
+//! The state machine of a share-partition by itself: scripts, and random histories against a model with one
+//! state per offset.
 
 use broker::messages::share::{AcknowledgeType, Acknowledgement, BatchPosition, Demand, Holder};
 use broker::share::window::{Limits, Window};
@@ -12,7 +13,8 @@ const LIMITS: Limits = Limits {
     has_dead_letters: false,
 };
 
-/// A log has the first offset and the end of each batch. Returns the first offset, the end and the count of each delivery.
+/// A log has the first offset and the end of each batch. Returns the first offset, the end and the count of
+/// each delivery.
 fn acquire(
     window: &mut Window,
     now: Mono,
