@@ -63,7 +63,7 @@ fn every_bug_is_found() {
 }
 
 #[test]
-fn a_life_that_fails_shrinks_to_a_few_clients_and_faults() {
+fn a_failing_seed_shrinks_to_a_few_clients_and_faults() {
     for bug in ["KIP-101", "KIP-966"] {
         raft::bugs::BACK.set(bug);
         let mut plans = (0..LIVES_MAX).map(|seed| Plan::new(seed, Weather::Rough));

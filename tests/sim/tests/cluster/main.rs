@@ -118,7 +118,7 @@ fn seeded_calm_clusters_keep_their_invariants() {
 }
 
 #[test]
-fn a_seed_lived_twice_leaves_the_same_trace() {
+fn a_seed_run_twice_leaves_the_same_trace() {
     sum_up(seeds::live("TWICE", 1, |seed| {
         let report = live(seed, Weather::Rough);
         assert_eq!(report, live(seed, Weather::Rough));

@@ -50,7 +50,7 @@ fn needless(count: usize, mut fails: impl FnMut(&[usize]) -> bool) -> Vec<usize>
 }
 
 #[test]
-fn only_what_a_failure_needs_is_left() {
+fn shrinking_keeps_only_the_parts_that_a_failure_needs() {
     let out = needless(9, |out| !out.contains(&2) && !out.contains(&7));
     assert_eq!(out, [0, 1, 3, 4, 5, 6, 8]);
 }
