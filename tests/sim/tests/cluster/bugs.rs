@@ -1,14 +1,16 @@
-//! The tester is tested: bugs that Apache Kafka has had are put back one at a time (`raft::bugs`), and lives have to find each.
+//! Tests the simulator: past bugs of Apache Kafka are injected one at a time (`raft::bugs`), and each must be
+//! found.
 //!
-//! `BUGS=KAFKA-7128,KIP-966` takes only those. With `BUGS_FINDS=5` each has to be found by five lives, which shows its margin.
+//! `BUGS=KAFKA-7128,KIP-966` selects bugs. With `BUGS_FINDS=5` five seeds must find each, which shows the
+//! margin.
 
 use crate::plan::{Plan, Weather};
 use crate::shrink::{shrink, violation};
 
-/// Rough lives within which a bug has to be found: about a minute of a core in the profile `lives`.
+/// A bug must be found within this many rough seeds: about a CPU minute in the profile `lives`.
 const LIVES_MAX: u64 = 300;
 
-/// Each under the issue or the KIP that has mended it.
+/// Keyed by the issue or KIP that fixed the bug.
 const BUGS: &[(&str, &str)] = &[
     ("KAFKA-13884", "a voter fetches what follows before it has synced"),
     ("KAFKA-15489", "a leader of the quorum that no majority follows never resigns"),
@@ -36,7 +38,7 @@ const BUGS: &[(&str, &str)] = &[
     ("KAFKA-14617", "a broker joins the ISR by what its run before has fetched"),
 ];
 
-/// No life has shown these yet. They are tried only where `BUGS` names them.
+/// No seed has found these yet. They run only if `BUGS` names them.
 const NOT_FOUND: [&str; 3] = ["KAFKA-14704", "KAFKA-7395", "KAFKA-14617"];
 
 #[test]
@@ -51,7 +53,7 @@ fn every_bug_is_found() {
             raft::bugs::BACK.set(bug);
             violation(&Plan::new(seed, Weather::Rough))
         };
-        // A life that fails without the bug shows nothing.
+        // A seed that also fails without the bug proves nothing.
         let shows = |seed| Some((seed, with(bug, seed).filter(|_| with("", seed).is_none())?));
         let finds: Vec<_> = (0..LIVES_MAX).filter_map(shows).take(finds_count).collect();
         println!("{bug}, {what}: found by the lives {finds:?}");

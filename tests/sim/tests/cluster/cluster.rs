@@ -1,7 +1,6 @@
-//! The machines of a cluster and all that lies between them: starts and ends their nodes, hands them what happens, and has every
-//! turn audited.
+//! The machines of a cluster. Starts and stops their nodes, delivers events, and audits every turn.
 //!
-//! Runs are counted over all machines, so the number of a run says whose a thing in the queue is.
+//! Incarnations are numbered across all machines, so the number identifies the owner of a queued event.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -23,7 +22,7 @@ use crate::duplicate::Duplicate;
 use crate::plan::{Cue, Fault, Plan, pick};
 use crate::wires::{Dial, Way, Wires};
 
-/// What the last end of a node may have cost it, until it is in sync again.
+/// The possible data loss from a node's last exit, until it is in sync again.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Health {
     Whole,
@@ -40,7 +39,7 @@ pub struct Host {
     pub clock: Clock,
     pub node: Option<RunningNode>,
     pub health: Health,
-    /// How the run ends that a fault has doomed, and how long the node stays away then.
+    /// The crash that a fault has scheduled, and the downtime after it.
     pub doom: Option<(Crash, u64)>,
     pub is_stopping: bool,
     /// Without power it does not even refuse connections.
@@ -48,20 +47,19 @@ pub struct Host {
     system_run: u32,
 }
 
-/// What the cluster has put off.
+/// A deferred action of the cluster.
 pub enum Step {
     Boot(usize),
     Fault(Fault),
-    /// The run is killed, if it still goes on.
+    /// Kills the incarnation if it is still running.
     Kill(u32),
-    /// The disk of a machine has room and is fast again.
+    /// A machine's disk is no longer full or slow.
     MendDisk(usize),
     Dial(Dial),
-    /// What was held up on a connection is sent again.
+    /// Retransmits a connection's delayed data.
     Resend(usize, Way),
 }
 
-/// See the module's comment.
 pub struct Cluster {
     pub plan: Plan,
     pub rng: Rng,
@@ -70,11 +68,11 @@ pub struct Cluster {
     pub wires: Wires,
     pub hosts: Vec<Host>,
     pub audit: Audit,
-    /// What has reached clients.
+    /// Pending client events.
     pub heard: VecDeque<(usize, Heard)>,
-    /// Faults that wait for their moment.
+    /// Faults that wait for their trigger.
     pub armed: Vec<(Cue, Fault)>,
-    /// Faults that have met something.
+    /// The number of faults that took effect.
     pub faults_count: u64,
     /// When the last of them ends.
     pub faults_end: u64,
@@ -87,7 +85,7 @@ pub struct Cluster {
     steps_count: usize,
 }
 
-/// How often rare things have happened.
+/// Counts of coverage events.
 pub type Marks = BTreeMap<&'static str, u64>;
 
 impl Cluster {
@@ -128,7 +126,7 @@ impl Cluster {
         cluster
     }
 
-    /// Puts something off for so many nanoseconds.
+    /// Schedules a step in `time` nanoseconds.
     pub fn after(&mut self, time: u64, step: Step) {
         self.steps_count += 1;
         self.steps.insert(self.steps_count, step);
@@ -143,7 +141,7 @@ impl Cluster {
         self.hosts[self.host_of(run)].runs(run)
     }
 
-    /// Lets things happen until a client hears something, or until the time is over.
+    /// Runs until the next client event or until `limit`.
     pub fn next(&mut self, limit: u64) -> Option<(usize, Heard)> {
         while self.heard.is_empty() {
             let Self { queue, hosts, runs, .. } = self;
@@ -178,7 +176,7 @@ impl Cluster {
         }
     }
 
-    /// Something happens to a run, if it still goes on.
+    /// Delivers an event to an incarnation, if it is still running.
     pub fn happens(&mut self, run: u32, thing: Thing) {
         let number = self.host_of(run);
         let host = &mut self.hosts[number];
@@ -230,7 +228,7 @@ impl Cluster {
             self.crash(number);
         } else if has_stopped {
             let host = &self.hosts[number];
-            // Whatever goes wrong is left to the next start.
+            // The next start handles any failure.
             let _ = host.shape.release(&host.disk, host.system_run);
             self.audit.mark("a clean stop");
             self.end(number);
@@ -272,7 +270,7 @@ impl Cluster {
         self.end(number);
     }
 
-    /// The run ends as it was doomed to, and the next one begins later.
+    /// Ends the incarnation as its fault specifies, and schedules a restart.
     pub fn end(&mut self, number: usize) {
         let host = &mut self.hosts[number];
         let Some(node) = host.node.take() else { return };

@@ -15,7 +15,7 @@ use crate::plan::{BROKER_PORT, Fault, Harm, Plan, Target, pick};
 const SESSION_MS: u64 = 9_000;
 const LIFETIME_MS_MAX: u64 = SESSION_MS + 5_000;
 
-/// While it lives.
+/// The state of a running duplicate.
 #[derive(Clone, Copy)]
 pub struct Duplicate {
     /// The machine of the real broker.

@@ -1,8 +1,9 @@
-//! Does to a cluster what its plan says, as far as Kafka's promise goes; and ends all of it.
+//! Injects the plan's faults within the limits of Kafka's durability guarantee, and heals them.
 //!
-//! The promise (KIP-966): with `min.insync.replicas=2` one replica may lose what it has not synced, as long as another one is known to
-//! have lost nothing. So while one broker may have lost records, no other one is killed, and the reverse. Where every write is synced a
-//! loss of power loses nothing. Everything else may meet any number of nodes at any time.
+//! The guarantee (KIP-966): with `min.insync.replicas=2` one replica may lose unsynced records, as long as
+//! another is known to have lost nothing. So while one broker may have lost records no other is killed, and
+//! vice versa. If every write is synced, a power loss loses nothing. Other faults may hit any number of nodes
+//! at any time.
 
 use sim::disk::{Crash, SimDisk};
 use sim::faults::Reason;
@@ -13,7 +14,7 @@ use crate::cluster::{Cluster, Health, Step};
 use crate::plan::{Fault, Harm, Target, below_any, pick};
 use crate::wires::{Obstacle, Way};
 
-/// How far a wall clock is off at most. Kafka refuses records that are an hour ahead.
+/// The largest wall clock skew. Kafka rejects records that are an hour ahead.
 const AHEAD_MS_MAX: i64 = 1_500_000;
 
 impl Cluster {
@@ -44,7 +45,7 @@ impl Cluster {
         self.faults_count += u64::from(has_met);
     }
 
-    /// Faults that have waited for what has just happened take their course.
+    /// Fires the faults whose triggers were just reached.
     pub fn take_cues(&mut self) {
         self.audit.cues.dedup();
         while let Some((cue, number)) = self.audit.cues.pop() {
@@ -56,7 +57,7 @@ impl Cluster {
         }
     }
 
-    /// Whether the promise still holds after that; if so, it is noted what it may cost the node.
+    /// Whether the guarantee survives this fault. If so, records the node's possible loss.
     fn admits(&mut self, number: usize, harm: Harm) -> bool {
         let is_broker = |number: usize| self.plan.brokers.contains(&(number as i32));
         let host = &self.hosts[number];
@@ -159,8 +160,8 @@ impl Cluster {
         }
     }
 
-    /// The network is whole again and the clocks are set right, which is forward: timeouts of transactions go by them. What else is
-    /// wrong ends by itself.
+    /// Heals the network and corrects the clocks, only forward since transaction timeouts depend on them.
+    /// Other faults expire by themselves.
     pub fn heal(&mut self) {
         self.audit.say(format_args!("FAULTS are over"));
         self.wires.obstacles.clear();

@@ -1,4 +1,4 @@
-//! The last part of some lives: log dirs fill up and stay full, while producers write to every partition.
+//! The last phase of some runs: log dirs fill up and stay full, while producers write to every partition.
 //!
 //! L6: a partition with `min.insync.replicas` healthy replicas becomes writable. One with fewer is led by a healthy replica, and one
 //! with none keeps a leader. The part begins when every other fault is over and all replicas are in sync, so nothing else can be the cause

@@ -1,4 +1,4 @@
-//! One life of a cluster: it starts, its clients work while faults come, it is healed, comes to rest, and everything is read.
+//! One cluster run: startup, a workload with faults, healing, convergence, and a final read of all records.
 
 use std::cell::RefCell;
 use std::pin::Pin;
@@ -11,15 +11,15 @@ use crate::clients::{Client, World};
 use crate::cluster::{Cluster, Marks, Step};
 use crate::plan::Plan;
 
-/// How long anything may take once no more faults come: the longest of them, and a minute beyond the longest timeout.
+/// The timeout after the last fault starts: the longest fault, the longest timeout, and a minute.
 const PATIENCE_MS: u64 = 150_000;
 /// Turns of a node at rest in a second: heartbeats, and fetches that come back empty.
 const IDLE_TURNS_MAX: u64 = 400;
 
-/// How a life went.
+/// The statistics of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Report {
-    /// Of every turn, every answer and every operation on a disk.
+    /// Covers every turn, response and disk operation.
     pub digest: u64,
     pub length_ms: u64,
     pub faults: u64,
@@ -33,7 +33,7 @@ pub struct Life {
     clients: Vec<Option<Pin<Box<dyn Future<Output = ()>>>>>,
 }
 
-/// Panics where something does not hold.
+/// Panics if an invariant is violated.
 pub fn run(plan: &Plan) -> Report {
     let mut life = Life::new(plan);
     life.settle();
@@ -47,7 +47,7 @@ pub fn run(plan: &Plan) -> Report {
     plan.clients.iter().for_each(|work| life.add(|client| client.work(*work)));
     life.pass(plan.length_ms);
     life.world.borrow_mut().cluster.armed.clear();
-    // Those that have had their cue still come.
+    // Faults that were already triggered still fire.
     life.pass(500);
     life.world.borrow_mut().cluster.heal();
     life.settle();
@@ -110,7 +110,7 @@ impl Life {
         }
     }
 
-    /// Lets time pass until the cluster is at rest and all clients are done.
+    /// Runs until the cluster has converged and all clients are done.
     pub fn settle(&mut self) {
         const STEP_MS: u64 = 170;
         for waited_ms in (0..).step_by(STEP_MS as usize) {

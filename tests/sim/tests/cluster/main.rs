@@ -1,7 +1,7 @@
-//! Lives of a cluster: the real machines of several nodes, on a network, disks and clocks that follow from a seed.
+//! Cluster simulation: the real state machines of several nodes, with a seeded network, disks and clocks.
 //!
-//! `plan` says what a seed stands for, `cluster`, `wires` and `faults` make it happen, `clients` work meanwhile, and `audit` looks at every
-//! turn. docs/testing.md says how to run one life, or many.
+//! `plan` expands a seed; `cluster`, `wires` and `faults` execute it; `clients` are the workload; and `audit`
+//! checks every turn. docs/testing.md describes how to run seeds.
 
 mod addresses;
 mod audit;
@@ -28,10 +28,10 @@ use cluster::Marks;
 use life::Report;
 use plan::{Plan, Weather};
 
-/// Rough lives of the default run, whose build is not optimised.
+/// The default number of rough seeds, for an unoptimised build.
 const COUNT: usize = 6;
 
-/// What has to happen within so many lives, or they show too little.
+/// Coverage events, each with the number of seeds within which it must occur.
 const MARKS: [(usize, &str); 21] = [
     (COUNT, "a connection moves"),
     (COUNT, "a batch is acknowledged"),
@@ -56,7 +56,7 @@ const MARKS: [(usize, &str); 21] = [
     (500, "a broker with empty disks"),
 ];
 
-/// Lives through a seed, without the clients and faults that `SIM_WITHOUT` names. With `SIM_SHRINK` it finds those that a failure does not need.
+/// Runs a seed without the clients and faults in `SIM_WITHOUT`. `SIM_SHRINK` minimizes a failure.
 fn live(seed: u64, weather: Weather) -> Report {
     live_by(Plan::new(seed, weather))
 }
@@ -78,7 +78,7 @@ fn live_by(plan: Plan) -> Report {
     life::run(&plan.without(&without, timing))
 }
 
-/// Tells what has happened in all lives together; none may have failed.
+/// Prints the totals of all seeds, and asserts that none failed.
 fn sum_up(Outcome { reports, failed }: Outcome<Report>) -> Marks {
     let sum = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>();
     let (hours, faults, turns) =

@@ -1,4 +1,5 @@
-//! How some rough lives begin: with faults in an order that chance seldom finds. Their times, and all else, follow from the seed.
+//! Fault sequences that start some rough runs, because random plans seldom produce them. The seed decides
+//! their timing.
 
 use protocol::{ApiKey, Rng};
 
@@ -6,7 +7,7 @@ use crate::clients::LOOSE;
 use crate::plan::{BROKER_PORT, Fault, Harm, Plan, Reach, Target, Work, pick};
 
 impl Plan {
-    /// The other faults come behind it.
+    /// The other faults follow the opening.
     pub fn maybe_add_opening(&mut self, rng: &mut Rng) {
         let opening = match rng.below(16) {
             0..4 => {
@@ -47,7 +48,7 @@ fn responses_come_late(rng: &mut Rng, brokers: &[i32]) -> Vec<Fault> {
     vec![late, restart(rng, 200, target), restart(rng, again_ms, target)]
 }
 
-/// For long after the others have elected another one.
+/// The controller stays isolated long after its successor is elected.
 fn controller_is_cut_off(rng: &mut Rng) -> Vec<Fault> {
     let harm = Harm::Partition(Reach { others: 0x7f, is_deaf: true, is_mute: true, port: None });
     vec![Fault { at_ms: 200, for_ms: 15_000 + rng.below(3_000), target: Target::Controller, harm }]

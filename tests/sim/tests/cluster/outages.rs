@@ -1,4 +1,4 @@
-//! Scripted outages of single nodes, in a cluster that is otherwise healthy. The audit runs as in any life.
+//! Scripted outages of single nodes in an otherwise healthy cluster, with the usual audit.
 
 use broker::partitions::partition::Role;
 use protocol::{BrokerId, Rng};

@@ -1,6 +1,6 @@
-//! What a seed stands for: the nodes and their settings, the clients, and which faults come when.
+//! The plan that a seed generates: the nodes and their configs, the clients, and the fault schedule.
 //!
-//! Each life has only some kinds of faults and of clients, so that those meet one another often.
+//! Each run has only some kinds of faults and clients, so that they interact often.
 
 use protocol::{ApiKey, BrokerId, Rng, Uuid};
 use raft::{Endpoint, Endpoints, ReplicaKey, Voter};
@@ -16,7 +16,7 @@ use crate::tiered::Tiers;
 pub const BROKER_PORT: u16 = 9092;
 pub const CONTROLLER_PORT: u16 = 9093;
 
-/// How hard a cluster's life is.
+/// The fault profile.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Weather {
     /// About a minute, with a fault every few seconds, short timeouts and busy clients.
@@ -25,18 +25,18 @@ pub enum Weather {
     Calm,
 }
 
-/// Whom a fault meets.
+/// The node that a fault hits.
 #[derive(Clone, Copy, Debug)]
 pub enum Target {
     Node(usize),
     /// The leader of the quorum.
     Controller,
-    /// The leader of a partition, by its place among all of them.
+    /// The leader of the partition with this index among all partitions.
     Leader(usize),
     /// The leader of a topic's first partition.
     LeaderOf(&'static str),
     All,
-    /// The next node that gets there, at that moment or just behind it.
+    /// The next node that reaches the trigger, at that moment or just after.
     Next(Cue),
 }
 
@@ -47,14 +47,14 @@ pub enum Cue {
     Votes,
     Controls,
     Leads,
-    /// It asks the controller for another ISR.
+    /// The node sends AlterPartition.
     Proposes,
-    /// It is the one who is to be in that ISR.
+    /// The node is proposed for an ISR.
     Joins,
     Truncates,
-    /// It leads, and commits some batches while others are still on their way.
+    /// The leader commits some batches while others are in flight.
     Commits,
-    /// It leads, and nobody else is in sync any more.
+    /// The leader becomes the only ISR member.
     StandsAlone,
 }
 
@@ -69,7 +69,7 @@ const CUES: [Cue; 8] = [
     Cue::StandsAlone,
 ];
 
-/// What of a node's traffic is held up.
+/// The part of a node's traffic that is blocked.
 #[derive(Clone, Copy, Debug)]
 pub struct Reach {
     /// The others, a bit for each node; the highest stands for all clients.
@@ -80,7 +80,7 @@ pub struct Reach {
     pub port: Option<u16>,
 }
 
-/// What goes wrong.
+/// The kind of a fault.
 #[derive(Clone, Copy, Debug)]
 pub enum Harm {
     /// The run ends within so many operations on the disk; with 0 at once.
@@ -88,7 +88,7 @@ pub enum Harm {
     Stop,
     /// A node that is only a broker comes back with empty disks.
     Wipe,
-    /// One core does nothing, or none does anything.
+    /// Stalls one core, or all.
     Freeze(Option<u16>),
     Partition(Reach),
     /// Packets are lost and sent again.
@@ -122,7 +122,7 @@ pub struct Fault {
     pub harm: Harm,
 }
 
-/// What a client does.
+/// A client's workload.
 #[derive(Clone, Copy, Debug)]
 pub enum Work {
     Produce(&'static str),
@@ -140,10 +140,9 @@ pub enum Work {
     ShareMonitor,
 }
 
-/// See the module's comment.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// Of all that the plan leaves open: latencies, what clients choose, what a disk loses.
+    /// Seeds the remaining choices: latencies, client behaviour and data loss.
     pub seed: u64,
     pub weather: Weather,
     /// By their ids, from 0 on.
@@ -162,12 +161,12 @@ pub struct Plan {
     pub tiers: Option<Tiers>,
 }
 
-/// One of these.
+/// A random element.
 pub fn pick<T: Copy>(rng: &mut Rng, of: &[T]) -> T {
     of[rng.below(of.len() as u64) as usize]
 }
 
-/// A number below one of these.
+/// A random number below a randomly chosen bound.
 pub fn below_any(rng: &mut Rng, bounds: &[u64]) -> u64 {
     let bound = pick(rng, bounds);
     rng.below(bound)
@@ -255,8 +254,8 @@ impl Plan {
         self.clients.len() + self.faults.len()
     }
 
-    /// The same without some of them; the clients are counted first. With another `timing` than 0, all that the plan leaves open is
-    /// different, and the life ends soon after its last fault.
+    /// The plan without the given clients and faults; clients are numbered first. A nonzero `timing` reseeds
+    /// the remaining choices and ends the run soon after its last fault.
     pub fn without(&self, parts: &[usize], timing: u64) -> Self {
         let (mut plan, mut numbers) = (self.clone(), 0..);
         let mut stays = || numbers.next().is_some_and(|number| !parts.contains(&number));
@@ -288,7 +287,7 @@ fn roles(id: i32, is_broker: bool, is_controller: bool) -> Vec<(&'static str, St
     vec![("node.id", id.to_string()), ("process.roles", roles.join(",")), ("listeners", listeners.join(","))]
 }
 
-/// What all nodes have in `server.properties`.
+/// The `server.properties` entries common to all nodes.
 fn settings(rng: &mut Rng, weather: Weather) -> Vec<(&'static str, String)> {
     let always: &[(&str, &[u64])] = &[
         ("group.initial.rebalance.delay.ms", &[0]),
@@ -318,7 +317,7 @@ fn settings(rng: &mut Rng, weather: Weather) -> Vec<(&'static str, String)> {
         ("log.cleaner.backoff.ms", &[2_000, 15_000]),
         ("log.segment.delete.delay.ms", &[100, 5_000]),
     ];
-    // Most of a calm life would be empty fetches and records that say nothing. Long waits also hide no wake-up that is lost.
+    // A calm run would mostly be empty fetches and no-op records. Long waits also expose lost wake-ups.
     let quiet: &[(&str, &[u64])] = &[
         ("metadata.max.idle.interval.ms", &[5_000, 20_000]),
         ("replica.fetch.wait.max.ms", &[5_000, 10_000]),
@@ -350,7 +349,7 @@ fn clients(rng: &mut Rng) -> Vec<Work> {
 
 const HARMS_COUNT: u64 = 18;
 
-/// They come in bunches: what a cluster does about one fault is met by the next.
+/// Faults come in bursts, so that each hits the recovery from the previous fault.
 fn faults(rng: &mut Rng, nodes: usize, length_ms: u64, apart_ms: u64) -> Vec<Fault> {
     let kinds: Vec<u64> = (0..2 + rng.below(8)).map(|_| rng.below(HARMS_COUNT)).collect();
     let leader = Target::Leader(rng.below(64) as usize);

@@ -1,4 +1,4 @@
-//! Lives with a share group, on one node and on clusters: their plans, their end, and the checks of their history (Q1 to Q4).
+//! Share group simulation on one node and on clusters: plans, draining, and history checks (Q1 to Q4).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,7 +41,7 @@ pub struct ShareHistory {
 }
 
 impl Plan {
-    /// A rough life whose clients are mostly those of a share group.
+    /// A rough plan whose clients mostly belong to a share group.
     fn with_share_group(mut self) -> Self {
         let rng = &mut Rng::new(self.seed ^ 0x5a5a);
         self.share_group = Some(ShareGroup {
@@ -115,7 +115,7 @@ fn check(world: &mut World, group: ShareGroup) {
         let first = first_acquired.entry(record.0).or_insert(record.1);
         *first = record.1.min(*first);
     }
-    // A group that starts at the end owes every record from its first delivery on.
+    // A group that starts at the log end must get every record from its first delivery on.
     let is_pending = |record: &Record| {
         !group.starts_at_latest || first_acquired.get(&record.0).is_some_and(|first| *first <= record.1)
     };
@@ -165,7 +165,7 @@ impl World {
     }
 }
 
-/// What has to happen within so many lives, or they show too little.
+/// Coverage events, each with the number of seeds within which it must occur.
 const MARKS: [(usize, &str); 8] = [
     (2, "a record is accepted"),
     (2, "a record is delivered again"),

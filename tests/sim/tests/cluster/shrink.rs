@@ -1,20 +1,21 @@
-//! Makes a life that fails smaller: leaves out clients and faults as long as the same invariant is violated.
+//! Shrinks a failing plan: removes clients and faults as long as the same invariant is violated.
 //!
-//! Whatever is left out shifts all that happens afterwards, and a race is then lost by chance. So a smaller plan gets several timings.
+//! A removal shifts all later events and may hide a race, so each smaller plan runs with several timings.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::life;
 use crate::plan::Plan;
 
-/// With how many timings a smaller plan is lived before it is taken to pass.
+/// The number of timings that a smaller plan must pass.
 const TIMINGS_COUNT: u64 = 12;
 
-/// What [`Plan::without`] needs for the smallest life that is found to fail in the same way. `None` where this one does not fail.
+/// The arguments of [`Plan::without`] for the smallest plan found with the same failure. `None` if `plan`
+/// passes.
 pub fn shrink(plan: &Plan) -> Option<(Vec<usize>, u64)> {
     let (first, mut timing) = (violation(plan)?, 0);
     let out = needless(plan.parts_count(), |out| {
-        // The last one that has failed comes first: with it, all stays as it was up to the first part that is left out.
+        // The last failing timing comes first, because it replays the run up to the first removed part.
         let mut timings = (0..TIMINGS_COUNT).map(|next| (timing + next) % TIMINGS_COUNT);
         let found = timings.find(|timing| violation(&plan.without(out, *timing)).as_ref() == Some(&first));
         timing = found.unwrap_or(timing);
@@ -23,14 +24,14 @@ pub fn shrink(plan: &Plan) -> Option<(Vec<usize>, u64)> {
     Some((out, timing))
 }
 
-/// The invariant that a life violates: what it says before it gives the details.
+/// The invariant that a run violates: its panic message without the details.
 pub fn violation(plan: &Plan) -> Option<String> {
     let panic = catch_unwind(AssertUnwindSafe(|| life::run(plan))).err()?;
     sim::seeds::message_of(&*panic).split(':').next().map(str::to_owned)
 }
 
-/// Which of so many parts can be left out while it still `fails`: many at once first, and the last ones first, since what comes
-/// before them stays as it was.
+/// The parts that can be removed while the run still `fails`. Tries large ranges first, and late parts first
+/// since they leave earlier events unchanged.
 fn needless(count: usize, mut fails: impl FnMut(&[usize]) -> bool) -> Vec<usize> {
     let (mut out, mut size) = (Vec::new(), count.div_ceil(2).max(1));
     loop {

@@ -1,4 +1,5 @@
-//! Clusters whose topics are tiered: rough lives with a faulty remote store, and scripts for followers and for bugs that Kafka had.
+//! Clusters with tiered topics: rough runs with a faulty remote store, and scripts for followers and past
+//! Kafka bugs.
 
 use broker::messages::ids::PartitionKey;
 use broker::partitions::partition::Partition;

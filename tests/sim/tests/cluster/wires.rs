@@ -1,8 +1,8 @@
-//! The network of a cluster: connections that nodes dial, and what holds any connection up.
+//! The cluster's network: connections between nodes, and faults that delay any connection.
 //!
-//! It behaves as TCP does. Nothing of a connection is lost or overtaken while it lasts; a lost packet and a partition hold up all that
-//! is behind them in that direction, the connection's end too, and it arrives when it is sent again: perhaps long after its sender has
-//! given up, and after what he has sent on newer connections.
+//! It behaves like TCP: a live connection loses and reorders nothing. A lost packet or a partition delays all
+//! later data in that direction, including the close, until retransmission. That may be long after the sender
+//! has timed out, and after its data on newer connections.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,25 +22,25 @@ use crate::plan::{BROKER_PORT, CONTROLLER_PORT, Reach, below_any};
 
 /// The machine of all clients.
 const CLIENTS: usize = 7;
-/// Whose a connection is that a node has dialed: this and its machine's number.
+/// A node's outgoing connections have this client index plus the machine's number.
 const DIALERS: usize = 1 << 16;
 
 /// A direction of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Way {
-    /// To who has accepted it.
+    /// Towards the accepting side.
     Up,
     Down,
 }
 
-/// A core's wish for a connection to a port of a machine.
+/// A core's connection attempt.
 pub struct Dial {
     run: u32,
     core: u16,
     token: Token,
     to: usize,
     port: u16,
-    /// When it is given up.
+    /// The deadline.
     until: u64,
 }
 
@@ -48,31 +48,30 @@ pub struct Dial {
 struct Dialer {
     run: u32,
     core: u16,
-    /// What is no whole frame yet.
+    /// The bytes of an incomplete frame.
     sent: BytesMut,
     received: BytesMut,
 }
 
-/// What holds traffic up.
+/// A network fault.
 #[derive(Clone, Copy)]
 pub enum Obstacle {
     Partition(usize, Reach),
-    /// Of a machine's packets.
+    /// Packet loss on a machine.
     Loss(usize),
     Stall(usize, Way),
     /// Stalls the way back of each connection on which a machine sends such a request.
     Late(usize, ApiKey),
 }
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct Wires {
-    /// Each with its end.
+    /// Each fault with its end time.
     pub obstacles: Vec<(u64, Obstacle)>,
     /// New connections to brokers' listeners are refused, though the brokers run.
     pub are_proxies_down: bool,
     dialers: BTreeMap<usize, Dialer>,
-    /// Of connections that nodes have dialed.
+    /// The target ports of connections between nodes.
     ports: Map<usize, u16>,
     held: Map<(usize, Way), VecDeque<Thing>>,
 }
@@ -125,7 +124,7 @@ impl Cluster {
         is_dark(from) || is_dark(to) || self.wires.obstacles.iter().any(is_in_the_way)
     }
 
-    /// After how many nanoseconds it is tried again, where nothing gets through now.
+    /// The nanoseconds until retransmission, if the path is blocked.
     fn delay(&mut self, conn: usize, way: Way) -> Option<u64> {
         let [dialer, listener] = self.ends_of(conn);
         let port = self.wires.ports.get(&conn).copied().unwrap_or(BROKER_PORT);
@@ -138,7 +137,7 @@ impl Cluster {
         (way == Way::Up && port == BROKER_PORT && is_starting).then_some(50 * MS)
     }
 
-    /// Something is about to reach an end of a connection.
+    /// Delivers an event to one end of a connection, unless a fault delays it.
     pub fn carry(&mut self, conn: usize, way: Way, thing: Thing) {
         if let Some(held) = self.wires.held.get_mut(&(conn, way)) {
             held.push_back(thing);
@@ -193,7 +192,7 @@ impl Cluster {
         }
     }
 
-    /// Performs what a core wants of a connection to another node.
+    /// Performs a core's effect on a connection to another node.
     pub fn perform(&mut self, run: u32, core: u16, effect: Effect) {
         match effect {
             Effect::Dial { token, address, timeout_ms, .. } => {
@@ -263,7 +262,7 @@ impl Cluster {
         self.happens(run, Thing::Deliver(core, Event::Dialed { token, result }));
     }
 
-    /// The end of who has dialed is closed.
+    /// Closes the dialing side.
     fn close(&mut self, conn: usize) {
         let Some(Dialer { run, core, .. }) = self.wires.dialers.remove(&conn) else { return };
         self.net.close(&mut self.queue, conn);

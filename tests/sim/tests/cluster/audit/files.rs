@@ -1,4 +1,4 @@
-//! What lies in the files of a machine's replicas.
+//! Reads the files of a machine's replicas.
 
 use std::borrow::Cow;
 use std::path::Path;
@@ -10,7 +10,7 @@ use storage::names::{DirKind, DirName};
 
 use super::ledger::{self, Entry};
 
-/// Those of one machine. They can be read while its node has a turn.
+/// The files of one machine, readable during its node's turn.
 #[derive(Clone, Copy)]
 pub struct Files<'a> {
     pub disk: &'a SimDisk,
@@ -18,7 +18,7 @@ pub struct Files<'a> {
 }
 
 impl Files<'_> {
-    /// Where the files of a replica lie. A move may have renamed them, and its core not have heard of that yet.
+    /// A replica's directory. A move may have renamed it before the owning core is notified.
     pub fn dir_of(self, partition: &Partition) -> Cow<'_, Path> {
         let known = partition.log.dir();
         if self.disk.peek_names(known).is_some() {

@@ -1,4 +1,4 @@
-//! What is committed in one log, whichever replica has said so first; and how batches are found in a replica's files.
+//! The ledger of a log's committed batches, as first reported by any replica, and a reader for replica files.
 
 use std::path::Path;
 
@@ -7,13 +7,12 @@ use protocol::records::{BatchView, Batches};
 use sim::disk::SimDisk;
 use storage::names;
 
-/// A batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Entry {
     pub base: i64,
     pub end: i64,
     pub epoch: i32,
-    /// It covers all that the others do not.
+    /// Covers the rest of the batch.
     pub crc: u32,
     pub size: u32,
     /// The id and its epoch.
@@ -23,7 +22,7 @@ pub struct Entry {
     pub is_control: bool,
 }
 
-/// See the module's comment. Without gaps, from offset 0 on.
+/// The committed batches, without gaps from offset 0.
 #[derive(Default)]
 pub struct Ledger {
     entries: Vec<Entry>,
@@ -59,7 +58,8 @@ impl Ledger {
         self.entries.get(self.entries.partition_point(|entry| entry.end <= offset)).copied()
     }
 
-    /// A replica takes a batch for committed. Says whether it is the first to do so, or what the batch contradicts.
+    /// Records that a replica has committed a batch. Returns whether the batch is new, or the conflicting
+    /// entry.
     pub fn take(&mut self, entry: Entry, is_compacted: bool) -> Result<bool, Option<Entry>> {
         match self.at(entry.base) {
             Some(known)
@@ -77,14 +77,14 @@ impl Ledger {
     }
 }
 
-/// The whole batches in the files of a log that end behind `from` and by `end`, as far as one segment leads to the next.
+/// The complete batches that end after `from` and by `end`, as long as segments are contiguous.
 pub fn read(disk: &SimDisk, dir: &Path, from: i64, end: i64, is_durable: bool) -> Vec<Entry> {
     let mut entries = Vec::new();
     visit(disk, dir, from, end, is_durable, |batch| entries.push(Entry::of(batch)));
     entries
 }
 
-/// Shows those batches. The disk is held meanwhile.
+/// Visits the batches that `read` returns, with the disk locked.
 pub fn visit(
     disk: &SimDisk,
     dir: &Path,
@@ -105,7 +105,7 @@ pub fn visit(
             let before =
                 Batches::new(bytes).map_while(Result::ok).take_while(|batch| batch.next_offset().0 <= from);
             let mut at = before.map(|batch| batch.total_len()).sum();
-            // A loss of power may have left damage before the log start, which nobody mends.
+            // A power loss may have left corruption before the log start, which is never repaired.
             if at < bytes.len() && !begins_at(&at) {
                 at = (0..bytes.len()).find(begins_at).unwrap_or(at);
             }

@@ -1,6 +1,7 @@
-//! Looks into every node after each of its turns, and holds it against all the others and against all that was.
+//! Checks every node after each turn against the other nodes and the history.
 //!
-//! What a violation says begins with the name of its invariant; docs/testing.md lists them. Nothing here changes a node or a disk.
+//! A violation's message starts with the name of its invariant; docs/testing.md lists them. The audit changes
+//! no node or disk.
 
 mod files;
 mod ledger;
@@ -23,14 +24,13 @@ pub use files::Files;
 pub use ledger::Entry;
 pub use replicas::replica_on;
 
-/// See the module's comment.
 pub struct Audit {
     /// The time of the simulation.
     pub now: u64,
     /// The newest metadata that any node has published.
     pub image: Arc<Image>,
     pub marks: Marks,
-    /// Where nodes have just got.
+    /// The fault triggers that nodes have just reached.
     pub cues: Vec<(Cue, usize)>,
     pub transactions: transactions::Transactions,
     /// The remote store of all nodes.
@@ -41,9 +41,9 @@ pub struct Audit {
     quorum: quorum::Known,
     min_isr: usize,
     partitions: Map<PartitionKey, replicas::Known>,
-    /// Those of which a leader has committed more in this turn, before it was removed.
+    /// Partitions whose leader committed records in this turn and was then removed.
     bequeathed: Vec<PartitionKey>,
-    /// `SIM_LOG`: with 2, how far each replica is and what nodes ask one another is told too.
+    /// `SIM_LOG`. Level 2 adds replica progress and requests between nodes.
     loudness: u8,
 }
 
@@ -68,21 +68,21 @@ impl Audit {
         }
     }
 
-    /// Tells what happens to whoever wants to know.
+    /// Prints a message if `SIM_LOG` is set.
     pub fn say(&self, what: std::fmt::Arguments<'_>) {
         if self.loudness > 0 {
             eprintln!("{:.3} {what}", self.now as f64 / MS as f64);
         }
     }
 
-    /// The same of what happens all the time.
+    /// Prints a frequent message at `SIM_LOG=2`.
     pub fn whisper(&self, what: std::fmt::Arguments<'_>) {
         if self.loudness > 1 {
             self.say(what);
         }
     }
 
-    /// Something has happened that lives are meant to bring about.
+    /// Counts a coverage event.
     pub fn mark(&mut self, what: &'static str) {
         *self.marks.entry(what).or_default() += 1;
     }
@@ -103,18 +103,18 @@ impl Audit {
         self.partitions.values_mut().for_each(|known| known.forget(number));
     }
 
-    /// Who leads the partition that has this place among all.
+    /// The leader of the partition with this index among all partitions.
     pub fn leader(&self, place: usize) -> Option<usize> {
         let (_, _, partition) = self.image.partitions().nth(place % self.image.partition_count().max(1))?;
         usize::try_from(partition.leader.0).ok()
     }
 
-    /// Who leads the first partition of a topic.
+    /// The leader of a topic's first partition.
     pub fn leader_of(&self, name: &str) -> Option<usize> {
         self.leader(self.image.partitions().position(|(topic, ..)| &*topic.name == name)?)
     }
 
-    /// Whether the run that goes on is the one that the metadata knows.
+    /// Whether the running incarnation is the registered one.
     fn is_registered(&self, host: &Host) -> bool {
         host.node.as_ref().is_some_and(|node| {
             let broker = self.image.brokers.get(&node.identity.id);
@@ -130,7 +130,7 @@ impl Audit {
             && own.all(|(.., partition)| partition.isr.contains(&id) && partition.isr.len() > 1)
     }
 
-    /// What is not yet as it has to be some time after the last fault.
+    /// The reason why the cluster has not converged yet, if any.
     pub fn unrest(&self, hosts: &[Host]) -> Option<String> {
         let is_up = |host: &Host| host.doom.is_none() && host.node.as_ref().is_some_and(|node| node.ready);
         if let Some(number) = hosts.iter().position(|host| !is_up(host)) {

@@ -1,4 +1,4 @@
-//! The invariants of the metadata quorum (R): by what each node's consensus says, what lies on the disks, and the votes on the wire.
+//! The invariants of the metadata quorum (R), checked against raft state, disks and votes on the wire.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,11 +18,11 @@ use super::ledger::{self, Ledger};
 use crate::cluster::Host;
 use crate::plan::{Cue, Plan};
 
-/// How long a node may run and take itself for the leader after another one was elected: thrice the time after which it has to resign,
-/// since fetches that were held up may still arrive.
+/// How long a running node may act as leader after another was elected. It is three times the resignation
+/// timeout, because delayed fetches may still arrive.
 const DEPOSED_MS_MAX: u64 = 9_500;
 
-/// How a node stood after its last turn.
+/// A node's state after its last turn.
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Replica {
     role: RoleName,
@@ -32,29 +32,29 @@ struct Replica {
     end: i64,
     /// The last offset in its image.
     published: i64,
-    /// A bit for each.
+    /// One bit per node.
     voters: u8,
 }
 
-/// A request for a vote that binds, on its way.
+/// A Vote request in flight that is not a pre-vote.
 struct Ballot {
     correlation_id: i32,
     version: i16,
     epoch: i32,
 }
 
-/// All that was seen of the quorum.
+/// The observed history of the quorum.
 pub struct Known {
     ledger: Ledger,
-    /// In whose epoch the ledger has grown last.
+    /// The epoch in which the ledger last grew.
     committed_in: i32,
     dirs: Vec<PathBuf>,
     replicas: Vec<Option<Replica>>,
-    /// Of each node its last turn, and how long it has run by then as a leader that is deposed.
+    /// For each node: the time of its last turn, and how long it has run as a deposed leader.
     deposed: Vec<(u64, u64)>,
     /// By epoch.
     leaders: BTreeMap<i32, usize>,
-    /// Whom a node has voted for in an epoch.
+    /// Each node's vote in each epoch.
     votes: BTreeMap<(usize, i32), usize>,
     /// By connection.
     ballots: Map<usize, Ballot>,
@@ -83,7 +83,7 @@ impl Known {
 
     pub fn unrest(&self) -> Option<String> {
         let leaders = self.replicas.iter().flatten().filter(|replica| replica.role == RoleName::Leader);
-        // The controller writes twice a second, and others hear with the next record that one is committed.
+        // The controller appends twice a second, and followers learn of a commit with the next record.
         let has_all =
             |replica: &Option<Replica>| replica.is_some_and(|it| it.published + 2 >= self.ledger.end());
         let is_at_rest = leaders.count() == 1 && self.replicas.iter().all(has_all);
@@ -120,7 +120,7 @@ impl Replica {
 }
 
 impl Audit {
-    /// Who has led the quorum last.
+    /// The latest quorum leader.
     pub fn controller(&self) -> Option<usize> {
         self.quorum.leaders.values().next_back().copied()
     }
@@ -131,12 +131,12 @@ impl Audit {
         };
         let now = Replica::of(raft, image);
         let before = self.quorum.replicas[number].replace(now);
-        // One that finds no room for `quorum-state` stands still, and says nothing meanwhile.
+        // A node with no space for `quorum-state` stalls and sends nothing.
         let is_deposed = now.role == RoleName::Leader
             && self.controller() != Some(number)
             && hosts[number].disk.faults_met() == 0;
         let (turn_at, time) = &mut self.quorum.deposed[number];
-        // One that has no turn for a second is frozen.
+        // A node without a turn for a second is frozen.
         (*time, *turn_at) =
             (if is_deposed { *time + (self.now - *turn_at).min(1_000 * MS) } else { 0 }, self.now);
         assert!(*time < DEPOSED_MS_MAX * MS, "L2 a leader without a majority does not resign: node {number}");
@@ -198,7 +198,7 @@ impl Audit {
         };
         let end = known.ledger.end();
         if now.committed > end {
-            // The leader need not be among those who have it on their disks.
+            // The majority that has the record on disk need not include the leader.
             let ends_here = |entries: &Vec<ledger::Entry>| {
                 entries.last().is_some_and(|last| {
                     last.end == now.committed && (before.epoch..=now.epoch).contains(&last.epoch)
@@ -220,7 +220,7 @@ impl Audit {
         }
     }
 
-    /// `is_much`: more has happened than the record by which the controller shows that it lives.
+    /// `is_much` means that the update has more than no-op records.
     fn publishes(&mut self, hosts: &[Host], image: &Arc<Image>, is_much: bool) {
         let last = image.provenance.last;
         let committed = self.quorum.ledger.at(last.0).map(|entry| entry.epoch);
@@ -255,7 +255,7 @@ impl Audit {
         }
     }
 
-    /// Whether responses on a connection are to be shown.
+    /// Whether the audit needs the responses on a connection.
     pub fn awaits(&self, conn: usize) -> bool {
         self.quorum.ballots.contains_key(&conn)
     }

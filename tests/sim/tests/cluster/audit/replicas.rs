@@ -1,7 +1,8 @@
 //! The invariants of partitions (P) and of what producers have written to them (T).
 //!
-//! Whenever a replica's high watermark moves, what it has passed is read from its files and held against the partition's ledger. The topic
-//! that allows unclean elections has none: its replicas only have to be equal in the end, but for damage that a leader has kept.
+//! When a replica's high watermark advances, the newly committed batches are read from its files and checked
+//! against the ledger. The topic with unclean elections has no ledger: its replicas must only be equal in the
+//! end, except for corruption that a leader has kept.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::plan::Cue;
 
 const NODES_MAX: usize = 7;
 
-/// How a replica stood after the last turn of its core.
+/// A replica's state after the last turn of its core.
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Replica {
     role: Role,
@@ -34,39 +35,39 @@ struct Replica {
     lso: i64,
     hw: i64,
     leo: i64,
-    /// Of the latest epoch. It falls back when a new leader fails to write what it had fetched.
+    /// The start of the latest epoch. It decreases if a new leader fails to write fetched records.
     epoch_start: i64,
     holes_count: usize,
-    /// Who is in sync, and who is proposed to be; a bit for each.
+    /// The ISR and the proposed ISR, with one bit per node.
     isr: u8,
     proposed: u8,
     partition_epoch: i32,
 }
 
-/// All that was seen of a partition.
+/// The observed history of a partition.
 #[derive(Default)]
 pub struct Known {
     ledger: Ledger,
     replicas: [Option<Replica>; NODES_MAX],
-    /// How far each was held against the ledger in this run.
+    /// The offset up to which each replica was checked in its current incarnation.
     compared: [i64; NODES_MAX],
-    /// How far the log of each has ever reached.
+    /// The highest log end offset of each replica.
     reached: [i64; NODES_MAX],
     /// By epoch.
     leaders: BTreeMap<i32, usize>,
-    /// The leader epochs in the log of each, after its last turn.
+    /// Each replica's leader epochs after its last turn.
     epochs: [Epochs; NODES_MAX],
-    /// Those in the log of each epoch's leader.
+    /// The leader epochs in the log of each epoch's leader.
     leaders_epochs: BTreeMap<i32, Epochs>,
-    /// From where to where replicas have had holes.
+    /// The offset ranges of all holes seen.
     holes: BTreeSet<(i64, i64)>,
-    /// A replica has led with one, so that they may stay.
+    /// A replica has led with a hole, so holes may remain.
     has_led_with_hole: bool,
-    /// Of each producer in the ledger its epoch and its next sequence.
+    /// The epoch and next sequence of each producer in the ledger.
     producers: BTreeMap<i64, (i16, i32)>,
-    /// Where the transactions begin that are open at the ledger's end, by producer.
+    /// The first offset of each transaction that is open at the ledger's end, by producer.
     open: BTreeMap<i64, i64>,
-    /// How far records were asked to be deleted.
+    /// The highest DeleteRecords offset requested.
     deleted: i64,
 }
 
@@ -75,7 +76,7 @@ impl Known {
         (self.replicas[number], self.compared[number]) = (None, 0);
     }
 
-    /// A replica's log has been cut back to `end`: the leader that it followed has another record there, or none.
+    /// Checks a truncation to `end`: the leader must have a different record there, or none.
     fn check_truncation(&self, number: usize, before: Replica, end: i64, at: std::fmt::Arguments<'_>) {
         let leaders = match before.role {
             Role::Follower(_, epoch) => self.leaders_epochs.get(&epoch.0),
@@ -179,15 +180,15 @@ impl Audit {
         self.partitions.get(&key).map_or(0, |known| known.ledger.end())
     }
 
-    /// Records below an offset may go. Says below which all may.
+    /// Allows deletion below `end`. Returns the highest such offset so far.
     pub fn deletes(&mut self, key: PartitionKey, end: i64) -> i64 {
         let known = self.partitions.entry(key).or_default();
         known.deleted = known.deleted.max(end);
         known.deleted
     }
 
-    /// A shard is about to get an image. What the leaders that it removes have committed in this turn is seen now or never.
-    /// Nobody but a leader is ever ahead of the ledger.
+    /// Records this turn's commits of leaders that the next image removes, which cannot be seen later. Only a
+    /// leader is ever ahead of the ledger.
     pub fn before_image(&mut self, files: Files<'_>, number: usize, shard: &Shard, image: &Image) {
         for partition in shard.partitions().open() {
             let (now, key) = (Replica::of(partition), partition.key);
@@ -274,7 +275,7 @@ impl Audit {
         }
     }
 
-    /// `before` is how it stood, if it has led in the same epoch then.
+    /// `before` is the previous state, if the replica led in the same epoch.
     fn check_leader(
         &mut self,
         number: usize,
@@ -308,7 +309,7 @@ impl Audit {
         }
     }
 
-    /// Holds what a replica takes for committed against the ledger. Says whether that has grown.
+    /// Checks a replica's committed batches against the ledger. Returns whether the ledger grew.
     fn compare(
         &mut self,
         files: Files<'_>,
@@ -373,7 +374,7 @@ impl Audit {
         has_grown
     }
 
-    /// Whoever may be elected has all that is committed.
+    /// Checks that every electable replica has all committed records.
     fn check_candidates(&self, hosts: &[Host], key: PartitionKey) {
         let last = self.partitions.get(&key).and_then(|known| known.ledger.last());
         let (Some(last), Some(state)) = (last, self.image.partition(key.topic, key.partition)) else {
@@ -457,7 +458,7 @@ impl Audit {
         })
     }
 
-    /// All is at rest: the files of all replicas are read once more, from their starts.
+    /// Rechecks the files of all replicas in full, once the cluster has converged.
     pub fn check_files(&mut self, hosts: &[Host]) {
         let image = Arc::clone(&self.image);
         for (topic, partition, state) in image.partitions() {

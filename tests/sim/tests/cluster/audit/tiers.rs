@@ -1,4 +1,4 @@
-//! The invariants of tiered partitions (O): the remote store is held against the ledger, and against the metadata.
+//! The invariants of tiered partitions (O): the remote store is checked against the ledger and the metadata.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -104,7 +104,7 @@ impl Audit {
         self.finished.extend(finished.map(|segment| segment.id));
     }
 
-    /// What keeps the tiered partitions from being at rest.
+    /// The reason why the tiered partitions have not converged, if any.
     pub fn unrest_of_tiers(&self, hosts: &[Host]) -> Option<String> {
         let (bucket, mut listed) = (self.store.bucket(), BTreeSet::<Uuid>::new());
         for (topic, index, state) in self.image.partitions() {

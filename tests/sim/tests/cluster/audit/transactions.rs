@@ -1,5 +1,5 @@
-//! The invariants of transactions' coordinators (T6, T7): what is committed in `__transaction_state` is replayed here, and markers and
-//! responses are held against it.
+//! The invariants of transaction coordinators (T6, T7). Markers and responses are checked against a replay of
+//! the committed records of `__transaction_state`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,24 +23,24 @@ type Producer = (i64, i16);
 /// How a transaction is to end.
 #[derive(Clone, Copy, Debug)]
 struct Decision {
-    /// That in which it was first written.
+    /// The coordinator epoch in which the decision was first written.
     coordinator_epoch: i32,
     /// Under KIP-890, where the marker has the epoch after the transaction's.
     has_own_epoch: bool,
 }
 
-/// All that is committed of transactions.
+/// The committed transaction state.
 #[derive(Default)]
 pub struct Transactions {
     /// By transactional id.
     pub states: BTreeMap<String, (&'static str, Producer)>,
-    /// All that any id has had.
+    /// Every producer id and epoch that any transactional id has had.
     pub producers: BTreeSet<Producer>,
     /// By the marker's producer, and whether it commits.
     decisions: BTreeMap<(Producer, bool), Decision>,
     /// The epoch of the transaction that a producer id has open in a partition.
     open: protocol::Map<(PartitionKey, i64), i16>,
-    /// That of the last marker there.
+    /// The coordinator epoch of a producer's last marker in a partition.
     coordinator_epochs: protocol::Map<(PartitionKey, i64), i32>,
 }
 
@@ -79,7 +79,7 @@ impl Transactions {
             (STATES[value.transaction_status as usize], (value.producer_id, value.producer_epoch));
         let (was, earlier) =
             self.states.insert(id.to_owned(), (state, producer)).unwrap_or(("", (producer.0, -1)));
-        // No life is long enough to use up the epochs of a producer id.
+        // No run is long enough to exhaust the epochs of a producer id.
         let is_legal = producer.0 == earlier.0
             && matches!(
                 (was, state, producer.1 - earlier.1),

@@ -1,5 +1,6 @@
-//! The administrator: makes the topics, and then reassigns, elects, moves replicas between log dirs, deletes records and a topic,
-//! changes the voters and asks for offsets. Each request is sent once, to any broker; what comes of it is for the audit to see.
+//! The admin client. It creates the topics, then reassigns, elects, moves replicas between log dirs, deletes
+//! records and a topic, changes voters and lists offsets. Each request goes once to any broker, and the audit
+//! checks the outcome.
 
 use std::collections::BTreeMap;
 
@@ -75,11 +76,11 @@ impl Client {
         (name, self.rng.below(count as u64) as i32)
     }
 
-    /// With segments of a few batches.
+    /// Creates a topic with segments of a few batches.
     pub(super) async fn make_topic(&mut self, name: &'static str, num_partitions: i32) {
         let min_isr = if name == LOOSE { 1 } else { self.world().cluster.plan.min_isr() }.to_string();
         let mut configs = vec![("internal.segment.bytes", "4000"), ("min.insync.replicas", &min_isr)];
-        // A start looks at a segment from its last index entry on.
+        // Startup scans a segment from its last index entry.
         configs.push(("index.interval.bytes", pick(&mut self.rng, &["100", "4096"])));
         match name {
             KEPT | TRIMMED => {}
@@ -125,7 +126,7 @@ impl Client {
         self.make_topic(LOOSE, 1).await;
     }
 
-    /// To two brokers or more; now and then a reassignment is cancelled.
+    /// Reassigns to two or more brokers, or occasionally cancels a reassignment.
     async fn reassign(&mut self) {
         let (name, partition_index) = self.any_partition();
         let mut brokers = self.world().cluster.plan.brokers.clone();
@@ -190,7 +191,7 @@ impl Client {
         .await
     }
 
-    /// A static quorum refuses both.
+    /// A static quorum rejects both adding and removing a voter.
     async fn change_voters(&mut self) {
         let keys: Vec<_> = self.world().cluster.plan.voters.iter().map(|voter| voter.key).collect();
         let key = pick(&mut self.rng, &keys);
@@ -214,7 +215,7 @@ impl Client {
         self.tell(0, &request).await;
     }
 
-    /// No later leader tells an earlier end (KIP-207).
+    /// Checks that no later leader returns a lower end offset (KIP-207).
     async fn ask_for_end(&mut self, ends: &mut BTreeMap<i32, i64>) -> Option<()> {
         for partition in 0..partitions_of(KEPT) {
             let route = self.route(KEPT, partition).await?;

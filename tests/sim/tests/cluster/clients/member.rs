@@ -1,4 +1,4 @@
-//! Members of a group, as the lives of groups have them, led to whichever broker is their coordinator.
+//! The members of the group simulation, routed to their coordinator in a cluster.
 
 use broker::coordinators::partition_of;
 use sim::groups::member::{Member, Speech, fetch_all, offsets_of};
@@ -9,7 +9,7 @@ use sim::queue::MS;
 use super::{Client, TIMEOUT_MS};
 
 impl Client {
-    /// Stays until the life ends and the group has come to rest.
+    /// Stays in the group until the run ends and the group is stable.
     pub(super) async fn take_part(&mut self) {
         let place = self.world().members.len();
         self.world().members.push(Member::new(self.me, Speech::Eager, 5, false));

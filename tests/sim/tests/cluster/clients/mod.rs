@@ -1,7 +1,7 @@
 //! The clients of a cluster, and the library that they share: metadata, a connection to each broker, timeouts.
 //!
-//! A client is straight-line code that waits for answers: a future that `life` polls whenever something has reached it. It finds its
-//! brokers by what it is told on the wire; the audit is asked only whether an answer is right.
+//! A client is a future that is polled whenever an event reaches it. It discovers brokers only from
+//! responses, and uses the audit only to verify them.
 
 mod admin;
 mod defaults;
@@ -38,38 +38,38 @@ use crate::share::ShareHistory;
 
 /// The topic that keeps all its records; the history is about it.
 pub const KEPT: &str = TOPICS[0].0;
-/// The one of which records are deleted.
+/// The topic whose records are deleted.
 pub const TRIMMED: &str = TOPICS[1].0;
-/// The one without promises: `acks=1`, unclean elections, and it is deleted and made again.
+/// The topic without guarantees: it has `acks=1` and unclean elections, and is deleted and recreated.
 pub const LOOSE: &str = "loose";
 /// The share group's dead-letter topic.
 pub const DEAD_LETTERS: &str = "dlq.t";
 /// `min.insync.replicas` of all others, where there is more than one broker.
 pub const MIN_ISR: usize = 2;
-/// How long a broker may make a request wait, and how long a client waits for the answer.
+/// The broker-side wait and the client's request timeout.
 const WAIT_MS: i32 = 2_000;
 const TIMEOUT_MS: u64 = 3_000;
 
-/// The cluster, and what its clients have together.
+/// The cluster and the state that its clients share.
 pub struct World {
     pub cluster: Cluster,
     pub notes: Notes,
     pub book: Book,
     pub members: Vec<Member>,
     pub share: ShareHistory,
-    /// What has reached each client.
+    /// Each client's pending events.
     pub inboxes: Vec<VecDeque<Heard>>,
     /// When faults come, from the first to the last.
     pub faults_at: Vec<u64>,
     /// Clients begin nothing new from then on.
     pub ends_at: u64,
-    /// Those that were given to producers without transactions.
+    /// The ids allocated to non-transactional producers.
     producer_ids: BTreeSet<i64>,
-    /// Nobody looks at it: it is of the clients of a single node.
+    /// Unused here. Only single-node clients need it.
     model: Model,
 }
 
-/// Where a partition is, as a client was told.
+/// A client's cached metadata of a partition.
 #[derive(Clone, Debug)]
 struct Route {
     key: PartitionKey,
@@ -78,7 +78,6 @@ struct Route {
     replicas: Vec<i32>,
 }
 
-/// See the module's comment.
 pub struct Client {
     world: Rc<RefCell<World>>,
     me: usize,
@@ -86,7 +85,7 @@ pub struct Client {
     /// By broker.
     links: Vec<Link<()>>,
     routes: BTreeMap<(&'static str, i32), Route>,
-    /// Something has gone wrong since metadata was asked for.
+    /// An error occurred since the last metadata refresh.
     is_stale: bool,
     /// By the type of their key.
     coordinators: [Option<i32>; 2],
@@ -97,7 +96,7 @@ pub fn partitions_of(topic: &str) -> i32 {
     TOPICS.iter().find(|(name, _)| *name == topic).map_or(1, |(_, count)| *count)
 }
 
-/// What an error asks for, with those that only a cluster has.
+/// Classifies an error code, including those that only occur in a cluster.
 fn judge(code: i16) -> Verdict {
     match notes::code(code) {
         ErrorCode::NotEnoughReplicasAfterAppend
@@ -129,7 +128,7 @@ impl World {
         }
     }
 
-    /// What a client uses to speak to a broker, and what members of the group use besides.
+    /// A client's context for a broker, and the group's shared state.
     fn cx(&mut self, me: usize, broker: i32) -> (Cx<'_>, &mut Book, &mut [Member]) {
         let Cluster { queue, net, rng, hosts, .. } = &mut self.cluster;
         let node = hosts.get(broker as usize).and_then(|host| host.node.as_ref());
@@ -158,7 +157,7 @@ impl Client {
         }
     }
 
-    /// Works until the life ends and nothing is owed to it.
+    /// Works until the run ends and no request is pending.
     pub async fn work(mut self, work: Work) {
         match work {
             Work::Produce(topic) => self.produce(topic).await,
@@ -193,7 +192,7 @@ impl Client {
         self.world().cluster.audit.mark(what);
     }
 
-    /// The next thing that reaches it: its timer by `until` at the latest.
+    /// Waits for the next event, which is a timer at `until` at the latest.
     async fn hear(&mut self, until: u64) -> Heard {
         if self.timer_at <= self.now() || until < self.timer_at {
             self.timer_at = until;
@@ -222,7 +221,7 @@ impl Client {
         }
     }
 
-    /// Rests between two pieces of work: up to so long around a fault, and longer between faults.
+    /// Pauses for up to `ms_max` near a fault, and longer between faults.
     async fn pause(&mut self, ms_max: u64) {
         let now = self.now();
         let (busy_at, factor) = {
@@ -236,7 +235,7 @@ impl Client {
         self.sleep(ms_max).await;
     }
 
-    /// Something has gone wrong: waits, and believes no longer in what it was told.
+    /// Waits after an error, and invalidates cached metadata.
     async fn back_off(&mut self) {
         (self.is_stale, self.coordinators) = (true, [None; 2]);
         let is_rough = self.world().cluster.plan.weather == Weather::Rough;
@@ -251,7 +250,7 @@ impl Client {
         }
     }
 
-    /// The body of the next answer of a broker, unless the connection breaks or is given up.
+    /// The body of a broker's next response, or `None` after a disconnect or timeout.
     async fn receive(&mut self, broker: i32) -> Option<Vec<u8>> {
         let until = self.now() + TIMEOUT_MS * MS;
         while self.links[broker as usize].in_flight() > 0 && self.now() < until {
@@ -281,7 +280,7 @@ impl Client {
         pick(&mut self.rng, &self.world.borrow().cluster.plan.brokers)
     }
 
-    /// Where a partition is, if it is said to have a leader. Older epochs than one that it knows are not believed (KIP-320).
+    /// The route to a partition, if it has a leader. Metadata with an older epoch is ignored (KIP-320).
     async fn route(&mut self, topic: &'static str, partition: i32) -> Option<Route> {
         if std::mem::take(&mut self.is_stale) {
             let (broker, request) =
@@ -330,7 +329,8 @@ impl Client {
         }
     }
 
-    /// Asks a coordinator until it grants the request, or refuses it for good. `read` finds the error and what else is wanted.
+    /// Retries a coordinator request until it succeeds or fails permanently. `read` extracts the error and
+    /// the result.
     async fn insist<'m, Q: Request<'m>, T>(
         &mut self,
         (key_type, key): (i8, &str),

@@ -1,6 +1,6 @@
 //! Producers: idempotent, with `acks=all` and up to five batches of a partition in flight, which they send until they are acknowledged.
 //!
-//! What is acknowledged is in the partition's ledger by then, at that offset and with those bytes.
+//! An acknowledged batch must already be in the ledger, with the same offset and bytes.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,11 +21,11 @@ pub struct Writer {
     pub topic: &'static str,
     pub id: i64,
     pub epoch: i16,
-    /// Of Produce.
+    /// The Produce version.
     pub version: i16,
     /// The transactional id, and the number of the transaction in the history.
     pub transaction: Option<(String, u32)>,
-    /// The next of each partition.
+    /// The next sequence of each partition.
     sequences: BTreeMap<i32, i32>,
 }
 
@@ -48,7 +48,7 @@ impl Client {
             while self.goes_on() && !self.rng.one_in(100) {
                 let partition = self.rng.below(partitions_of(topic) as u64) as i32;
                 if let Err(code) = self.write(&mut writer, partition).await {
-                    // A replica that has begun behind deleted records knows less of their producers.
+                    // A replica that started after deleted records lacks their producer state.
                     assert!(
                         topic != KEPT,
                         "T1 a producer is refused for good: {code:?} in {topic}-{partition}"
@@ -92,9 +92,9 @@ impl Client {
         }
     }
 
-    /// Writes some batches to a partition, or says why that cannot be.
+    /// Writes some batches to a partition, or returns the error.
     pub(super) async fn write(&mut self, writer: &mut Writer, partition: i32) -> Result<(), ErrorCode> {
-        // Any sequence is taken from a producer of whom nothing is known, so its first batch goes alone.
+        // A broker accepts any sequence from an unknown producer, so the first batch is sent alone.
         let is_known = writer.sequences.contains_key(&partition);
         let more = if is_known { below_any(&mut self.rng, &[1, 5]) } else { 0 };
         let mut batches: VecDeque<_> = (0..=more).map(|_| self.batch(writer, partition)).collect();
@@ -139,7 +139,7 @@ impl Client {
         Batch { values, bytes }
     }
 
-    /// Sends all of them at once, and keeps those from the first on that is not acknowledged.
+    /// Sends all batches at once, and keeps the first unacknowledged batch and its successors.
     async fn try_write(
         &mut self,
         writer: &Writer,

@@ -1,6 +1,6 @@
 //! Readers of committed records, from leaders and from followers.
 //!
-//! Every batch that is served is in the partition's ledger, and a leader never says that what was read is not there.
+//! Every fetched batch must be in the ledger, and a leader must never report consumed records as missing.
 
 use client::unpack_committed;
 use history::{Event, Value};
@@ -33,7 +33,7 @@ impl Client {
         }
     }
 
-    /// Reads all that the history is about, from the first record to the last.
+    /// Reads every record that the history covers.
     pub async fn drain(&mut self) {
         for partition in 0..partitions_of(KEPT) {
             let (mut next, mut records) = (Offset::ZERO, Vec::new());

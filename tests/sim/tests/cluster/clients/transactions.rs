@@ -1,7 +1,7 @@
 //! Producers with transactions, of both protocols: over several brokers, with offsets of a group, fenced by others of their id, and
 //! now and then gone in the middle.
 //!
-//! Invariant: an event stands in the history before its request is sent, or after its answer has come.
+//! Invariant: an event enters the history before its request is sent, or after its response arrives.
 
 use history::{Decision, Event};
 use protocol::client::add_offsets_to_txn::AddOffsetsToTxnRequest;
@@ -42,19 +42,20 @@ impl Client {
                     self.pause(100).await;
                 }
             }
-            // Whoever has fenced it has some time before it is fenced in turn.
+            // Gives the fencing producer some time before it is fenced in turn.
             self.pause(1_000).await;
         }
     }
 
-    /// `None` where the producer has to take its id anew.
+    /// Returns `None` if the producer must repeat InitProducerId.
     async fn transaction(&mut self, id: &str, protocol: Protocol, writer: &mut Writer) -> Option<()> {
         let transaction = self.world().notes.begin();
         writer.transaction = Some((id.to_owned(), transaction));
         for nth in 0..=self.rng.below(3) {
             let partition = self.rng.below(partitions_of(KEPT) as u64) as i32;
-            // Some clients forget it; what they write must be refused (KIP-890). Not at first: while the markers of the last transaction are
-            // on their way, this protocol lets no partition tell the two apart.
+            // Some clients skip AddPartitionsToTxn, and their writes must be rejected (KIP-890). The first
+            // write never skips it: while the previous markers are in flight, a partition cannot distinguish
+            // the two transactions.
             if protocol == Protocol::First && (nth == 0 || !self.rng.one_in(15)) {
                 self.add_partition(id, writer, partition).await?;
             }
@@ -150,14 +151,14 @@ impl Client {
         assert!(is_committed, "T7 an epoch is given out that is not committed: {producer:?}");
     }
 
-    /// Coordinators have in memory what their logs say.
+    /// Checks that coordinators' state matches their logs.
     pub async fn check_transaction_states(&mut self) {
         let ids: Vec<String> = self.world().cluster.audit.transactions.states.keys().cloned().collect();
         for id in ids {
             let logged = |client: &Self| client.world().cluster.audit.transactions.states[&id];
             let request = DescribeTransactionsRequest { transactional_ids: vec![id.as_str().into()] };
             self.coordinators = [None; 2];
-            // One that has written nothing may time out just now.
+            // An empty transaction may time out just now.
             loop {
                 let before = logged(self);
                 let told = self.insist((1, &id), 0, &request, true, |answer| {
@@ -180,7 +181,7 @@ impl Client {
         }
     }
 
-    /// The group of each client has the offset of its last transaction that holds.
+    /// Checks that each client's group has the offset of its last committed transaction.
     pub async fn check_transactional_offsets(&mut self) {
         for client in 0..self.me as u32 {
             let (group, mut request) = (format!("g{client}"), fetch_all());

@@ -1,7 +1,8 @@
-//! The only member of a group of its own. It joins again and again, and then speaks as who it was before, which must be refused (C3).
-//! Its offset is committed for a millisecond, and must stay all the same, since the group is never empty (C4).
+//! The sole member of a group. It rejoins repeatedly and then uses its previous identity, which must be
+//! rejected (C3). Its offset has a retention of 1 ms but must stay, because the group is never empty (C4).
 //!
-//! It asks the broker that has just granted its SyncGroup: an earlier coordinator may not know yet that it is deposed.
+//! It uses the broker that just completed its SyncGroup: an earlier coordinator may not know that it is
+//! deposed.
 
 use protocol::ErrorCode;
 use protocol::client::heartbeat::HeartbeatRequest;
@@ -17,7 +18,7 @@ use super::{Client, KEPT};
 
 const GROUP: &str = "z";
 const INSTANCE: &str = "i";
-/// Longer than any life.
+/// Longer than any run.
 const SESSION_MS: i32 = 1_800_000;
 const OFFSET: i64 = 7;
 
