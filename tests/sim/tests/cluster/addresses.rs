@@ -1,7 +1,8 @@
 //! Host names, and nodes whose addresses change.
 //!
-//! `node1` always leads to machine 1, like the name of a service. A name that a node advertises after a move, such as `node1-3`, leads
-//! there only while a process with that name runs. The name `node1-hidden` leads nowhere, like the inside of a forwarded port.
+//! `node1` always leads to machine 1, like the name of a service. A name that a node advertises after a move,
+//! such as `node1-3`, leads there only while a process with that name runs. The name `node1-hidden` leads
+//! nowhere, like the inside of a forwarded port.
 
 use broker::messages::peer::{Address, DialError};
 use protocol::Rng;
@@ -17,7 +18,7 @@ impl Cluster {
     pub fn resolve(&mut self, address: &Address) -> Result<usize, DialError> {
         let name = address.host.strip_prefix("node").map(|rest| rest.split_once('-').unwrap_or((rest, "")));
         let known = name.and_then(|(id, suffix)| Some((id.parse::<usize>().ok()?, suffix)));
-        let (number, suffix) = known.unwrap_or_else(|| panic!("nobody has advertised that: {address:?}"));
+        let (number, suffix) = known.unwrap_or_else(|| panic!("no node has advertised: {address:?}"));
         if address.port == BROKER_PORT && self.wires.are_proxies_down {
             return Err(DialError::Refused);
         }
@@ -30,7 +31,8 @@ impl Cluster {
         Err(pick(&mut self.rng, &[DialError::Refused, DialError::Unreachable]))
     }
 
-    /// From its next start on, the node advertises another name. A static quorum's controller may advertise one that leads nowhere.
+    /// From its next start on, the node advertises another name. A static quorum's controller may advertise
+    /// one that leads nowhere.
     pub fn move_node(&mut self, number: usize, is_hidden: bool) {
         let shape = &mut self.hosts[number].shape;
         let (node, own) = (shape.config().node, host_of(number as i32));
@@ -45,8 +47,9 @@ impl Cluster {
 }
 
 impl Plan {
-    /// One node moves several times, amid the other faults. A dynamic quorum cannot elect a leader whose majority needs a voter at an
-    /// address that is not in the log yet, so the other voters stay where they are.
+    /// One node moves several times, amid the other faults. A dynamic quorum cannot elect a leader whose
+    /// majority needs a voter at an address that is not in the log yet, so the other voters stay where they
+    /// are.
     pub fn add_moves(&mut self, rng: &mut Rng) {
         self.keep_voters();
         let target = Target::Node(rng.below(self.nodes.len() as u64) as usize);

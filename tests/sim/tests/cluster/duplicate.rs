@@ -1,7 +1,8 @@
 //! A second process with the id of a running broker, on a machine and disks of its own.
 //!
-//! It must never be registered, and it must exit. It is the last of `Cluster::hosts` while it lives, and the audit does not see it.
-//! No other fault comes meanwhile: once the real broker's session has ended, the id is free, as in Kafka.
+//! It must never be registered, and it must exit. It is the last of `Cluster::hosts` while it lives, and the
+//! audit does not see it. No other fault comes meanwhile: once the real broker's session has ended, the id is
+//! free, as in Kafka.
 
 use protocol::Rng;
 use sim::assemble::Shape;
@@ -24,7 +25,8 @@ pub struct Duplicate {
 }
 
 impl Plan {
-    /// An opening, if there is a broker to duplicate. A static quorum would take the fetches of a voter's duplicate for the voter's.
+    /// An opening, if there is a broker to duplicate. A static quorum would take the fetches of a voter's
+    /// duplicate for the voter's.
     pub fn duplicate_a_broker(&mut self, rng: &mut Rng) -> Vec<Fault> {
         let first = if self.nodes[0].dynamic { 0 } else { self.voters.len() as i32 };
         let ids: Vec<i32> = self.brokers.iter().copied().filter(|id| *id >= first).collect();

@@ -2,8 +2,9 @@
 //!
 //! L7: each documented remedy then frees space, producers succeed again, and no record is lost.
 //!
-//! By default the days are abridged: the nodes run for a while each day and are frozen for the rest, and a small
-//! metadata segment scales the metadata log's reserve down to match. `DAYS_UNABRIDGED=1` runs every second.
+//! By default the days are abridged: the nodes run for a while each day and are frozen for the rest, and a
+//! small metadata segment scales the metadata log's reserve down to match. `DAYS_UNABRIDGED=1` runs every
+//! second.
 
 use broker::messages::ids::PartitionKey;
 use protocol::{Offset, PartitionIndex};

@@ -1,8 +1,9 @@
 //! The last phase of some runs: log dirs fill up and stay full, while producers write to every partition.
 //!
-//! L6: a partition with `min.insync.replicas` healthy replicas becomes writable. One with fewer is led by a healthy replica, and one
-//! with none keeps a leader. The part begins when every other fault is over and all replicas are in sync, so nothing else can be the cause
-//! of a violation. Afterwards the disks have space again, and L1 demands that all replicas rejoin.
+//! L6: a partition with `min.insync.replicas` healthy replicas becomes writable. One with fewer is led by a
+//! healthy replica, and one with none keeps a leader. The part begins when every other fault is over and all
+//! replicas are in sync, so nothing else can be the cause of a violation. Afterwards the disks have space
+//! again, and L1 demands that all replicas rejoin.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

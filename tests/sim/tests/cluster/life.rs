@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, Marks, Step};
 use crate::plan::Plan;
 
 /// The timeout after the last fault starts: the longest fault, the longest timeout, and a minute.
-const PATIENCE_MS: u64 = 150_000;
+const SETTLE_TIMEOUT_MS: u64 = 150_000;
 /// Turns of a node at rest in a second: heartbeats, and fetches that come back empty.
 const IDLE_TURNS_MAX: u64 = 400;
 
@@ -119,7 +119,7 @@ impl Life {
             let busy = self.clients.iter().position(Option::is_some);
             let busy = busy.map(|number| format!("L3 a client is not done: {number}, {members:?}"));
             let Some(unrest) = cluster.audit.unrest(&cluster.hosts).or(busy) else { return };
-            assert!(waited_ms < PATIENCE_MS, "{unrest}");
+            assert!(waited_ms < SETTLE_TIMEOUT_MS, "{unrest}");
         }
     }
 

@@ -13,7 +13,8 @@ use crate::plan::{Fault, Harm, Plan, Reach, Target, Weather, Work};
 
 const SESSION_MS: u64 = 9_000;
 
-/// The plan of the first seed with so many controllers and nodes, of which the last three or more are brokers; without faults.
+/// The plan of the first seed with so many controllers and nodes, of which the last three or more are
+/// brokers; without faults.
 pub fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> Plan {
     let fits = |plan: &Plan| {
         (plan.voters.len(), plan.nodes.len(), plan.nodes[0].dynamic)

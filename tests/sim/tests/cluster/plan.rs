@@ -21,7 +21,8 @@ pub const CONTROLLER_PORT: u16 = 9093;
 pub enum Weather {
     /// About a minute, with a fault every few seconds, short timeouts and busy clients.
     Rough,
-    /// A quarter of an hour, with two or three faults a minute and Kafka's timeouts; clients are busy around each fault.
+    /// A quarter of an hour, with two or three faults a minute and Kafka's timeouts; clients are busy around
+    /// each fault.
     Calm,
 }
 

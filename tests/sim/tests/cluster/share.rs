@@ -36,7 +36,8 @@ pub struct ShareHistory {
     pub starts: BTreeMap<i32, i64>,
     /// The high watermarks over time: when, the partition, the offset.
     pub ends: Vec<(u64, i32, i64)>,
-    /// ShareFetches without a response: the partition, its start offset before, and until when the broker may have handled it.
+    /// ShareFetches without a response: the partition, its start offset before, and until when the broker may
+    /// have handled it.
     pub lost: Vec<(i32, i64, u64)>,
 }
 
@@ -78,7 +79,8 @@ impl Plan {
 }
 
 impl Life {
-    /// The group drains its partitions. After a kill of all nodes nothing may come again. Then the history is checked.
+    /// The group drains its partitions. After a kill of all nodes nothing may come again. Then the history is
+    /// checked.
     pub fn finish_share_group(&mut self, group: ShareGroup) {
         self.add(Client::drain_share_group);
         self.settle();

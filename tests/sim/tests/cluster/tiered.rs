@@ -38,8 +38,8 @@ impl Tiers {
 }
 
 impl Plan {
-    /// Every other topic is synced, so all nodes may lose power at once. `__remote_log_metadata` is left as the
-    /// brokers create it.
+    /// Every other topic is synced, so all nodes may lose power at once. `__remote_log_metadata` is left as
+    /// the brokers create it.
     pub fn loses_remote_metadata(&self) -> bool {
         self.is_synced && self.tiers.is_some()
     }
@@ -240,7 +240,8 @@ fn a_new_replica_is_in_sync_after_copying_only_the_local_tail() {
     }
 }
 
-/// KAFKA-15168 and KAFKA-17020: overlapping segments hid one another, and a follower kept its local segments for ever.
+/// KAFKA-15168 and KAFKA-17020: overlapping segments hid one another, and a follower kept its local segments
+/// for ever.
 #[test]
 fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
     let mut life = Life::tiered("1", false);

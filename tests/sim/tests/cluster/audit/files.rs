@@ -45,7 +45,8 @@ impl Files<'_> {
         let dir = self.dir_of(partition);
         let mut bases = partition.log.segments().map(|(base, ..)| base.0).peekable();
         while let Some(base) = bases.next() {
-            // Compaction leaves gaps at the end of a segment, and a truncation may not have reached its file yet.
+            // Compaction leaves gaps at the end of a segment, and a truncation may not have reached its file
+            // yet.
             let end = bases.peek().map_or(end, |next| end.min(*next));
             entries.extend(ledger::read(self.disk, &dir, from.max(base), end, false));
         }

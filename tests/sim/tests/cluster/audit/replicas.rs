@@ -82,7 +82,7 @@ impl Known {
             Role::Follower(_, epoch) => self.leaders_epochs.get(&epoch.0),
             Role::Leader(_) | Role::Offline => None,
         };
-        let Some(leaders) = leaders else { panic!("P9 a log is cut that follows nobody: {at}") };
+        let Some(leaders) = leaders else { panic!("P9 a log without a leader is truncated: {at}") };
         let own = self.epochs[number].epoch_for(Offset(end));
         let is_damaged =
             before.holes_count > 0 && self.holes.iter().any(|hole| (hole.0..hole.1).contains(&end));
@@ -301,7 +301,7 @@ impl Audit {
         assert_eq!(noted, Some(now.role), "P8 a leader has not noted where its epoch begins: {at}");
         let own = if log.config().flush_messages == 1 { log.synced_end() } else { log.end() };
         let is_due = isr.members.len() >= self.min_isr && isr.replicated(own).0 > now.hw;
-        assert!(!is_due, "L1 a high watermark waits for nobody: {at}");
+        assert!(!is_due, "L1 a high watermark stalls without cause: {at}");
         let state = self.image.partition(key.topic, key.partition);
         if let Some(state) = state.filter(|state| now.role == Role::Leader(state.leader_epoch)) {
             let unknown = bits(&state.isr) & !(now.isr | now.proposed);

@@ -32,7 +32,8 @@ impl Audit {
         }
     }
 
-    /// The store has every committed batch from `from` to a replica's local start, and the replica knows their epochs.
+    /// The store has every committed batch from `from` to a replica's local start, and the replica knows
+    /// their epochs.
     pub(super) fn check_offloaded(&mut self, partition: &Partition, from: i64, at: std::fmt::Arguments<'_>) {
         let (key, log) = (partition.key, &partition.log);
         let from = from.max(log.log_start().0).max(self.deletes(key, 0));
@@ -119,7 +120,8 @@ impl Audit {
                 let Some(remote) = remote_log_on(host, key) else {
                     return Some(format!("O5 the remote metadata is not loaded: {at}"));
                 };
-                // After an unclean election a replica may have deleted what its leader must copy again, or keep what only it has.
+                // After an unclean election a replica may have deleted what its leader must copy again, or
+                // keep what only it has.
                 if log.local_start() < log.end() && &*topic.name != LOOSE {
                     return Some(format!(
                         "O5 local segments stay: from {} to {}, {at}",

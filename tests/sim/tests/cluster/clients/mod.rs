@@ -1,4 +1,5 @@
-//! The clients of a cluster, and the library that they share: metadata, a connection to each broker, timeouts.
+//! The clients of a cluster, and the library that they share: metadata, a connection to each broker,
+//! timeouts.
 //!
 //! A client is a future that is polled whenever an event reaches it. It discovers brokers only from
 //! responses, and uses the audit only to verify them.

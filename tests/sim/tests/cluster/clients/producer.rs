@@ -1,4 +1,5 @@
-//! Producers: idempotent, with `acks=all` and up to five batches of a partition in flight, which they send until they are acknowledged.
+//! Producers: idempotent, with `acks=all` and up to five batches of a partition in flight, which they send
+//! until they are acknowledged.
 //!
 //! An acknowledged batch must already be in the ledger, with the same offset and bytes.
 

@@ -1,5 +1,6 @@
-//! Members of the share group. They accept, release, reject, renew and forget records, pause beyond their locks, close their
-//! sessions and hang up. Each session has a member id of its own, so that a delayed request cannot enter a later session.
+//! Members of the share group. They accept, release, reject, renew and forget records, pause beyond their
+//! locks, close their sessions and hang up. Each session has a member id of its own, so that a delayed
+//! request cannot enter a later session.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Producers with transactions, of both protocols: over several brokers, with offsets of a group, fenced by others of their id, and
-//! now and then gone in the middle.
+//! Producers with transactions, of both protocols: over several brokers, with offsets of a group, fenced by
+//! others of their id, and now and then gone in the middle.
 //!
 //! Invariant: an event enters the history before its request is sent, or after its response arrives.
 
