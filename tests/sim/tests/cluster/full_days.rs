@@ -96,7 +96,7 @@ fn run(mut plan: Plan, remedy: Remedy) -> Report {
 }
 
 fn is_freed(host: &Host) -> bool {
-    host.disk.room(&host.shape.metadata_dir()).is_ok_and(|room| room.free_bytes > BALLAST_BYTES / 2)
+    host.disk.space(&host.shape.metadata_dir()).is_ok_and(|space| space.free_bytes > BALLAST_BYTES / 2)
 }
 
 impl Cluster {
