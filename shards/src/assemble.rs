@@ -1,7 +1,7 @@
 //! Builds a node's state machines from its configuration and log dirs, and starts them.
 //!
-//! The binary knows configuration and directories, the machines know their identity
-//! (`broker::node::identity`); this is the step between.
+//! This step turns the binary's configuration and directories into the identity (`broker::node::identity`)
+//! that the state machines need.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -35,15 +35,15 @@ use crate::sys;
 
 /// The inputs for starting a node.
 pub struct Parts {
-    /// `server.properties`, checked.
+    /// The validated `server.properties`.
     pub config: StaticConfig,
     /// `cluster.id`
     pub cluster: String,
-    /// The locked log dirs; the metadata log's dir among them.
+    /// The locked log dirs, including the metadata log dir.
     pub dirs: Vec<LockedDir>,
-    /// Their locks.
+    /// The locks of `dirs`.
     pub locks: Vec<BootNote>,
-    /// The name of this machine, for listeners without a host.
+    /// The local host name, for listeners without a host.
     pub host: String,
     /// `corelog.runtime`
     pub runtime: Option<Runtime>,
@@ -51,25 +51,25 @@ pub struct Parts {
     pub shards: Option<u16>,
     /// `corelog.cpus`
     pub cpus: Option<Vec<usize>>,
-    /// Random.
+    /// A random seed.
     pub seed: u64,
-    /// Random and secret.
+    /// A random seed that must stay secret.
     pub secret_seed: security::secret::Secret,
     /// `corelog.admin.tls` and `corelog.metrics.tls`
     pub https: Vec<crate::HttpsListener>,
     pub retention_hold: RetentionHold,
-    /// For config providers in dynamic configs.
+    /// Resolves config providers in dynamic configs.
     pub resolve: crate::Resolve,
     /// Receives log messages and lifecycle events.
     pub notify: Notify,
 }
 
-/// Why a node cannot be made.
+/// Why a node cannot be created.
 #[derive(Debug)]
 pub enum AssembleError {
     /// The log dirs cannot be used.
     Dirs(LogDirError),
-    /// Topics have records in remote storage.
+    /// Tiered storage is off, but these topics have `remote.storage.enable=true`.
     Tiered(Vec<String>),
     /// A key store or trust store cannot be used.
     Tls(String),
@@ -95,7 +95,7 @@ impl std::fmt::Display for AssembleError {
     }
 }
 
-/// The machine of a core.
+/// The state machine of a core.
 enum Core {
     Shard(Box<Shard>),
     Quorum(Box<Quorum>),
@@ -163,7 +163,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let devices = disk.volumes().map(|volume| volume.device).collect();
     let disk: Arc<dyn Disk> = Arc::new(disk);
     let usable = sys::thread::usable();
-    // Without a broker one shard is left, which sleeps until the stop.
+    // A controller-only node keeps one shard, which sleeps until shutdown.
     let wanted = if parts.config.node.is_broker { parts.shards } else { Some(1) };
     let layout = Layout::of(&usable, wanted, parts.cpus.as_deref())
         .map_err(|cpu| AssembleError::Start(StartError::Cpu(cpu.0, usable.cpus)))?;

@@ -1,15 +1,14 @@
-//! The seam between the loop and the kernel: readiness of sockets, calls on them that never wait, file
-//! operations with completion, a doorbell, a deadline, and the clock.
+//! The interface between the event loop and the kernel: socket readiness, non-blocking socket calls,
+//! asynchronous file operations, wake-ups, a deadline, and the clock.
 //!
-//! Implemented by [`ring`] and [`epoll`]; the loop is compiled once for each and knows nothing of either. A
-//! backend knows nothing of connections, partitions or turns. [`glommio`] is the second one with the waiting
-//! left to an executor.
+//! [`ring`] and [`epoll`] implement it, and the loop is compiled once for each. A backend does not depend on
+//! connections, partitions or turns. [`glommio`] is the epoll backend with an executor that does the waiting.
 //!
 //! Invariants:
-//! - readiness is reported on change: after "readable" the caller reads until a call would block;
-//! - a file operation owns its file and its buffers from [`Backend::start`] until it comes back from
-//!   [`Backend::enter`], and comes back exactly once;
-//! - a turn makes one `enter`, which submits what was started, waits, and carries the deadline.
+//! - readiness is edge-triggered: after "readable" the caller reads until a call would block;
+//! - a file operation owns its file and its buffers from [`Backend::start`] until [`Backend::enter`] returns
+//!   it, and completes exactly once;
+//! - a turn calls `enter` once, which submits the started operations and waits for an event or the deadline.
 
 pub mod bell;
 pub mod epoll;
@@ -34,29 +33,29 @@ use crate::files::volume::{Access, LockUse};
 use crate::sys;
 pub use bell::Bell;
 
-/// Names a socket to the backend. Only 62 bits come back, so the number must be below 2^62.
+/// Identifies a socket to the backend. Events carry only 62 bits of it, so it must be below 2^62.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WatchKey(pub u64);
 
 /// How long `enter` may sleep.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Wait {
-    /// Not at all: there is more to do.
+    /// Do not sleep, because work is pending.
     No,
-    /// Until something happens or the clock gets there; `Mono::NEVER` for no limit.
+    /// Sleep until an event or this deadline; `Mono::NEVER` for no deadline.
     Until(Mono),
 }
 
 /// A change in a socket's readiness.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Readiness {
-    /// There is something to read.
+    /// The socket has unread input.
     pub readable: bool,
     /// The send buffer has space.
     pub writable: bool,
-    /// The other side has finished or the connection is broken: a read will say which.
+    /// The peer has shut down its sending side, or the connection has failed. The next read reports which.
     pub hung_up: bool,
-    /// The backend has stopped watching; to go on, watch again.
+    /// The backend has stopped watching the socket. The caller must watch it again to get more events.
     pub ended: bool,
 }
 
@@ -64,13 +63,13 @@ pub struct Readiness {
 pub enum Ready {
     /// A change on a watched socket.
     Socket(WatchKey, Readiness),
-    /// A file operation is over: bytes moved, or errno.
+    /// A file operation has completed, with the bytes transferred or an errno.
     File(FileTask, Result<usize, i32>),
 }
 
-/// A file operation and on whose behalf it runs. Moved to the backend and back, with everything it owns.
+/// A file operation with its token. It moves to the backend and back, together with its file and buffers.
 pub struct FileTask {
-    /// The token of the effect that asked for it.
+    /// The token of the effect that requested the operation.
     pub token: Token,
     /// The file, kept open by this reference.
     pub file: FileRef,
@@ -93,24 +92,24 @@ impl FileTask {
 
 /// A file operation.
 pub enum FileOp {
-    /// Write the buffers, of which `done` bytes are written already; at most [`sys::file::SLICES_MAX`] slices
-    /// a time.
+    /// Writes the buffers, of which `done` bytes are already written. One call takes at most
+    /// [`sys::file::SLICES_MAX`] slices.
     Write { buffers: Vec<Bytes>, position: u64, done: usize },
-    /// Read to the end of `buffer` until it holds `len` bytes; `position` is where its first byte lies. What
-    /// is cached need not be waited for. With `conn` the bytes are for that connection's output and not for
-    /// the machine.
+    /// Appends to `buffer` until it holds `len` bytes; `position` is the file position of its first byte. A
+    /// cached read does not block. With `conn`, the bytes go to that connection's output instead of the state
+    /// machine.
     Read { buffer: Buffer, position: u64, len: usize, is_cached: bool, conn: Option<ConnId> },
-    /// Read past the page cache, without waiting for anything but the disk.
+    /// Reads with direct I/O, which waits only for the disk.
     Direct(DirectRead),
     /// `fdatasync`.
     Sync,
-    /// Preallocate without changing the length.
+    /// Preallocates space without changing the file's length.
     Allocate { from: u64, len: u64 },
-    /// Open or create it, always on a file thread.
+    /// Opens or creates the file, always on a file thread.
     Open(Arc<dyn Disk>),
 }
 
-/// System calls by kind, counted where they are made.
+/// System call counts by kind.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Calls {
     /// `recv`.
@@ -123,16 +122,16 @@ pub struct Calls {
     pub pwritev: u64,
     /// `io_uring_enter` or `epoll_wait`.
     pub enter: u64,
-    /// Operations given to the ring or the pool.
+    /// Operations submitted to the ring or the thread pool.
     pub file_ops: u64,
     /// Wake-ups of other cores.
     pub wake: u64,
-    /// Everything else: registering sockets, doorbells.
+    /// All other calls, such as socket registration and eventfd reads and writes.
     pub other: u64,
 }
 
 impl Calls {
-    /// All of them, wake-ups and file operations excepted, which on the ring cost no call of their own.
+    /// The sum without wake-ups and file operations, which need no system call of their own with io_uring.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.recv + self.send + self.sendfile + self.pwritev + self.enter + self.other
@@ -144,7 +143,7 @@ pub trait Backend: Sized {
     /// Whether [`Backend::peek`] sees changes on sockets.
     const PEEKS: bool;
 
-    /// Both clocks.
+    /// Reads the monotonic clock and the wall clock.
     fn now(&self) -> Now {
         crate::clock::now()
     }
@@ -154,19 +153,19 @@ pub trait Backend: Sized {
         crate::clock::mono()
     }
 
-    /// The counters, for this backend to add to.
+    /// This backend's system call counters.
     fn calls(&mut self) -> &mut Calls;
 
     /// The bell with which other threads wake this backend.
     fn bell(&self) -> &Arc<Bell>;
 
-    /// Wakes another core if it sleeps. May go out only with the next `enter`.
+    /// Wakes another core if it sleeps. The wake-up may be deferred until the next `enter`.
     fn wake(&mut self, other: &Bell);
 
-    /// Reports changes on a socket from now on, the first report being its present state.
+    /// Starts reporting readiness changes of a socket. The first event has its current state.
     fn watch(&mut self, key: WatchKey, socket: BorrowedFd<'_>) -> io::Result<()>;
 
-    /// Ends the watch; to be called before the socket is closed. A late report may still come.
+    /// Stops watching a socket. Must be called before the socket is closed. A late event may still arrive.
     fn unwatch(&mut self, key: WatchKey);
 
     /// Ends the watch of a socket that stays open. After an error it is still watched.
@@ -175,13 +174,13 @@ pub trait Backend: Sized {
         Ok(())
     }
 
-    /// Starts a file operation. It comes back as [`Ready::File`].
+    /// Starts a file operation, which completes as [`Ready::File`].
     fn start(&mut self, task: FileTask);
 
-    /// File operations that have not come back.
+    /// The number of file operations in flight.
     fn in_flight(&self) -> usize;
 
-    /// Whether something may have happened, as far as that can be seen without a system call. For spinning.
+    /// Whether an event may be pending, checked without a system call. The loop calls it while spinning.
     fn peek(&mut self) -> bool;
 
     /// Whether wake-ups or file operations wait for the next `enter`. Spinning would only delay their
@@ -190,10 +189,10 @@ pub trait Backend: Sized {
         false
     }
 
-    /// Submits, waits, and adds what happened to `ready`. An error means that the backend is beyond use.
+    /// Submits, waits, and appends the events to `ready`. After an error the backend is unusable.
     fn enter(&mut self, wait: Wait, ready: &mut Vec<Ready>) -> io::Result<()>;
 
-    /// Receives at most `max` bytes into the free part of `bytes`.
+    /// Receives at most `max` bytes into the spare capacity of `bytes`.
     fn recv(&mut self, socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
         self.calls().recv += 1;
         sys::net::recv(socket, bytes, max)
@@ -217,21 +216,20 @@ pub trait Backend: Sized {
         sys::net::sendfile(socket, file, position, len)
     }
 
-    /// Holds partial packets back, or sends them. A failure shows in the next send.
+    /// Sets or clears `TCP_CORK`. If the socket has failed, the next send reports it.
     fn cork(&mut self, socket: BorrowedFd<'_>, is_on: bool) {
         self.calls().other += 1;
         let _ = sys::net::cork(socket, is_on);
     }
 
-    /// Writes slices to a file at once, on this core.
+    /// Writes slices to a file inline, on this core.
     fn pwritev(&mut self, file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
         self.calls().pwritev += 1;
         sys::file::pwritev(file, slices, position)
     }
 }
 
-/// The slices of `buffers` behind their first `skip` bytes, at most as many as fit into `slices`; says how
-/// many.
+/// Fills `slices` from `buffers`, skipping the first `skip` bytes. Returns the number of slices filled.
 pub fn gather<'a>(buffers: &'a [Bytes], mut skip: usize, slices: &mut [IoSlice<'a>]) -> usize {
     let mut count = 0;
     for buffer in buffers {

@@ -1,15 +1,15 @@
-//! Where received and read bytes land: buffers that are handed out in slices and come back whole.
+//! The buffer pool for socket and file reads.
 //!
-//! A frame is a slice of the buffer it arrived in, so a buffer can be used again only once all its slices are
-//! dropped. A core keeps a handle on every buffer it has ever given slices of, and tries again and again
-//! whether it has become the only one. So memory is accounted for as long as anybody holds a part of it, and
-//! nothing is allocated in steady state.
+//! A frame is a slice of its receive buffer, so a buffer can be reused only after all its slices are dropped.
+//! A core keeps a handle on every buffer with outstanding slices, and periodically checks whether that handle
+//! is the last. So memory is accounted for while any slice is alive, and nothing is allocated in steady
+//! state.
 //!
 //! A large buffer costs a page fault for every 4 KiB when it is new, and an interrupt of every CPU when it is
 //! unmapped. So a busy core keeps them in up to a quarter of its share of the budget, and frees those that it
 //! has not used for a while.
 //!
-//! Knows of connections only whose frames are in a buffer. The budget is shared by all cores of the node.
+//! Each buffer records the connection whose frames it holds. All cores of the node share the budget.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,11 +18,11 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use broker::messages::ids::ConnId;
 use bytes::{Bytes, BytesMut};
 
-/// Bytes that all cores together may hold in received and unanswered requests.
+/// The node-wide memory budget for requests that are received and not yet completed.
 pub struct Budget {
     used: AtomicU64,
     limit: AtomicU64,
-    /// Whether a core is reading a frame beyond the budget.
+    /// Whether a core holds the *overdraft*: the right to read one frame beyond the budget.
     is_passed: AtomicBool,
     /// Cores with connections that wait for memory.
     waiting: AtomicU32,
@@ -51,21 +51,21 @@ impl Budget {
         self.used.load(Ordering::Relaxed) > self.limit.load(Ordering::Relaxed)
     }
 
-    /// Bytes held now.
+    /// The bytes in use.
     #[must_use]
     pub fn used(&self) -> u64 {
         self.used.load(Ordering::Relaxed)
     }
 }
 
-/// A buffer and the size of the memory behind it.
+/// A buffer and the size of its allocation.
 pub struct Buffer {
     /// The bytes not yet split off, and the spare capacity.
     pub bytes: BytesMut,
     /// The connection whose frames the buffer holds.
     pub owner: Option<ConnId>,
     size: usize,
-    /// It has been free since the last [`Buffers::expire`].
+    /// The buffer has been unused since the last [`Buffers::expire`].
     is_stale: bool,
 }
 
@@ -83,15 +83,15 @@ pub struct Buffers {
     /// Buffers that had outstanding slices at the last check.
     lent: VecDeque<Buffer>,
     free_bytes: usize,
-    /// This core's parts of what the budget counts.
+    /// This core's part of the budget's `used` and `unsent`.
     used: usize,
     unsent: usize,
-    /// Its owner calls [`Buffers::expire`], so it may keep more and larger buffers.
+    /// The owner calls [`Buffers::expire`], so the pool may keep more and larger buffers.
     expires: bool,
     budget: Arc<Budget>,
 }
 
-/// The largest free buffer that is kept whatever the budget, and the bytes of all such.
+/// The largest free buffer that is pooled regardless of the budget, and the total size of such buffers.
 const KEPT_SIZE_MAX: usize = 1 << 20;
 const FREE_BYTES_MAX: usize = 4 << 20;
 /// The limits that apply if buffers expire and the budget allows. The largest holds a default
@@ -102,7 +102,7 @@ const LARGE_FREE_BYTES_MAX: usize = 64 << 20;
 const IDLE_BYTES_MAX: usize = 256 << 10;
 /// Unsent responses may use this much, plus the budget that requests leave.
 const UNSENT_BYTES_SPARED: u64 = 32 << 20;
-/// Lent buffers looked at per call, so that a turn never walks a long list.
+/// Lent buffers checked per call, so that a turn never scans a long list.
 const LOOKED_AT_MAX: usize = 32;
 
 impl Buffers {
@@ -152,7 +152,8 @@ impl Buffers {
         buffer.bytes = BytesMut::from(Bytes::from(bytes));
     }
 
-    /// Gives a buffer back; slices of it may still be held elsewhere. What it holds itself is dropped.
+    /// Returns a buffer to the pool and discards its contents. Slices that were split off may still be in
+    /// use.
     pub fn give(&mut self, mut buffer: Buffer) {
         buffer.bytes.clear();
         if buffer.bytes.try_reclaim(buffer.size) {
@@ -184,12 +185,12 @@ impl Buffers {
         }
     }
 
-    /// Whether it holds more than an idle core keeps.
+    /// Whether the pool holds more memory than an idle core keeps.
     pub fn may_expire(&self) -> bool {
         self.expires && self.used > IDLE_BYTES_MAX
     }
 
-    /// Gives everything back that can be given back, because memory is short.
+    /// Frees all unused buffers. Called under memory pressure.
     pub fn shrink(&mut self) {
         for _ in 0..self.lent.len() {
             let Some(buffer) = self.lent.pop_front() else { break };
@@ -201,12 +202,11 @@ impl Buffers {
         self.free_bytes = 0;
     }
 
-    /// Whether the node holds more than it should.
     pub fn is_over_budget(&self) -> bool {
         self.budget.is_over()
     }
 
-    /// Whether so much can be taken without passing the budget.
+    /// Whether `size` more bytes fit within the budget.
     pub fn has_room(&self, size: usize) -> bool {
         self.budget.used() + size as u64 <= self.budget.limit.load(Ordering::Relaxed)
     }
@@ -216,7 +216,7 @@ impl Buffers {
         self.lent.iter().filter_map(|buffer| Some((buffer.owner?, buffer.size)))
     }
 
-    /// Bytes of this core that hold frames, or parts of some.
+    /// The size of this core's buffers that hold complete or partial frames.
     pub fn in_use(&self) -> usize {
         self.used - self.free_bytes
     }
@@ -226,8 +226,8 @@ impl Buffers {
         (self.budget.limit.load(Ordering::Relaxed) / self.budget.cores.load(Ordering::Relaxed)) as usize
     }
 
-    /// Notes what this core holds in large unsent responses. Whether the node has too much of them, and this
-    /// core more than its share.
+    /// Records the size of this core's large unsent responses. Returns whether the node exceeds its limit for
+    /// them and this core exceeds its share.
     pub fn note_unsent(&mut self, size: usize) -> bool {
         let Budget { unsent, limit, cores, .. } = &*self.budget;
         unsent.fetch_sub(std::mem::replace(&mut self.unsent, size) as u64, Ordering::Relaxed);
@@ -237,7 +237,7 @@ impl Buffers {
         of_node > allowed && size as u64 > allowed / cores.load(Ordering::Relaxed)
     }
 
-    /// Asks for the right to pass the budget, which one core has at a time.
+    /// Tries to acquire the right to exceed the budget, which one core holds at a time.
     pub fn acquire_overdraft(&self) -> bool {
         !self.budget.is_passed.swap(true, Ordering::Relaxed)
     }
@@ -247,7 +247,7 @@ impl Buffers {
         self.budget.is_passed.store(false, Ordering::Relaxed);
     }
 
-    /// Notes that connections of this core begin or cease to wait for memory.
+    /// Records that connections of this core start or stop waiting for memory.
     pub fn note_waiting(&self, begins: bool) {
         if begins {
             self.budget.waiting.fetch_add(1, Ordering::Relaxed);
@@ -343,7 +343,7 @@ mod tests {
         let slice = large.bytes.split();
         buffers.give(large);
         buffers.collect();
-        assert!(buffers.is_over_budget(), "a slice of 100 bytes keeps 8 MiB alive and is counted so");
+        assert!(buffers.is_over_budget(), "a slice of 100 bytes keeps all 8 MiB charged");
         drop(slice);
         buffers.collect();
         assert_eq!(budget.used(), 0);
@@ -358,7 +358,7 @@ mod tests {
         assert_eq!(budget.used(), (10 << 20) + (16 << 10), "a quarter of the budget holds one of them");
         for _ in 0..3 {
             buffers.expire();
-            let large = buffers.take_free(9 << 20).expect("it was kept");
+            let large = buffers.take_free(9 << 20).expect("the buffer was pooled");
             buffers.give(large);
         }
         buffers.expire();

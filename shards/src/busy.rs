@@ -1,4 +1,4 @@
-//! Measures how busy a loop is, for the decision where connections belong.
+//! Measures the load of an event loop, which is used to balance connections across shards.
 //!
 //! It counts the thread's CPU time, not the time between two sleeps: a shard that waits for a shared CPU
 //! gains nothing by sending connections away. Spinning is not work. Nothing wakes a loop for a measurement.
@@ -14,7 +14,7 @@ pub struct Busy {
     /// The start of the current interval, and the thread's CPU time then.
     began: Mono,
     cpu_time: Duration,
-    /// Time spent spinning in it.
+    /// Time spent spinning in the current interval.
     pub spun: Duration,
     was_busy: bool,
 }

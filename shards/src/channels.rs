@@ -1,19 +1,19 @@
-//! The channels between cores: one bounded queue per ordered pair, and the doorbells behind them.
+//! The channels between cores: one bounded queue per ordered pair, and the wake-ups of their receivers.
 //!
 //! Messages are ordered per channel only. If a channel is full, they queue at the sender in order. Above
 //! [`BACKLOG_PARCELS_MAX`] the sender stops reading connections, so only requests that it has already
 //! received add more. It keeps draining its own channels, so two cores that send to each other never
 //! deadlock.
 //!
-//! A turn looks only at the channels that have something, so its cost does not grow with the number of cores.
+//! A turn checks only the channels that have messages, so its cost does not grow with the number of cores.
 //! The sender sets a bit in the receiver's [`Arrivals`] after it has pushed, and the receiver clears the bits
-//! before it pops. Knows nothing of what the messages mean.
+//! before it pops.
 //!
 //! Invariants:
-//! - every push is followed by setting the bit, and that by a look at the bell, before the sender's turn
-//!   ends;
-//! - a receiver that leaves parcels in a channel sets its bit again;
-//! - `backlogged` lists exactly the channels for which parcels wait.
+//! - after every push, and before its turn ends, the sender sets the bit and then checks whether the receiver
+//!   sleeps;
+//! - a receiver that leaves messages in a channel sets the channel's bit again;
+//! - `backlogged` lists exactly the channels that have messages queued at the sender.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,9 +31,9 @@ use crate::spsc::{self, Receiver, Sender};
 
 /// A message between cores.
 pub enum ChannelMessage {
-    /// A message of the mesh.
+    /// A message between two state machines.
     Mesh(Mesh),
-    /// A request over the peer seam.
+    /// A request to the controller, sent through the quorum's core.
     PeerRequest(Token, Box<PeerRequest>),
     /// The response to a peer request.
     PeerResponse(Token, Result<Bytes, PeerError>),
@@ -52,7 +52,7 @@ const BACKLOG_PARCELS_MAX: usize = 4096;
 /// Messages received per channel and turn.
 const TURN_PARCELS_MAX: usize = 1024;
 
-/// Which channels to a core may hold parcels: bit `n` stands for the senders `n`, `n + 64` and so on.
+/// Which channels to a core may hold messages: bit `n` stands for the senders `n`, `n + 64` and so on.
 #[derive(Default)]
 #[repr(align(128))]
 struct Arrivals(AtomicU64);
@@ -60,8 +60,8 @@ struct Arrivals(AtomicU64);
 const ARRIVAL_BITS: usize = u64::BITS as usize;
 
 impl Arrivals {
-    /// Always a write, also where the bit is set: that makes the earlier pushes visible to the next reader of
-    /// the bits.
+    /// Writes even if the bit is already set, which makes earlier pushes visible to the next reader of the
+    /// bits.
     fn set(&self, from: usize) {
         self.0.fetch_or(1 << (from % ARRIVAL_BITS), Ordering::SeqCst);
     }
@@ -79,16 +79,16 @@ impl Arrivals {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pushed {
     Nothing,
-    /// Its bit was set at once, for a receiver that is awake.
+    /// The arrival bit was set immediately, in case the receiver is awake.
     One,
-    /// Its bit has to be set again when the turn ends.
+    /// The arrival bit must be set again when the turn ends.
     More,
 }
 
 struct Outgoing {
     sender: Sender<ChannelMessage>,
     waiting: VecDeque<ChannelMessage>,
-    /// Asks the receiver for a wake-up once the channel has capacity.
+    /// Requests a wake-up from the receiver once the channel has capacity.
     wants_room: Arc<AtomicBool>,
     bell: Arc<Bell>,
     arrivals: Arc<Arrivals>,
@@ -96,7 +96,7 @@ struct Outgoing {
 }
 
 impl Outgoing {
-    /// Gives the parcel back if the channel is full. Adds `to` to `used` for the turn's first parcel.
+    /// Returns the message if the channel is full. Adds `to` to `used` for the turn's first message.
     fn push(
         &mut self,
         from: CoreId,
@@ -130,17 +130,17 @@ pub struct Channels {
     outgoing: Vec<Option<Outgoing>>,
     incoming: Vec<Option<Incoming>>,
     arrivals: Arc<Arrivals>,
-    /// The cores that got a parcel in this turn.
+    /// The cores that were sent a message in this turn.
     used: Vec<u16>,
-    /// The cores for which parcels wait.
+    /// The cores for which messages are queued at this sender.
     backlogged: Vec<u16>,
     backlog_max: usize,
-    /// Connections that have arrived, for the loop to take.
+    /// Connections that have moved here and that the loop has yet to adopt.
     pub connections: Vec<Moving>,
 }
 
 impl Channels {
-    /// Channels between all cores, whose doorbells are given; one set of ends per core.
+    /// Creates the channels between all cores, given each core's bell. Returns one set of ends per core.
     pub fn between(bells: &[Arc<Bell>]) -> Vec<Self> {
         let count = bells.len();
         let parcels = (CORE_PARCELS_MAX / count.max(1)).next_power_of_two().clamp(16, LANE_PARCELS_MAX);
@@ -188,7 +188,7 @@ impl Channels {
         true
     }
 
-    /// Turns what has arrived into events.
+    /// Converts received messages into events.
     pub fn drain<B: Backend>(&mut self, events: &mut Vec<Event>, backend: &mut B) {
         self.drain_with(events, |bell| backend.wake(bell));
     }
@@ -266,7 +266,7 @@ impl Channels {
         });
     }
 
-    /// Wakes every core that got something in this turn, at most once each.
+    /// Wakes every core that was sent a message in this turn, at most once each.
     pub fn ring<B: Backend>(&mut self, backend: &mut B) {
         self.ring_with(|bell| backend.wake(bell));
     }
@@ -320,7 +320,7 @@ mod tests {
         (0..2 * LANE_PARCELS_MAX).for_each(|_| assert!(here.send(CoreId(1), parcel())));
         here.move_on();
         assert_eq!((here.waiting_count(), here.has_work()), (LANE_PARCELS_MAX, false));
-        let lane = there.incoming[0].as_mut().expect("there is one from each core");
+        let lane = there.incoming[0].as_mut().expect("each other core has a channel");
         assert!(lane.receiver.pop().is_some());
         assert!(here.has_work(), "no further wake-up will come");
     }
@@ -335,7 +335,7 @@ mod tests {
         ChannelMessage::Mesh(Mesh::LogsOpened(number))
     }
 
-    /// The sender and the number of each parcel that has arrived.
+    /// The sender and the number of each received message.
     fn drained(end: &mut Channels, wake: impl FnMut(&Bell)) -> Vec<(u16, u32)> {
         let mut events = Vec::new();
         end.drain_with(&mut events, wake);
@@ -368,8 +368,8 @@ mod tests {
         assert_eq!((rings, drained(&mut there, |_| {})), (vec![true], vec![(0, 2)]));
     }
 
-    /// Each core sends bursts to all others, some larger than a channel, and goes on when it has had theirs.
-    /// A lost wake-up leaves all asleep, and the watchdog fails the test.
+    /// Each core sends bursts to all others, some larger than a channel, and continues once it has received
+    /// theirs. After a lost wake-up all cores sleep, and the timeout fails the test.
     #[test]
     fn cores_that_sleep_whenever_they_may_get_every_parcel_in_order() {
         const CORES: u16 = 3;
@@ -378,7 +378,7 @@ mod tests {
         let (bells, ends) = ends(usize::from(CORES));
         let (raisers, sleepers): (Vec<_>, Vec<_>) = bells.iter().map(|_| std::sync::mpsc::channel()).unzip();
         let wake = |bell: &Bell| {
-            let core = bells.iter().position(|other| std::ptr::eq(&**other, bell)).expect("one of them");
+            let core = bells.iter().position(|other| std::ptr::eq(&**other, bell)).expect("a known bell");
             // A core that has finished no longer listens.
             _ = bell.must_wake() && raisers[core].send(()).is_ok();
         };

@@ -1,11 +1,11 @@
-//! Both clocks. The only place of this crate that reads them.
+//! The monotonic clock and the wall clock of the event loops.
 
 use std::sync::OnceLock;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use protocol::{Mono, Now, Timestamp};
 
-/// Where the monotonic clock of this process starts; the same for all cores.
+/// The origin of the monotonic clock, shared by all cores.
 static START: OnceLock<Instant> = OnceLock::new();
 
 /// The monotonic clock.
@@ -15,7 +15,7 @@ pub fn mono() -> Mono {
     Mono(u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX))
 }
 
-/// Both clocks.
+/// Reads the monotonic clock and the wall clock.
 #[must_use]
 pub fn now() -> Now {
     let wall = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64);

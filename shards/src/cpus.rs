@@ -1,30 +1,30 @@
-//! Which thread runs on which CPU, decided from what the machine allows and the operator wants.
+//! Assigns threads to CPUs, based on the available CPUs, `corelog.shards` and `corelog.cpus`.
 //!
 //! Shards are pinned only to CPUs that are this node's own: those of `corelog.cpus`, or a CPU set that was
 //! assigned to the process and that its shards fill. A process that sees all CPUs of its host may share them
 //! with other brokers or pods, which would pin to the same ones. With fewer than four CPUs, or with a quota
 //! of CPU time, the scheduler does better too.
 //!
-//! The first physical core is left to everything else: the quorum, the acceptor, the log. Shards take one
-//! hardware thread of each other core before they take a second.
+//! The first physical core is reserved for the other threads: the quorum, the acceptor and logging. Shards
+//! take one hardware thread of each other core before they take a second.
 //!
-//! Pure. Knows nothing of threads.
+//! This module performs no I/O and starts no thread.
 
 use std::cmp::Reverse;
 use std::fmt::Write;
 
-/// Shards a node may have.
+/// The maximum number of shards per node.
 pub const SHARDS_MAX: u16 = 1024;
-/// From so many CPUs on one is worth leaving to the threads that are no shards.
+/// With at least this many CPUs, one is reserved for threads other than shards.
 const CPUS_MIN_TO_LEAVE_ONE: usize = 4;
 /// CPUs are numbered below this, the most that Linux can be built for.
 pub(crate) const NUMBERS_END: usize = 8192;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Usable {
-    /// The CPUs this process may run on, rising.
+    /// The CPUs this process may run on, in ascending order.
     pub cpus: Vec<usize>,
-    /// How many CPUs' worth of time it may have: fewer than there are where a container's quota says so.
+    /// The available CPU time, in CPUs. A container's quota can make it less than the number of `cpus`.
     pub time: usize,
     /// Whether `cpus` is a set given to this process (a cpuset, `taskset`, `CPUAffinity=`) rather than the
     /// host's online CPUs.
@@ -49,20 +49,19 @@ impl Usable {
 /// Where the threads of a node run.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Layout {
-    /// How many shards there are.
     pub shards: u16,
-    /// The CPU of each shard, in their order; empty where the scheduler moves them.
+    /// The CPU of each shard, by shard index; empty if shards are not pinned.
     pub pinned: Vec<usize>,
-    /// The CPUs of everything that is not pinned; empty for all that the process may use.
+    /// The CPUs of all unpinned threads; empty means all that the process may use.
     pub others: Vec<usize>,
 }
 
-/// A CPU that the operator names and the process may not use.
+/// A CPU in `corelog.cpus` that the process may not use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct NotUsable(pub usize);
 
 impl Layout {
-    /// Decides. `wanted` and `named` are `corelog.shards` and `corelog.cpus`.
+    /// Computes the layout. `wanted` and `named` are `corelog.shards` and `corelog.cpus`.
     pub fn of(usable: &Usable, wanted: Option<u16>, named: Option<&[usize]>) -> Result<Self, NotUsable> {
         if let Some(&cpu) = named.into_iter().flatten().find(|cpu| !usable.cpus.contains(cpu)) {
             return Err(NotUsable(cpu));
@@ -77,7 +76,7 @@ impl Layout {
             false => usize::from(leaves_one),
         };
         let shards = wanted.map_or(time - left, usize::from).clamp(1, usize::from(SHARDS_MAX));
-        // An operator who asks for fewer shards than there are CPUs may run several nodes on them.
+        // An operator who configures fewer shards than CPUs may run several nodes on them.
         let is_alone = named.is_some() || wanted.is_none() || shards >= time - left;
         if !(may_pin && is_alone && shards < cpus.len()) {
             return Ok(Self {
@@ -100,7 +99,7 @@ impl Layout {
     }
 }
 
-/// Reads a list as Linux writes it, such as `0-3,8`: rising, each once.
+/// Parses a Linux CPU list such as `0-3,8`. The result is sorted and has no duplicates.
 #[must_use]
 pub fn parse(text: &str) -> Option<Vec<usize>> {
     let number = |text: &str| text.trim().parse::<usize>().ok().filter(|cpu| *cpu < NUMBERS_END);
@@ -143,8 +142,7 @@ mod tests {
 
     #[test]
     fn shards_and_everything_else_share_the_cpus_as_in_the_table() {
-        // Usable CPUs, their time, corelog.shards, corelog.cpus; shards, each on its CPU, and the CPUs of the
-        // others.
+        // Columns: usable CPUs, CPU quota, corelog.shards, corelog.cpus, expected layout.
         let table = [
             ("0", 1, None, None, "1 anywhere"),
             ("0-1", 2, None, None, "2 anywhere"),
@@ -152,10 +150,10 @@ mod tests {
             ("0-3", 4, None, None, "3 on 1-3, others on 0"),
             ("0-7", 8, None, None, "7 on 1-7, others on 0"),
             ("2-3,6-7", 4, None, None, "3 on 3,6-7, others on 2"),
-            // A share of many CPUs.
+            // A CPU quota on a large host.
             ("0-63", 2, None, None, "2 anywhere"),
             ("0-63", 8, None, None, "7 anywhere"),
-            // As many shards as are wanted.
+            // `corelog.shards` is set.
             ("0-7", 8, Some(1), None, "1 anywhere"),
             ("0-7", 8, Some(1), Some("0-7"), "1 on 7, others on 0-6"),
             ("0-7", 8, Some(7), None, "7 on 1-7, others on 0"),
@@ -163,14 +161,14 @@ mod tests {
             ("0-7", 8, Some(20), None, "20 anywhere"),
             ("0-2", 3, Some(1), None, "1 anywhere"),
             ("0-63", 8, Some(4), None, "4 anywhere"),
-            // On the CPUs that are named.
+            // `corelog.cpus` is set.
             ("0-7", 8, None, Some("4-7"), "3 on 5-7, others on 4"),
             ("0-7", 8, None, Some("4,6"), "2 anywhere, others on 4,6"),
             ("0-7", 8, Some(4), Some("2-7"), "4 on 4-7, others on 2-3"),
             ("0-7", 8, Some(4), Some("7"), "4 anywhere, others on 7"),
             ("0-63", 8, None, Some("0-3"), "3 on 1-3, others on 0"),
             ("0-3", 4, None, Some("3-4"), "4 is not usable"),
-            // More than there can be shards, and a machine that says nothing.
+            // CPU counts at and above `SHARDS_MAX`, and a host that reports no CPUs.
             ("0-1023", 1024, None, None, "1023 on 1-1023, others on 0"),
             ("0-2047", 2048, None, None, "1024 on 1024-2047, others on 0-1023"),
             ("", 1, None, None, "1 anywhere"),

@@ -1,14 +1,14 @@
-//! The loop of one core: a turn collects what has happened, lets the machine decide, performs what it
-//! decided, and enters the kernel once.
+//! The event loop of one core. A *turn* collects events, runs the state machine, performs its effects, and
+//! enters the kernel once.
 //!
-//! A turn: what the last `enter` brought (readiness, finished file operations), reads from sockets, messages
-//! of other cores, commands of other threads; all of it as events to the machine. What it wants is performed
-//! in order; appends are written at once, and their completions are another pass of the machine in the same
-//! turn. Then every connection is sent what was queued for it, every other core that got a message is woken
-//! at most once, and one `enter` submits, waits and carries the next deadline.
+//! The events come from the last `enter` (readiness, file completions), socket reads, messages of other cores
+//! and commands of other threads. Effects are performed in order. Appends are written inline, and their
+//! completions start another *pass* of the state machine in the same turn. Then connections are flushed,
+//! every core that was sent a message is woken at most once, and one `enter` submits and waits for an event
+//! or the next deadline.
 //!
-//! Knows nothing of what the machine decides, and never calls it while performing an effect. A runtime that
-//! does its own waiting drives the same steps: `step`, its own sleep, and an `enter` that does not wait.
+//! The loop never calls the state machine while performing an effect. A runtime that does its own waiting
+//! drives the same steps: `step`, its own sleep, and an `enter` that does not wait.
 //!
 //! Invariants:
 //! - the loop is the only owner of the machine;
@@ -41,33 +41,31 @@ use crate::stats::{Snapshot, Stats};
 /// Receives a core's notices. See [`crate::setup::Notice`].
 pub type Notify = Arc<dyn Fn(CoreId, crate::setup::Notice) + Send + Sync>;
 
-/// Passes of the machine within one turn; what is left goes on in the next turn, without sleeping in between.
+/// Passes of the state machine per turn. Remaining events are handled in the next turn, without a sleep.
 const PASSES_MAX: usize = 8;
-/// Bytes of reply memory kept from turn to turn.
+/// The capacity of the response buffer that is kept between turns.
 const REPLY_BYTES_KEPT_MAX: usize = 1 << 20;
 /// How long connections may take to be flushed once the machine has stopped.
 const FLUSH_AT_STOP: Duration = Duration::from_secs(1);
-/// How long operations in flight are waited for beyond that.
+/// How long shutdown waits for operations in flight after `FLUSH_AT_STOP`.
 const DRAIN_AT_STOP: Duration = Duration::from_secs(30);
 
 /// The core's lifecycle state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Life {
     Running,
-    /// The machine has stopped; connections are flushed and operations are waited for.
+    /// The state machine has stopped. The loop flushes connections and waits for operations in flight.
     Closing {
         flush_until: Mono,
         drain_until: Mono,
     },
 }
 
-/// Everything a loop is made of.
+/// The components of an event loop.
 pub struct Parts<M, B> {
     pub machine: M,
     pub backend: B,
-    /// Connections.
     pub sockets: Sockets,
-    /// File effects.
     pub files: Files,
     /// Channels to the other cores.
     pub channels: Channels,
@@ -82,7 +80,7 @@ pub struct Parts<M, B> {
     pub notify: Notify,
     /// The core on which the quorum runs, if it runs in this process.
     pub quorum: Option<CoreId>,
-    /// How long to look for work before sleeping; zero for not at all.
+    /// How long to poll for work before sleeping; zero disables spinning.
     pub spin: Duration,
 }
 
@@ -145,8 +143,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
     }
 
-    /// Runs until the machine has stopped and everything in flight has ended, or until it is forced. An error
-    /// means that the kernel's interface failed.
+    /// Runs until the state machine has stopped and all operations have completed, or until a forced
+    /// shutdown. An error means that the backend has failed.
     pub fn run(&mut self) -> std::io::Result<()> {
         while let Some(wait) = self.step() {
             self.enter(wait)?;
@@ -161,7 +159,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         if self.is_over() { None } else { Some(self.prepare_to_sleep()) }
     }
 
-    /// Submits, waits, and takes what has happened to the next turn.
+    /// Submits, waits, and collects events for the next turn.
     pub(crate) fn enter(&mut self, wait: Wait) -> std::io::Result<()> {
         let result = self.backend.enter(wait, &mut self.ready);
         self.backend.bell().end_sleep();
@@ -271,11 +269,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
     }
 
-    /// Lets the machine decide and performs what it decided, until nothing follows at once.
+    /// Runs the state machine and performs its effects until no event is left, up to `PASSES_MAX` times.
     fn passes(&mut self) {
         for _ in 0..PASSES_MAX {
             if self.life != Life::Running {
-                // The machine has had its last event.
+                // A stopped state machine gets no more events.
                 self.events.clear();
                 return;
             }
@@ -300,7 +298,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
     }
 
-    /// Whether the loop has come to its end.
+    /// Whether shutdown is complete. Closes the remaining connections once the flush has timed out.
     fn is_over(&mut self) -> bool {
         let Life::Closing { flush_until, drain_until } = self.life else { return false };
         if flush_until <= self.now.mono {
@@ -314,8 +312,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         is_quiet || drain_until <= self.now.mono
     }
 
-    /// Whether there is more to do without waiting; otherwise announces the sleep and says how long it may
-    /// last.
+    /// Returns `Wait::No` if work is pending. Otherwise announces the sleep and returns its deadline.
     fn prepare_to_sleep(&mut self) -> Wait {
         if self.has_work() {
             return Wait::No;
@@ -349,7 +346,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             || self.inbox.any()
     }
 
-    /// Looks for work for a short while; whether it found some.
+    /// Polls briefly for work, and returns whether it found any.
     fn spin_until_work(&mut self, until: Mono) -> bool {
         let began = self.backend.mono();
         let (end, mut now, mut is_found) = (began.after(self.spin.limit).min(until), began, false);
@@ -387,7 +384,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     }
 }
 
-/// Looking for work before sleeping, as long as that has lately been worth it.
+/// Adaptive spinning: the loop polls before it sleeps as long as that has recently found work.
 struct Spin {
     limit: Duration,
     /// Grows when a spin finds work or a sleep was short, shrinks when a spin finds none; no spin at 0.

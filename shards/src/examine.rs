@@ -1,7 +1,7 @@
 //! A dry run of the startup checks on log dirs.
 //!
-//! The same code looks at them as at a start, on a disk that keeps for itself what is written to it. Starts
-//! nothing, and opens no log but that of the metadata.
+//! It runs the startup code on a disk that does not persist writes. It starts no node, and opens only the
+//! metadata log.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,18 +22,18 @@ use crate::sys;
 pub struct Examined {
     /// The cluster that the metadata log describes, as far as it can be read.
     pub image: Image,
-    /// Why a node would not start; nothing if it would.
+    /// The errors that would prevent a startup; empty if the node would start.
     pub refusals: Vec<String>,
     /// The messages that a startup would log.
     pub said: Vec<String>,
 }
 
-/// Has as many files open as a node may: a log that is looked at keeps one open for each segment.
+/// Raises the descriptor limit as a node does, since an examined log keeps one file open per segment.
 pub fn raise_descriptor_limit() {
     sys::thread::raise_descriptor_limit();
 }
 
-/// Looks at the log dirs of these settings.
+/// Runs the startup checks on the log dirs of `config`.
 #[must_use]
 pub fn examine(
     config: StaticConfig,
@@ -73,8 +73,7 @@ pub fn examine(
     Examined { image, refusals, said }
 }
 
-/// The cluster that the metadata log in a log dir describes, as far as it can be read; an empty one where
-/// there is none.
+/// Replays the readable part of the metadata log in `log_dir`. The image is empty if there is no log.
 #[must_use]
 pub fn image(disk: &dyn Disk, log_dir: &Path) -> Image {
     let found = offline::Found::read(disk, &log_dir.join(METADATA_DIR));

@@ -1,4 +1,5 @@
-//! File effects of one core: appends written at once, everything that could stall given to the backend.
+//! Performs the file effects of one core. Appends are written inline; operations that could block go to the
+//! backend.
 //!
 //! An append is written on this core as long as that is quick. Otherwise it takes the *detour* through the
 //! backend, one at a time for each file and in order. That is the case while the kernel throttles writes to
@@ -7,11 +8,11 @@
 //!
 //! Files are opened (`opens.rs`), written back (`pacing.rs`) and closed (`background.rs`) on other threads.
 //!
-//! Knows nothing of partitions; the requester handles a failed write.
+//! The requester handles a failed write.
 //!
 //! Invariants:
-//! - appends to one file are written in the order in which they were asked for;
-//! - allocations are started in that order too: a disk that is nearly full grants the first ones;
+//! - appends to one file are written in submission order;
+//! - allocations also start in submission order, so a nearly full disk grants the earliest ones;
 //! - every effect with a token ends in exactly one event.
 
 pub mod background;
@@ -48,7 +49,7 @@ use reads::{Read, Reads};
 use stalls::{StallThresholds, Stalls};
 use volume::{Access, Volume};
 
-/// How often detours are checked for their end. All files of a device may have one.
+/// How often detours are checked for expiry. Every file of a device may have a detour.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(20);
 
 struct Append {
@@ -68,9 +69,9 @@ impl Append {
 #[derive(Default)]
 struct Detour {
     until: Mono,
-    /// Allocations that the backend has not given back.
+    /// Preallocations in flight.
     allocations_count: u32,
-    /// The device and the start of the write that the backend has.
+    /// The device and start time of the write in flight.
     in_flight: Option<(u64, Mono)>,
     waiting: VecDeque<Append>,
 }
@@ -84,7 +85,7 @@ impl Detour {
     }
 }
 
-/// The file side of a core.
+/// The file I/O state of a core.
 pub struct Files {
     disk: Arc<dyn Disk>,
     appends: Vec<Append>,
@@ -126,12 +127,12 @@ impl Files {
         file.get(&*self.disk)?.raw_fd().ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))
     }
 
-    /// Has a file opened, unless it is open. That begins with [`Files::write_out`].
+    /// Queues an open unless the file is already open. [`Files::write_out`] starts it.
     pub fn open(&mut self, file: &FileRef) {
         self.opens.queue_of(file);
     }
 
-    /// Takes an append; it is written by [`Files::write_out`].
+    /// Queues an append for [`Files::write_out`].
     pub fn append(&mut self, token: Token, file: FileRef, position: u64, buffers: Vec<Bytes>) {
         let append = Append { token, file, position, buffers };
         match self.opens.queue_of(&append.file) {
@@ -214,7 +215,7 @@ impl Files {
         }
     }
 
-    /// Writes a group on this core; how much was written and why not all of it.
+    /// Writes a group inline. Returns the bytes written, and the error if the write is incomplete.
     fn write_now<B: Backend>(
         &mut self,
         fd: i32,
@@ -278,8 +279,7 @@ impl Files {
                 Err(error) => events.push(ended(append.token, Err(io_failure(&error)), append.buffers)),
             }
         }
-        // Also when the address of the handle was given to another file meanwhile, its detour ends here in
-        // time.
+        // The detour also expires here if another file has reused the handle's address.
         if detour.is_over(backend.mono()) {
             self.detours.remove(&key);
         }
@@ -314,7 +314,7 @@ impl Files {
         }
     }
 
-    /// Takes a read; it begins with [`Files::start_reads`].
+    /// Queues a read for [`Files::start_reads`].
     pub fn read(&mut self, token: Token, file: FileRef, position: u64, len: u32) {
         self.take_read(Read { token, conn: None, file, position, len: len as usize });
     }
@@ -332,7 +332,7 @@ impl Files {
         fd.is_some_and(|fd| self.reads.is_sendable(fd, position, len as usize))
     }
 
-    /// Takes a read that replaces a `sendfile`; its result comes from [`Files::take_loaded`].
+    /// Queues a read that replaces a `sendfile`. [`Files::take_loaded`] returns the result.
     pub fn load(&mut self, FileLoad { conn, file, position, len }: FileLoad) {
         self.take_read(Read { token: Token::NONE, conn: Some(conn), file, position, len });
     }
@@ -342,28 +342,28 @@ impl Files {
         self.reads.loaded.drain(..)
     }
 
-    /// Begins reads. Called once a turn.
+    /// Starts queued opens and reads. Called once a turn.
     pub fn start_reads<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         self.opens.start(&self.disk, backend);
         self.reads.start(&*self.disk, backend, events);
     }
 
-    /// Whether reads wait that may begin in the next turn.
+    /// Whether the next turn has reads to start or results to deliver.
     pub fn has_work(&self) -> bool {
         self.reads.has_work()
     }
 
-    /// Bytes of memory for what is read.
+    /// The memory held by read buffers.
     pub fn buffer_bytes(&self) -> u64 {
         self.reads.buffer_bytes()
     }
 
-    /// Reads that went past the page cache.
+    /// The number of direct reads.
     pub fn direct_count(&self) -> u64 {
         self.reads.direct_count()
     }
 
-    /// Takes an operation back from the backend.
+    /// Handles a completion from the backend.
     pub fn completed<B: Backend>(
         &mut self,
         mut task: FileTask,
@@ -464,12 +464,12 @@ impl Files {
         self.write_out(backend, events);
     }
 
-    /// Whether something waits to be given to the backend.
+    /// Whether no read or detoured append is waiting to be submitted.
     pub fn is_idle(&self) -> bool {
         self.reads.is_idle() && self.detours.values().all(|detour| detour.waiting.is_empty())
     }
 
-    /// Forgets detours that are over, and what reads have not used for a while. Called once a turn.
+    /// Removes expired detours and frees idle read resources. Called once a turn.
     pub fn expire(&mut self, now: Mono) {
         self.reads.expire(now);
         if (self.detours.is_empty() && self.stalls.is_empty()) || now < self.expires_at {

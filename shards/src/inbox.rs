@@ -16,19 +16,18 @@ use crate::backend::Bell;
 use crate::net::transport::Transport;
 use crate::observer::PendingReport;
 
-/// Something for the core to do.
 pub enum Command {
     /// Serve this connection.
     Open { transport: Transport, listener: ListenerId, address: SocketAddr, user: Option<String> },
     /// The result of connecting to another node.
     Dialed { token: Token, frame_size_max: usize, result: Result<(Transport, SocketAddr), DialError> },
-    /// The number of a listener belongs to that name from now on.
+    /// The listener id now refers to this name.
     Listens { listener: ListenerId, name: String },
     /// Precedes the `Listens` of a listener that is opened at run time.
     Security(SecurityUpdate),
     /// The listener was removed: close its connections.
     Leave { listener: ListenerId },
-    /// Close the connection that was idle longest, of those that did not come in by that listener.
+    /// Close the least recently used connection that is not on the `spared` listener.
     Evict { spared: Option<ListenerId> },
     /// A job ended, or was cancelled.
     JobDone(Option<JobResult>),
@@ -40,7 +39,7 @@ pub enum Command {
     Report(PendingReport),
     /// Begin the controlled shutdown.
     Stop,
-    /// End now.
+    /// Shut down immediately.
     Force,
 }
 
@@ -52,12 +51,12 @@ pub struct Inbox {
 }
 
 impl Inbox {
-    /// An empty inbox of the core behind `bell`.
+    /// Creates an empty inbox for the core that `bell` wakes.
     pub fn new(bell: Arc<Bell>) -> Arc<Self> {
         Arc::new(Self { list: Mutex::default(), any: AtomicBool::new(false), bell })
     }
 
-    /// Puts a command in and wakes the core.
+    /// Queues a command and wakes the core.
     pub fn put(&self, command: Command) {
         self.list.lock().unwrap_or_else(PoisonError::into_inner).push(command);
         self.any.store(true, Ordering::Release);

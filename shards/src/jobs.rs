@@ -1,13 +1,13 @@
 //! Jobs: long computations and file work of several steps, on threads of their own in several job queues.
 //!
-//! Each core has a thread for *Compute* and one for *File*; *Failover* and *Long* are pools of the whole
-//! node. So a validation that a client waits for never stands behind a sync, and no failover behind a
-//! compaction or a deletion. The threads of a *Sasl* lane start with its first job.
+//! Each core has a thread for *Compute* and one for *File*; *Failover* and *Long* are node-wide pools. So a
+//! validation that a client waits for is never delayed by a sync, nor a failover by a compaction or a
+//! deletion. The threads of a *Sasl* queue start with its first job.
 //!
 //! Invariants:
-//! - every job ends in exactly one `JobDone`, with nothing in it when it was cancelled before it began;
-//! - a lane of one thread runs its jobs in the order in which they were given;
-//! - a panic inside a job ends the process, since what it was working on is in an unknown state.
+//! - every job produces exactly one `JobDone`, which is empty if the job was cancelled before it started;
+//! - a queue with one thread runs its jobs in submission order;
+//! - a panic in a job aborts the process, since the job's data is in an unknown state.
 
 use std::io;
 use std::sync::Arc;
@@ -25,21 +25,20 @@ use crate::workers::{Tasks, Workers};
 const FILE_NICE: i32 = 5;
 const LONG_NICE: i32 = 15;
 const LONG_CPUS_MAX: usize = 32;
-/// While one waits for a JWKS, the other checks tokens.
+/// While one thread waits for a JWKS, the other validates tokens.
 const SASL_THREADS_COUNT: usize = 2;
 
 struct Order {
     job: Job,
     inbox: Arc<Inbox>,
-    /// The core's epoch when the job was given; it has another one once it has cancelled.
+    /// The core's epoch at submission. Cancelling bumps the epoch.
     epoch: u64,
     current: Arc<AtomicU64>,
 }
 
 type Pool = Workers<Order>;
 
-/// Starts `count` threads that stand `nice` below the caller with the scheduler, on `cpus` or, without any,
-/// on the caller's.
+/// Starts `count` threads with niceness `nice`. They run on `cpus`, or on the caller's CPUs if that is empty.
 fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dyn Disk>) -> io::Result<Pool> {
     let mut pool = Pool::new();
     for _ in 0..count {
@@ -86,7 +85,7 @@ pub struct Jobs {
 }
 
 impl Jobs {
-    /// Starts the threads of a core; what their jobs bring back goes to `inbox`.
+    /// Starts a core's job threads. Job results go to `inbox`.
     pub fn start(
         core: u16,
         disk: &Arc<dyn Disk>,
@@ -125,7 +124,6 @@ impl Jobs {
         }
     }
 
-    /// A job came back.
     pub fn on_completed(&mut self) {
         self.running -= 1;
     }
@@ -135,7 +133,7 @@ impl Jobs {
         self.epoch.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Jobs that have not come back.
+    /// The number of queued and running jobs.
     pub fn count(&self) -> usize {
         self.running
     }
@@ -144,12 +142,12 @@ impl Jobs {
 impl Drop for Jobs {
     fn drop(&mut self) {
         self.cancel();
-        // They write no file, and a stop must not wait for an identity provider or a KDC.
+        // SASL jobs write no files, and shutdown must not wait for an identity provider or a KDC.
         self.sasl.iter_mut().for_each(|(_, pool)| pool.detach());
     }
 }
 
-/// Ends the process when it is dropped by a panic.
+/// Aborts the process if it is dropped during a panic.
 struct Fuse;
 
 impl Drop for Fuse {

@@ -4,7 +4,7 @@
 //! Machines are created only after all have succeeded, since a machine may write to disk. On exit a thread
 //! waits for the others, because they may still send to its ring.
 //!
-//! Knows nothing of listeners.
+//! The caller opens the listeners.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -38,28 +38,27 @@ use crate::{clock, sys};
 /// The inputs for launching the cores.
 pub struct Plan<F> {
     pub setup: Setup,
-    /// Makes the machine of a core.
+    /// Creates the state machine of a core.
     pub machine: F,
     /// How many CPUs' worth of time the node has. Counted before any thread is pinned.
     pub cpus_count: usize,
 }
 
-/// Cores that run.
+/// Handles to the running cores.
 pub struct Launched {
-    /// The shards by number, and the quorum's core behind them.
+    /// The shards by index, followed by the quorum's core.
     pub hosts: Vec<Host>,
-    /// Their counters, in the same order.
+    /// The counters of each core, in the order of `hosts`.
     pub stats: Vec<Arc<Stats>>,
     pub threads: Vec<JoinHandle<()>>,
-    /// Which of them have come to their end.
     pub ended: Arc<Ended>,
     /// The acceptor's controls.
     pub controls: Arc<Controls>,
-    /// Where cores put connections that have ended.
+    /// The queue in which cores report closed connections.
     pub releases: Arc<Releases>,
 }
 
-/// Which cores have come to their end.
+/// Tracks the cores whose loops have exited.
 #[derive(Default)]
 pub struct Ended {
     state: Mutex<Ends>,
@@ -69,7 +68,7 @@ pub struct Ended {
 #[derive(Default)]
 struct Ends {
     cores: Vec<CoreId>,
-    /// How many there are; a core that was never started is not waited for.
+    /// The number of cores to wait for, excluding any that never started.
     expected: usize,
 }
 
@@ -89,7 +88,8 @@ impl Ended {
         Vec::new()
     }
 
-    /// The loop of `core` is over. Returns once all are, so that what the core holds may be dropped.
+    /// Records that the loop of `core` has exited, and waits for all others. The core's resources may then be
+    /// dropped.
     fn end(&self, core: CoreId) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.cores.push(core);
@@ -143,7 +143,7 @@ struct Post {
     answers: mpsc::Sender<Result<(), StartError>>,
 }
 
-/// What all cores' threads share.
+/// The state shared by the threads of all cores.
 struct Shared<F> {
     plan: Arc<Plan<F>>,
     limits: Arc<SocketLimits>,
@@ -184,7 +184,7 @@ where
     });
     // Spinning only helps a shard that has its own CPU.
     let has_room = !setup.pinned.is_empty() || plan.cpus_count > usize::from(setup.shards);
-    // A CPU that was taken away meanwhile is not worth failing for.
+    // Startup does not fail if a CPU has since been removed from the process.
     let set_affinity = |cpus: &[usize]| drop(sys::thread::set_affinity(cpus));
     let mut all_cpus = Vec::new();
     if !setup.others.is_empty() {
@@ -193,7 +193,7 @@ where
         set_affinity(&all_cpus);
     }
     let (shard_threads, quorum_threads) = match runtime {
-        // These open the shards' files.
+        // With io_uring, the shards' pool is needed mainly to open files.
         Runtime::Ring => (2 + usize::from(setup.shards / 8).min(FILE_THREADS_FOR_SHARDS_MAX), 1),
         Runtime::Epoll | Runtime::Glommio => {
             let for_shards = usize::from(setup.shards).min(FILE_THREADS_FOR_SHARDS_MAX);
@@ -290,7 +290,7 @@ where
 
 /// Without a ring each device has a file thread for every shard, up to this many.
 const FILE_THREADS_FOR_SHARDS_MAX: usize = 32;
-/// A sync of the metadata log, and a read or an allocation beside it.
+/// One thread syncs the metadata log while the other reads or preallocates.
 const QUORUM_FILE_THREADS: usize = 2;
 
 /// Logs, at most once a minute, that the kernel had no worker thread for a ring.
@@ -306,8 +306,7 @@ fn task_limit_warning(notify: Notify) -> Arc<dyn Fn() + Send + Sync> {
     })
 }
 
-/// Ends the process when it is dropped by a panic: a core whose machine has failed must not be replaced by
-/// silence.
+/// Aborts the process if it is dropped during a panic, so that the node does not run on with a dead core.
 struct Fuse;
 
 impl Drop for Fuse {
@@ -325,7 +324,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let core = post.core;
         let setup = &self.plan.setup;
         if let Some(cpu) = setup.pinned.get(usize::from(core.0)) {
-            // With its thread for file jobs, which is started from here.
+            // The core's file job thread is started from here and inherits this affinity.
             let _ = sys::thread::set_affinity(&[*cpu]);
         }
         let pools =
@@ -413,8 +412,8 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         self.ended.end(core);
     }
 
-    /// Passes notices on, opens the gate of the listeners at the first `Ready`, and tells the acceptor of new
-    /// limits.
+    /// Returns a callback that forwards notices, lets the listeners accept at the first `Ready`, and passes
+    /// config changes to the acceptor.
     fn notify(&self) -> Notify {
         let (outer, controls) = (self.plan.setup.notify.clone(), self.controls.clone());
         Arc::new(move |core, notice| {

@@ -1,8 +1,9 @@
-//! Runs one loop per core: sockets, channels, files, timers. Performs effects, decides nothing.
+//! The I/O layer: one event loop per core, with its sockets, channels, files and timers. It performs the
+//! effects of the state machines.
 //!
-//! [`run`] starts a node from a [`Setup`] and a function that makes the machine of each core, and gives back
-//! a [`Running`] to watch and to stop it by. Everything else is private, the backends included: whatever may
-//! differ between kernels ends at [`Runtime`].
+//! [`run`] starts a node from a [`Setup`] and a function that creates each core's state machine. It returns a
+//! [`Running`] handle to monitor and stop the node. The backends are private: only [`Runtime`] exposes
+//! differences between kernels.
 
 pub mod assemble;
 mod backend;

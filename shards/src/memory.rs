@@ -1,12 +1,12 @@
-//! How much memory this process may have, page cache included: the machine's, or less where a control group
-//! says so.
+//! The memory available to this process, including the page cache: the host's memory, or a lower cgroup
+//! limit.
 
 use std::path::Path;
 
 /// The memory assumed if the host does not report it.
 const UNKNOWN: u64 = 1 << 30;
 
-/// In bytes, as it is now.
+/// The current limit in bytes.
 #[must_use]
 pub fn available() -> u64 {
     smallest(&|path| std::fs::read_to_string(path).ok())
@@ -28,8 +28,8 @@ fn smallest(read: &dyn Fn(&Path) -> Option<String>) -> u64 {
             _ => return None,
         };
         let group = Path::new(root).join(path.trim_start_matches('/'));
-        // Each group above limits those in it. In a container the own one may not be visible under its full
-        // name.
+        // The limits of ancestor cgroups apply too. In a container, the process's cgroup may not be visible
+        // under its full path.
         let above = group.ancestors().take_while(|folder| folder.starts_with(root));
         let paths = above.flat_map(|folder| files.iter().map(move |file| folder.join(file)));
         paths.filter_map(|path| read(&path)?.trim().parse::<u64>().ok()).min()

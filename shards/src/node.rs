@@ -1,10 +1,11 @@
-//! A node's cores: started in order, stopped in reverse.
+//! Starts and stops the cores of a node.
 //!
-//! Start: choose the backend, open the listeners, start one thread per core, and accept once every core runs.
-//! Stop: accept no more clients, tell every machine, wait until each has stopped, has flushed its connections
-//! and owns no operation any more; only then are rings closed, all together.
+//! Startup chooses the backend, opens the listeners, starts one thread per core, and accepts once every core
+//! runs. Shutdown stops accepting clients, notifies every state machine, and waits until each core has
+//! stopped, flushed its connections and completed its operations. Only then are the rings closed, all
+//! together.
 //!
-//! Knows nothing of what the machines do.
+//! The caller supplies the state machines.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -32,7 +33,7 @@ use crate::setup::{Configured, CoreContext, Runtime, Setup, StartError};
 use crate::stats::{Snapshot, Stats};
 use crate::sys;
 
-/// A node that runs.
+/// A handle to a running node.
 pub struct Running {
     runtime: Runtime,
     fallback: Option<RingUnavailable>,
@@ -45,7 +46,7 @@ pub struct Running {
     acceptor: Option<JoinHandle<()>>,
 }
 
-/// Asks a node to stop, from any thread.
+/// Requests a node's shutdown from any thread.
 #[derive(Clone)]
 pub struct Stopper {
     inboxes: Vec<Arc<Inbox>>,
@@ -58,7 +59,7 @@ pub struct Stopper {
 pub struct Pulse(Vec<Arc<Inbox>>);
 
 impl Pulse {
-    /// Whether every core answers within that time.
+    /// Whether every core responds within `limit`.
     #[must_use]
     pub fn beats(&self, limit: Duration) -> bool {
         let (answer, answers) = mpsc::channel();
@@ -73,7 +74,7 @@ impl Pulse {
 pub struct StillRunning(pub Vec<CoreId>);
 
 impl Stopper {
-    /// Begins the controlled shutdown; the second time ends it.
+    /// Starts the controlled shutdown. A second call forces an immediate shutdown.
     pub fn request(&self) {
         self.controls.is_stopping.store(true, Ordering::Release);
         self.controls.bell.raise();
@@ -91,25 +92,25 @@ impl Running {
         self.runtime
     }
 
-    /// The CPU of each shard; empty where the scheduler moves them.
+    /// The CPU of each shard; empty if shards are not pinned.
     #[must_use]
     pub fn pinned(&self) -> &[usize] {
         &self.pinned
     }
 
-    /// Why the ring is not in use although nothing else was asked for.
+    /// Why the node fell back from io_uring to epoll, if it did.
     #[must_use]
     pub fn fallback(&self) -> Option<RingUnavailable> {
         self.fallback
     }
 
-    /// Where each listener listens.
+    /// The bound address of each listener.
     #[must_use]
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }
 
-    /// What each core has counted.
+    /// The counters of each core.
     #[must_use]
     pub fn stats(&self) -> Vec<Snapshot> {
         self.stats.iter().map(|stats| stats.read()).collect()
@@ -126,12 +127,12 @@ impl Running {
         Observer { inboxes, controls, stats: self.stats.clone(), identity, tls, remote_store }
     }
 
-    /// Takes over new limits of the node's connections.
+    /// Applies new connection limits.
     pub fn set_connection_limits(&self, limits: ConnectionLimits) {
         self.configure(Configured { limits, listeners: None });
     }
 
-    /// Takes over another config of the broker: the limits of its connections, and its listeners.
+    /// Applies the connection limits and listeners of a new broker config.
     pub fn configure(&self, configured: Configured) {
         self.stopper.controls.configure(configured);
     }
@@ -142,13 +143,13 @@ impl Running {
         Pulse(self.stopper.inboxes.clone())
     }
 
-    /// A handle to stop the node by.
+    /// A handle for stopping the node.
     #[must_use]
     pub fn stopper(&self) -> Stopper {
         self.stopper.clone()
     }
 
-    /// Asks for the shutdown and waits for it. When it takes longer than `limit` the node runs on, and a
+    /// Requests the shutdown and waits for it. If it takes longer than `limit`, the node keeps running, and a
     /// second call forces it.
     pub fn stop(&mut self, limit: Duration) -> Result<(), StillRunning> {
         self.stopper.request();
@@ -184,9 +185,9 @@ impl Drop for Running {
     }
 }
 
-/// Starts a node. `machine` is called on each core's own thread, in no particular order; shards have the
-/// cores from 0 on, the quorum the one after them. A machine with something to do before its first event says
-/// so by its deadline. No machine is made unless every core has all it needs.
+/// Starts a node. `machine` is called on each core's own thread, in no particular order. Shards have the core
+/// ids from 0, and the quorum has the next. A state machine with work before its first event signals that
+/// through its deadline. No state machine is created unless every core has initialized.
 ///
 /// The process must ignore SIGPIPE, as Rust programs do from their start: sending from a file can raise it.
 pub fn run<M, F>(setup: Setup, machine: F) -> Result<Running, StartError>
@@ -201,7 +202,7 @@ where
     let (mut runtime, mut fallback) = choose(setup.runtime)?;
     let descriptors = sys::thread::raise_descriptor_limit();
     let (listeners, addresses) = Listeners::open(&setup)?;
-    // Taken before a shard can bring the dynamic config, so that these are the listeners that were just
+    // Read before a shard can apply the dynamic config, so that these are the listeners that were just
     // opened.
     let initial = setup.tls.listeners().unwrap_or_default();
     let cpus_count = match setup.others.len() + setup.pinned.len() {
@@ -212,8 +213,7 @@ where
     let mut ring = setup.tuning.ring;
     let plan = Arc::new(Plan { setup, machine, cpus_count });
     let launched = loop {
-        // One small ring was allowed, but maybe not all that are needed: the limit of locked memory is for
-        // all together.
+        // The probe created one small ring, but the locked memory limit applies to all rings together.
         match (launch(runtime, ring, &plan), ring.smaller()) {
             (Err(StartError::Ring(_, RingUnavailable::NoMemory)), Some(smaller)) => {
                 ring = smaller;

@@ -1,4 +1,4 @@
-//! Looks at a node from a thread that is none of its cores.
+//! Inspects a node from a thread other than its cores.
 //!
 //! A query goes into a core's inbox. In its next turn the core calls the query's callback, which may only
 //! forward the result. Published counters are read directly.
@@ -44,7 +44,7 @@ pub struct Observer {
 }
 
 impl Observer {
-    /// How many cores there are: the shards, and the quorum's core behind them.
+    /// The number of shards, plus the quorum's core, which comes last.
     #[must_use]
     pub fn cores_count(&self) -> usize {
         self.inboxes.len()
@@ -76,7 +76,7 @@ impl Observer {
         ]
     }
 
-    /// The names of the listeners, by number. One may be closed.
+    /// The listener names by id, including closed listeners.
     #[must_use]
     pub fn listeners(&self) -> Vec<String> {
         self.controls.listeners.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -108,7 +108,7 @@ impl Observer {
         self.remote_store.clone()
     }
 
-    /// What each core has published.
+    /// The published counters of each core.
     #[must_use]
     pub fn stats(&self) -> Vec<Snapshot> {
         self.stats.iter().map(|stats| stats.read()).collect()

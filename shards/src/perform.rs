@@ -1,7 +1,7 @@
-//! Performing the effects of a pass, in order.
+//! Performs the effects of a pass, in order.
 //!
-//! Everything a reply depends on has happened when the machine emits it, so nothing here waits for anything
-//! else. What follows at once from an effect (a written append, the response to a request without a receiver)
+//! The state machine emits a response only after everything that it depends on has completed, so no effect
+//! waits for another. An immediate result (a written append, the error for a request without a receiver)
 //! becomes an event of the next pass.
 
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::net::{limits, listeners};
 use crate::setup::{Configured, Notice};
 
 impl<M: Machine, B: Backend> Loop<M, B> {
-    /// Performs and forgets what the machine left in `effects`.
+    /// Performs and clears the queued effects.
     pub(crate) fn perform(&mut self) {
         let mut list = std::mem::take(&mut self.effects.list);
         for effect in list.drain(..) {
@@ -83,7 +83,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.files.sync(token, file, &mut self.backend, &mut self.events);
             }
             Effect::Read { token, file, position, len } => {
-                // What was appended before it is seen, since reads begin when the turn ends.
+                // The read sees earlier appends, since reads start at the end of the turn.
                 self.files.read(token, file, position, len);
             }
             Effect::CheckCache { token, ranges } => {
@@ -128,7 +128,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
     }
 
-    /// The peer seam: the controller is asked through the quorum's core. For other peers a machine dials.
+    /// Routes a controller request through the quorum's core. For other peers the state machine opens a
+    /// connection instead.
     fn ask(&mut self, token: Token, peer: Peer, request: Box<PeerRequest>) {
         let to: Option<CoreId> = match peer {
             Peer::Controller => self.quorum,

@@ -1,9 +1,10 @@
-//! Space that a log dir holds back for the writes that end a full disk: votes, metadata records, checkpoints.
+//! Disk space that a log dir reserves for the writes needed to recover from a full disk: votes, metadata
+//! records and checkpoints.
 //!
 //! It is a file without a name (`O_TMPFILE`), so the directory stays Kafka's, and the space is free again
 //! when the process ends. A file system without that or without `fallocate` has no reserve.
 //!
-//! Invariant: appends, which never return what they take, leave a quarter for files that replace others.
+//! Invariant: appends, which consume space permanently, leave a quarter of the reserve for file replacements.
 
 use std::fs;
 use std::io;
@@ -16,7 +17,7 @@ use storage::jobs::perform::is_full;
 
 use crate::sys;
 
-/// The reserve is this part of its file system, up to `SIZE_BYTES_MAX`.
+/// The reserve is the file system's size divided by this, up to `SIZE_BYTES_MAX`.
 const SIZE_PART: u64 = 32;
 const SIZE_BYTES_MAX: u64 = 8 << 20;
 /// Space is taken and released in multiples of this.
@@ -29,7 +30,7 @@ pub struct Reserve {
     file: fs::File,
     target_bytes: u64,
     held_bytes: u64,
-    /// The most that it has held. Below the target if the node started on a full disk.
+    /// The largest size that the reserve has had. It is below the target if the node started on a full disk.
     peak_bytes: u64,
 }
 
@@ -46,7 +47,7 @@ impl Reserve {
         })
     }
 
-    /// Takes as much of the missing space as is free.
+    /// Grows the reserve towards its target, as far as free space allows.
     pub fn refill(&mut self) {
         let mut step_bytes = SIZE_BYTES_MAX;
         while step_bytes >= PIECE_BYTES && self.held_bytes < self.target_bytes {

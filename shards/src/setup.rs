@@ -40,7 +40,7 @@ impl Runtime {
         }
     }
 
-    /// As `corelog.runtime` spells it.
+    /// The value of `corelog.runtime` that selects this backend.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -51,27 +51,27 @@ impl Runtime {
     }
 }
 
-/// One listener.
+/// The settings of one listener.
 #[derive(Clone, Debug)]
 pub struct ListenerSetup {
-    /// Its name, for messages.
     pub name: String,
-    /// Where it listens; empty for every address.
+    /// The host to bind; empty for all interfaces.
     pub host: String,
-    /// Its port; 0 for any.
+    /// The port to bind; 0 for an ephemeral port.
     pub port: u16,
-    /// Its connections go to the quorum's core.
+    /// Whether connections go to the quorum's core.
     pub for_controller: bool,
-    /// It accepts only after a core has said `Ready`; until then clients wait in the backlog.
+    /// Whether the listener accepts only after a core has reported `Ready`. Until then clients wait in the
+    /// backlog.
     pub when_ready: bool,
 }
 
-/// How the machinery behaves; the defaults are right except in tests.
+/// Tuning of the I/O layer. Only tests need to change the defaults.
 #[derive(Clone, Copy, Debug)]
 pub struct Tuning {
-    /// How long a core looks for work before it sleeps, where there are CPUs to spare.
+    /// How long a core polls for work before it sleeps, if the node has a spare CPU.
     pub spin: Duration,
-    /// When appends leave the core.
+    /// The thresholds for moving appends to worker threads.
     pub slowness: StallThresholds,
     /// The size of a core's ring.
     pub ring: RingSize,
@@ -90,21 +90,21 @@ impl Default for Tuning {
     }
 }
 
-/// What a node is started with.
+/// The startup settings of a node.
 pub struct Setup {
-    /// `corelog.runtime`; `None` takes the first the kernel allows.
+    /// `corelog.runtime`; `None` selects io_uring if it is available, and epoll otherwise.
     pub runtime: Option<Runtime>,
-    /// How many shards, 1 to 1024.
+    /// The number of shards, 1 to 1024.
     pub shards: u16,
     /// Whether the quorum's machine runs here, on the core after the last shard.
     pub quorum: bool,
-    /// The listeners, in the order of `listeners`; their numbers follow it.
+    /// The listeners in config order. A listener's id is its index.
     pub listeners: Vec<ListenerSetup>,
-    /// The stores of those that have TLS, and of connections to other nodes.
+    /// The key stores and trust stores of TLS listeners and of connections to other nodes.
     pub tls: Arc<Stores>,
     /// The inter-broker listener.
     pub inter_broker: Option<ListenerId>,
-    /// Limits of connections at the start.
+    /// The initial connection limits.
     pub connections: ConnectionLimits,
     /// `socket.request.max.bytes`.
     pub request_size_max: usize,
@@ -116,12 +116,12 @@ pub struct Setup {
     pub receive_buffer: Option<i32>,
     /// `socket.listen.backlog.size`.
     pub backlog: i32,
-    /// `queued.max.request.bytes` less the room for a frame that passes the budget; `None` takes a default of
-    /// our own.
+    /// `queued.max.request.bytes`, minus an allowance for the one frame that may exceed the budget; `None`
+    /// selects Corelog's default.
     pub queued_request_bytes_max: Option<u64>,
-    /// The CPU of each shard, in their order; empty where the scheduler moves them.
+    /// The CPU of each shard, by shard index; empty if shards are not pinned.
     pub pinned: Vec<usize>,
-    /// The CPUs of all other threads, that of the caller among them; empty for all that it may use.
+    /// The CPUs of all other threads, including the caller; empty means all that the process may use.
     pub others: Vec<usize>,
     /// The disk for jobs and for opening files.
     pub disk: Arc<dyn Disk>,
@@ -135,7 +135,7 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// One shard without a quorum and without listeners, everything else as Kafka's defaults have it.
+    /// Creates a setup with one shard, no quorum, no listeners, and otherwise Kafka's defaults.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, notify: Notify) -> Self {
         Self {
@@ -166,22 +166,21 @@ impl Setup {
 /// The context in which a machine is created.
 pub struct CoreContext {
     pub core: CoreId,
-    /// How many shards there are; their cores come first.
+    /// The number of shards, which have the lowest core ids.
     pub shards: u16,
     /// The quorum's core, if it is in this process.
     pub quorum: Option<CoreId>,
-    /// Both clocks.
     pub now: Now,
-    /// The seed of its random numbers.
+    /// The seed of the state machine's random number generator.
     pub seed: u64,
-    /// The disk, for what has to be read before the first event.
+    /// The disk, for reads before the first event.
     pub disk: Arc<dyn Disk>,
 }
 
 /// The part of the broker's config that the acceptor uses.
 #[derive(Clone, Debug)]
 pub struct Configured {
-    /// Those of `listeners` have their places there.
+    /// The per-listener limits are in the order of `listeners`.
     pub limits: ConnectionLimits,
     /// The new listeners; `None` if they are unchanged.
     pub listeners: Option<Vec<ListenerSetup>>,
@@ -200,26 +199,26 @@ pub enum Notice {
     Configured(Box<Configured>),
     /// The machine of this core has stopped.
     Stopped,
-    /// The node cannot go on; the process should exit with 1.
+    /// An unrecoverable error; the process should exit with status 1.
     Fatal(Box<str>),
 }
 
 /// Why a node did not start.
 #[derive(Debug)]
 pub enum StartError {
-    /// No such number of shards.
+    /// The number of shards is out of range.
     Shards(u16),
     /// The configured runtime needs io_uring, which is unavailable.
     Ring(Runtime, RingUnavailable),
-    /// A listener's host has no address.
+    /// A listener's host does not resolve.
     Resolve { listener: String, host: String, error: io::Error },
-    /// A listener's address cannot be listened on.
+    /// A listener's address cannot be bound.
     Bind { listener: String, address: SocketAddr, error: io::Error },
     /// `corelog.cpus` names a CPU that is not among those this process may use.
     Cpu(usize, Vec<usize>),
     /// A thread could not be started.
     Thread(io::Error),
-    /// Descriptors or kernel memory could not be had.
+    /// The process is out of descriptors or kernel memory.
     System(io::Error),
 }
 

@@ -1,4 +1,4 @@
-//! A bounded queue from one thread to one other, without locks.
+//! A bounded, lock-free, single-producer single-consumer queue.
 //!
 //! Invariants:
 //! - `head <= tail <= head + capacity`; slots in `head..tail` hold a value, all others none;
@@ -9,7 +9,7 @@ use std::mem::MaybeUninit;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Keeps what one end writes out of the cache line of the other.
+/// Prevents false sharing between the sender's and the receiver's index.
 #[repr(align(128))]
 struct Apart<T>(T);
 
@@ -27,14 +27,14 @@ unsafe impl<T: Send> Send for Shared<T> {}
 pub struct Sender<T> {
     shared: Arc<Shared<T>>,
     tail: usize,
-    /// What `head` was when last looked at.
+    /// The last value loaded from `head`.
     head_seen: usize,
 }
 
 pub struct Receiver<T> {
     shared: Arc<Shared<T>>,
     head: usize,
-    /// What `tail` was when last looked at.
+    /// The last value loaded from `tail`.
     tail_seen: usize,
 }
 
@@ -63,7 +63,7 @@ impl<T: Send> Sender<T> {
         self.tail.wrapping_sub(self.head_seen) == self.shared.slots.len()
     }
 
-    /// Puts a value in, or gives it back when the queue is full.
+    /// Enqueues a value, or returns it if the queue is full.
     pub fn push(&mut self, value: T) -> Result<(), T> {
         if self.is_full() {
             return Err(value);
@@ -132,7 +132,7 @@ mod tests {
         let value = Arc::new(());
         let (mut sender, mut receiver) = channel(8);
         for _ in 0..5 {
-            sender.push(value.clone()).expect("there is room");
+            sender.push(value.clone()).expect("the queue has capacity");
         }
         drop(receiver.pop());
         drop((sender, receiver));

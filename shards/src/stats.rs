@@ -1,6 +1,6 @@
 //! A core's counters, readable by other threads.
 //!
-//! Written once a turn by the core alone; a reader may see one number of this turn beside one of the last.
+//! Only the core writes them, once a turn. A reader may see a mix of values from two turns.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -46,30 +46,31 @@ pub struct Snapshot {
     pub channel_backlog: u64,
     /// The largest backlog that one channel has had.
     pub channel_backlog_max: u64,
-    /// Turns that ended with so many waiting that no connection is read from.
+    /// Turns after which reading paused because of a channel backlog.
     pub channel_pauses: u64,
-    /// Connections ended because they were idle.
+    /// Connections closed by `connections.max.idle.ms`.
     pub closed_idle: u64,
     /// Connections closed because of an invalid frame length.
     pub closed_bad_length: u64,
-    /// Connections ended because a file was shorter than announced.
+    /// Connections closed because a file ended within a queued range.
     pub closed_short_file: u64,
-    /// Connections that did not take their last bytes, or kept memory from others and sent nothing.
+    /// Connections closed because they did not read their last responses, or stalled while holding memory
+    /// that others needed.
     pub closed_stalled: u64,
-    /// Files whose appends leave the core because the kernel holds writers back.
+    /// Files whose appends currently go through worker threads.
     pub detours: u64,
     /// Bytes of buffers that the whole node holds.
     pub buffer_bytes: u64,
-    /// Bytes of this core's buffers for what is read from files.
+    /// The size of this core's file read buffers.
     pub read_buffer_bytes: u64,
-    /// Reads that went past the page cache.
+    /// Reads that used direct I/O.
     pub direct_reads: u64,
-    /// Jobs that wait or run.
+    /// Queued and running jobs.
     pub jobs: u64,
 }
 
 impl Stats {
-    /// Publishes what the core counted.
+    /// Publishes the core's counters.
     pub fn publish(&self, now: &Snapshot) {
         let pairs = [
             (&self.turns, now.turns),

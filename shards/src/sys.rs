@@ -1,7 +1,7 @@
 //! The system calls this crate makes, each as a safe function over borrowed descriptors.
 //!
-//! Knows nothing of connections, logs or turns. Every `unsafe` of the I/O layer that is not about the kernel
-//! ring or the lanes between cores stands in one of these files.
+//! All `unsafe` code of the I/O layer is in these files, except for that of the backends, direct reads and
+//! the queues between cores.
 
 pub mod aligned_buffers;
 pub mod file;

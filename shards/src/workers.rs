@@ -1,6 +1,6 @@
 //! Threads that take tasks from one FIFO queue: the base of the job queues, the file threads and write-back.
 //!
-//! Not a channel of the standard library: that wakes the receiver with its lock held, and a shard that is
+//! A standard library channel is unsuitable: it wakes the receiver with its lock held, so a shard that is
 //! preempted by the wake-up blocks the other shards.
 //!
 //! Invariant: the threads end after [`Workers`] is dropped, once they have taken every task.
@@ -30,7 +30,7 @@ struct State<T> {
 }
 
 impl<T: Send + 'static> Workers<T> {
-    /// Without threads.
+    /// Creates a queue without threads.
     pub fn new() -> Self {
         let state = Mutex::new(State { tasks: VecDeque::new(), is_closed: false });
         Self { queue: Arc::new(Queue { state, changed: Condvar::new() }), threads: Vec::new() }
@@ -47,7 +47,7 @@ impl<T: Send + 'static> Workers<T> {
         self.threads.clear();
     }
 
-    /// For callers that limit what they have in flight.
+    /// Queues a task without a bound. The caller must limit its tasks in flight.
     pub fn put(&self, task: T) {
         self.put_or_drop(task, usize::MAX);
     }

@@ -1,5 +1,4 @@
-//! The doorbell of a core: how a thread that has put something where the core will look wakes it, if it
-//! sleeps.
+//! A core's *bell*: the signal with which a thread wakes a sleeping core after queuing work for it.
 //!
 //! The receiver announces its sleep, checks for work again, and sleeps. The sender enqueues its message and
 //! then checks whether the receiver sleeps. Both have a full fence between the two steps, so one of them sees
@@ -11,13 +10,13 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering, fence};
 
 use crate::sys::wait;
 
-/// A core's doorbell, shared by everybody who may ring it. Its core writes it in every turn, so it has its
-/// cache lines to itself.
+/// A core's wake-up signal, shared by all senders. The core writes it in every turn, so it is aligned to
+/// avoid false sharing.
 #[repr(align(128))]
 pub struct Bell {
     sleeping: AtomicBool,
     event: OwnedFd,
-    /// The core's ring, for rings to message directly; -1 without one.
+    /// The core's io_uring descriptor, which other rings can message directly; -1 without io_uring.
     ring: AtomicI32,
 }
 
@@ -27,31 +26,31 @@ impl Bell {
         Ok(Self { sleeping: AtomicBool::new(false), event: wait::eventfd()?, ring: AtomicI32::new(-1) })
     }
 
-    /// Announces that the core is about to sleep. It must look at everything once more before it does.
+    /// Announces that the core is about to sleep. The core must then check for work once more.
     pub fn begin_sleep(&self) {
         self.sleeping.store(true, Ordering::SeqCst);
         fence(Ordering::SeqCst);
     }
 
-    /// The core is up.
+    /// Marks the core as awake.
     pub fn end_sleep(&self) {
         self.sleeping.store(false, Ordering::Relaxed);
     }
 
-    /// Whether the caller is the one who has to wake the core; at most one is, each time it sleeps.
+    /// Whether the caller must wake the core. True for at most one caller per sleep.
     pub fn must_wake(&self) -> bool {
         fence(Ordering::SeqCst);
         self.sleeping.load(Ordering::Relaxed) && self.sleeping.swap(false, Ordering::SeqCst)
     }
 
-    /// Wakes the core if it sleeps; for threads that are no core.
+    /// Wakes the core if it sleeps. Cores themselves use `Backend::wake`.
     pub fn ring(&self) {
         if self.must_wake() {
             self.raise();
         }
     }
 
-    /// Raises the event whether the core sleeps or not.
+    /// Signals the eventfd, whether or not the core sleeps.
     pub fn raise(&self) {
         wait::raise(self.event.as_fd());
     }

@@ -1,7 +1,7 @@
-//! The backend for kernels and containers without io_uring: readiness by epoll, file operations by a small
-//! pool.
+//! The backend for kernels and containers without io_uring. It uses epoll for readiness and a small thread
+//! pool for file operations.
 //!
-//! Knows nothing of what the loop does with either. A wake-up of another core costs a call of its own here.
+//! Waking another core costs a separate system call here.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -13,9 +13,9 @@ use super::pool::{FilePools, Finished};
 use super::{Backend, Bell, Calls, FileTask, Readiness, Ready, Wait, WatchKey};
 use crate::sys::wait::{self, EpollEvents};
 
-/// Reports per wait; what does not fit comes with the next.
+/// Events per wait. The next wait returns any others.
 const EVENTS_MAX: usize = 512;
-/// The key of the bell, beyond all sockets.
+/// The bell's key, which no socket can have.
 const BELL: u64 = u64::MAX;
 
 /// One core's epoll set.
@@ -31,7 +31,7 @@ pub struct Epoll {
 }
 
 impl Epoll {
-    /// A set that watches nothing but the core's bell.
+    /// Creates an epoll set that watches only the core's bell.
     pub fn new(bell: Arc<Bell>, pool: Arc<FilePools>) -> io::Result<Self> {
         let set = wait::epoll()?;
         wait::epoll_add(set.as_fd(), bell.event(), wait::IN, BELL)?;
@@ -49,7 +49,7 @@ impl Epoll {
 }
 
 impl AsFd for Epoll {
-    /// Readable when a wait would find something.
+    /// The descriptor is readable while events are pending.
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.set.as_fd()
     }
@@ -108,7 +108,7 @@ impl Backend for Epoll {
             Wait::No => 0,
             Wait::Until(_) if self.finished.any() => 0,
             Wait::Until(Mono::NEVER) => -1,
-            // Rounded up: waking early would only mean to sleep again.
+            // Rounded up, since the core would only sleep again after an early wake-up.
             Wait::Until(until) => {
                 let ns = until.since(self.mono()).as_nanos().div_ceil(1_000_000);
                 i32::try_from(ns).unwrap_or(i32::MAX)
@@ -134,7 +134,7 @@ impl Backend for Epoll {
     }
 }
 
-/// The bits of poll and epoll, which are the same.
+/// Converts the event bits of poll or epoll, which use the same values.
 pub(super) fn readiness(events: u32) -> Readiness {
     let broken = events & wait::BROKEN != 0;
     Readiness {

@@ -1,13 +1,12 @@
-//! The loop as one task of a glommio executor: the executor has the core's thread and does the waiting,
-//! everything else is as on epoll.
+//! Runs the event loop as one task of a glommio executor. The executor owns the core's thread and does the
+//! waiting; the epoll backend does the rest.
 //!
 //! A turn is synchronous. Between two turns the task awaits the epoll set, which can be polled like any
-//! descriptor. glommio has no public way to await one, but a stream that is made of a descriptor does nothing
-//! else before its first read: it says "readable", and the read fails, since there is no socket behind it.
-//! None of its calls on files, sockets or channels is used.
+//! descriptor. glommio has no public API for that, so the descriptor is wrapped in a `TcpStream`. Its first
+//! read waits for readability and then fails, since the descriptor is not a socket. glommio performs no file,
+//! socket or channel I/O.
 //!
-//! Invariant: a wait owns no buffer of ours, so that ending it early, as a deadline does, leaves nothing with
-//! the kernel.
+//! Invariant: a wait owns no buffer of ours, so cancelling it at a deadline leaves no memory with the kernel.
 
 use std::future::poll_fn;
 use std::io;
@@ -25,12 +24,12 @@ use super::epoll::Epoll;
 use super::{Backend, Wait};
 use crate::event_loop::Loop;
 
-/// Locked memory of an executor, whose buffers are unused: the least that it takes.
+/// The minimum of locked memory that an executor accepts. Its buffers are unused.
 const IO_MEMORY: usize = 64 << 10;
-/// Entries of each of its three rings; there is one wait at a time.
+/// Entries in each of the executor's three rings. Only one wait is in flight at a time.
 const RING_DEPTH: usize = 16;
 
-/// Runs the loop to its end on an executor of its own. The thread stays on the CPUs that it has.
+/// Runs the loop to completion on its own executor. The thread's CPU affinity is unchanged.
 pub fn run<M: Machine>(running: &mut Loop<M, Epoll>) -> io::Result<()> {
     let executor = LocalExecutorBuilder::new(Placement::Unbound)
         .io_memory(IO_MEMORY)
@@ -46,8 +45,8 @@ pub fn run<M: Machine>(running: &mut Loop<M, Epoll>) -> io::Result<()> {
             {
                 let limit = (until != Mono::NEVER).then(|| until.since(running.backend.mono()));
                 if readable(running.backend.as_fd(), limit).await.is_err() {
-                    // No descriptor may be left for that. The thread waits itself then, since no other task
-                    // needs it.
+                    // The process may be out of descriptors. The thread then blocks in epoll, since no other
+                    // task needs it.
                     rest = wait;
                 }
             }
@@ -57,16 +56,16 @@ pub fn run<M: Machine>(running: &mut Loop<M, Epoll>) -> io::Result<()> {
     })
 }
 
-/// Waits until a descriptor is readable, or for so long.
+/// Waits until a descriptor is readable or `limit` has passed.
 async fn readable(descriptor: BorrowedFd<'_>, limit: Option<Duration>) -> io::Result<()> {
     if limit.is_some_and(|limit| limit.is_zero()) {
         return Ok(());
     }
     let own = descriptor.try_clone_to_owned()?.into_raw_fd();
-    // SAFETY: the descriptor is a copy that nothing else has; the stream closes it.
+    // SAFETY: the descriptor is a duplicate with no other owner; the stream closes it.
     let mut stream = unsafe { TcpStream::from_raw_fd(own) };
     stream.set_read_timeout(limit).map_err(io::Error::from)?;
-    // Either way there is nothing to be read: it is no socket, or the time is over.
+    // The read always fails: either the descriptor is not a socket, or the wait has timed out.
     let _ = poll_fn(|cx| Pin::new(&mut stream).poll_read(cx, &mut [0])).await;
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Threads that do file operations for cores without a ring. For a ring they open files, and step in when the
-//! kernel gives it no worker.
+//! Thread pools that perform file operations for cores without io_uring. With io_uring they open files, and
+//! are the fallback when the kernel cannot start a worker.
 //!
 //! The shards share one pool for each device and the quorum has its own, so a disk that hangs blocks only its
 //! own operations. All threads are started with the node: a task limit that is reached later does not affect
@@ -15,7 +15,7 @@ use crate::files::disk;
 use crate::sys;
 use crate::workers::{Tasks, Workers};
 
-/// Where finished operations wait for their core.
+/// A core's queue of completed operations.
 pub struct Finished {
     list: Mutex<Vec<(FileTask, Result<usize, i32>)>>,
     any: AtomicBool,
@@ -23,7 +23,7 @@ pub struct Finished {
 }
 
 impl Finished {
-    /// An empty list of the core behind `bell`.
+    /// Creates an empty queue for the core that `bell` wakes.
     pub fn new(bell: Arc<Bell>) -> Arc<Self> {
         Arc::new(Self { list: Mutex::new(Vec::new()), any: AtomicBool::new(false), bell })
     }
@@ -56,7 +56,7 @@ impl Finished {
 type Order = (FileTask, Arc<Finished>);
 
 /// The pools that a core uses, by device. The first also serves files on other devices. Dropping them waits
-/// for the operations that they have.
+/// for their pending operations.
 pub struct FilePools(Vec<(u64, Workers<Order>)>);
 
 impl FilePools {
@@ -67,7 +67,7 @@ impl FilePools {
         Ok(Arc::new(Self(pools.collect::<io::Result<_>>()?)))
     }
 
-    /// Hands an operation over. Bounded by the callers: a core limits what it has in flight.
+    /// Submits an operation. The queue is bounded because each core limits its operations in flight.
     pub fn start(&self, task: FileTask, finished: Arc<Finished>) {
         let device = match &task.op {
             FileOp::Open(disk) => disk.device_of(task.file.path()),
@@ -101,7 +101,7 @@ pub fn errno(error: &io::Error) -> i32 {
     })
 }
 
-/// Does an operation on the calling thread.
+/// Performs an operation on the calling thread.
 pub fn perform(task: &mut FileTask) -> io::Result<usize> {
     let fd = task.fd;
     match &mut task.op {
@@ -147,7 +147,7 @@ mod tests {
         };
         let bell = Arc::new(Bell::new().unwrap());
         let (stuck, free) = (Finished::new(Arc::new(Bell::new().unwrap())), Finished::new(bell.clone()));
-        // The only thread of device 1 cannot hand its operation back.
+        // The only thread of device 1 blocks when it delivers its result.
         let hang = stuck.list.lock().unwrap();
         bell.begin_sleep();
         sync("1/a", &stuck);

@@ -1,16 +1,15 @@
-//! The backend on io_uring: one multishot poll per socket, file operations through the ring, other cores
-//! woken by a message from ring to ring, and one `io_uring_enter` per turn that submits, waits and carries
-//! the deadline.
+//! The io_uring backend: one multishot poll per socket, file operations through the ring, and ring-to-ring
+//! messages to wake other cores.
 //!
-//! Knows nothing of what the loop does with any of it.
+//! Each turn makes one `io_uring_enter` call, which submits and then waits for an event or the deadline.
 //!
 //! Invariants:
-//! - the ring is used by the thread that made it and by no other (`SINGLE_ISSUER`), and completions appear
-//!   only inside `enter` (`DEFER_TASKRUN`);
-//! - whatever the kernel may touch lies in a slot of `slots` until its completion is seen, and the ring is
-//!   dropped only when no slot is in use;
-//! - a file operation never ends in `ECANCELED`. The kernel cancels, without beginning it, what it cannot
-//!   start a worker thread for (`pids.max`, `RLIMIT_NPROC`); the [`Reserve`] does such an operation instead.
+//! - only the thread that created the ring uses it (`SINGLE_ISSUER`), and completions appear only inside
+//!   `enter` (`DEFER_TASKRUN`);
+//! - all memory that the kernel may access is owned by a slot of `slots` until the completion is reaped, and
+//!   the ring is dropped only when no slot is in use;
+//! - a file operation never fails with `ECANCELED`. The kernel cancels an operation before it starts if it
+//!   cannot create a worker thread (`pids.max`, `RLIMIT_NPROC`); the [`Reserve`] then performs it.
 
 use std::io;
 use std::os::fd::{AsRawFd, BorrowedFd};
@@ -25,20 +24,20 @@ use super::{Backend, Bell, Calls, FileOp, FileTask, Readiness, Ready, Wait, Watc
 use crate::sys::file::SLICES_MAX;
 use crate::sys::wait;
 
-/// Why there is no ring here.
+/// Why io_uring cannot be used.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RingUnavailable {
     /// `kernel.io_uring_disabled` is set, to this value.
     BySysctl(u8),
     /// EPERM or EACCES without the sysctl: a seccomp profile or a security module.
     ByPolicy(i32),
-    /// The kernel was built without it.
+    /// The kernel was built without io_uring.
     NotInKernel,
     /// The kernel is older than 6.1, or lacks an operation.
     TooOld,
     /// The limit of locked memory is too low.
     NoMemory,
-    /// Something else; the errno.
+    /// Any other errno.
     Other(i32),
 }
 
@@ -90,7 +89,7 @@ fn sysctl() -> Option<u8> {
     std::fs::read_to_string("/proc/sys/kernel/io_uring_disabled").ok()?.trim().parse().ok()
 }
 
-/// How many submissions fit before an extra call is needed, and how many completions.
+/// The sizes of the submission and completion queues. A full submission queue costs an extra system call.
 #[derive(Clone, Copy, Debug)]
 pub struct RingSize {
     pub submissions: u32,
@@ -127,12 +126,12 @@ pub struct Ring {
     slots: Vec<Slot>,
     free: Vec<u32>,
     bell: Arc<Bell>,
-    /// Completions taken out to make room while submitting; the next `enter` hands them over.
+    /// Completions that were reaped to free queue space while submitting. The next `enter` returns them.
     early: Vec<Ready>,
-    /// Operations that the kernel has.
+    /// Operations in flight in the kernel.
     in_flight: usize,
     reserve: Reserve,
-    /// Operations that the reserve has, and where they come back.
+    /// Operations in flight on reserve threads. They complete through `finished`.
     reserved_count: usize,
     finished: Arc<Finished>,
     /// From Linux 6.15 on: keeps a sleeping core from being counted as waiting for a disk.
@@ -140,7 +139,7 @@ pub struct Ring {
     calls: Calls,
 }
 
-/// Of the 64 bits of user data the top two say what the rest names.
+/// The top two bits of the user data hold the kind; the others hold a watch key or a slot index.
 const KIND_SHIFT: u32 = 62;
 const KIND_POLL: u64 = 1 << KIND_SHIFT;
 const KIND_TASK: u64 = 2 << KIND_SHIFT;
@@ -149,7 +148,7 @@ const BELL: u64 = u64::MAX - 1;
 const REST: u64 = (1 << KIND_SHIFT) - 1;
 
 impl Ring {
-    /// Whether this process may have a ring with everything that is needed.
+    /// Checks that this process can create a ring with all required features.
     pub fn probe() -> Result<(), RingUnavailable> {
         let ring = build(RingSize { submissions: 8, completions: 16 })?;
         let mut probe = io_uring::register::Probe::new();
@@ -171,7 +170,7 @@ impl Ring {
         }
     }
 
-    /// A ring for the calling thread, which must be the one that uses it.
+    /// Creates a ring that only the calling thread may use.
     pub fn new(bell: Arc<Bell>, size: RingSize, reserve: Reserve) -> Result<Self, RingUnavailable> {
         let ring = build(size)?;
         bell.set_ring_fd(ring.as_raw_fd());
@@ -196,13 +195,13 @@ impl Ring {
 
     fn push(&mut self, entry: squeue::Entry) {
         loop {
-            // SAFETY: what the entry points to lies in a slot and stays there until its completion.
+            // SAFETY: a slot owns the memory that the entry points to until the operation completes.
             if unsafe { self.ring.submission().push(&entry) }.is_ok() {
                 return;
             }
             self.calls.other += 1;
-            // The kernel takes nothing while it has no room for completions, so a failure is answered by
-            // taking those.
+            // The kernel rejects submissions while the completion queue is full, so a failure drains that
+            // queue.
             if self.ring.submit().is_err() {
                 let mut early = std::mem::take(&mut self.early);
                 self.reap(&mut early);
@@ -295,9 +294,9 @@ impl Ring {
             let filled = buffer.bytes.len() + got;
             assert!(
                 filled <= *len && filled <= buffer.bytes.capacity(),
-                "the kernel read more than asked for"
+                "the kernel read more than requested"
             );
-            // SAFETY: the kernel has filled `got` bytes behind the old end, within the capacity.
+            // SAFETY: the kernel has filled `got` bytes after the old end, within the capacity.
             unsafe { buffer.bytes.set_len(filled) };
         }
         Some(Ready::File(task, outcome))
@@ -352,9 +351,9 @@ impl Backend for Ring {
     }
 
     fn unwatch(&mut self, key: WatchKey) {
-        // A poll holds the socket open in the kernel, so it has to be taken off for the close to take effect.
-        // PollRemove does not do: it gives up (EALREADY) when the poll is just about to report, and the poll
-        // would stay for ever.
+        // A poll holds the socket open in the kernel, so it must be cancelled for the close to take effect.
+        // PollRemove is not enough: it fails with EALREADY if the poll is about to fire, and the poll would
+        // leak.
         let cancel = opcode::AsyncCancel::new(KIND_POLL | key.0).build();
         self.push(cancel.flags(squeue::Flags::SKIP_SUCCESS).user_data(NOTHING));
     }
@@ -367,7 +366,7 @@ impl Backend for Ring {
         let index = self.slot();
         let slot = &mut self.slots[index as usize];
         slot.task = Some(task);
-        let FileTask { fd, op, .. } = slot.task.as_mut().expect("put there in the line above");
+        let FileTask { fd, op, .. } = slot.task.as_mut().expect("the task was stored above");
         let fd = types::Fd(*fd);
         let entry = match op {
             FileOp::Write { buffers, position, done } => {
@@ -398,7 +397,7 @@ impl Backend for Ring {
                 let read = opcode::Read::new(direct, place.memory(), len as u32).offset(position);
                 read.rw_flags(libc::RWF_NOWAIT).build()
             }
-            FileOp::Open(_) => unreachable!("the reserve has taken it"),
+            FileOp::Open(_) => unreachable!("opens run on reserve threads"),
             FileOp::Sync => opcode::Fsync::new(fd).flags(types::FsyncFlags::DATASYNC).build(),
             FileOp::Allocate { from, len } => {
                 opcode::Fallocate::new(fd, *len).offset(*from).mode(libc::FALLOC_FL_KEEP_SIZE).build()
@@ -424,8 +423,8 @@ impl Backend for Ring {
         let wait = if self.early.is_empty() && !self.has_reserved_results() { wait } else { Wait::No };
         if let Err(error) = self.enter_once(wait) {
             match error.raw_os_error() {
-                // The deadline, a signal, or no room for the moment: what is there is taken, and the next
-                // turn tries again.
+                // A timeout, a signal or a temporary lack of resources. Available completions are reaped, and
+                // the next turn retries.
                 Some(libc::ETIME | libc::EINTR | libc::EBUSY | libc::EAGAIN) => {}
                 _ => return Err(error),
             }
@@ -444,8 +443,7 @@ impl Backend for Ring {
 
 impl Drop for Ring {
     fn drop(&mut self) {
-        // The kernel may still write into what the slots own; waiting here keeps that memory alive until it
-        // is done.
+        // The kernel may still write to the slots' buffers, so they must stay alive until it has finished.
         let mut ready = Vec::new();
         while self.in_flight > 0 && self.enter(Wait::Until(Mono::NEVER), &mut ready).is_ok() {
             ready.clear();
@@ -467,7 +465,8 @@ mod tests {
 
     const KEY: WatchKey = WatchKey(1 << 32 | 7);
 
-    /// A ring that watches one end of a pair and has heard its first report. `None` where there is no ring.
+    /// Creates a ring that watches one end of a socket pair and has returned its first event. `None` without
+    /// io_uring.
     fn watching() -> Option<(Ring, UnixStream, UnixStream)> {
         Ring::probe().ok()?;
         let bell = Arc::new(Bell::new().expect("a descriptor"));
@@ -475,7 +474,7 @@ mod tests {
         let reserve = Reserve { pools: FilePools::new(&[], 1).expect("a thread"), on_use: Arc::new(|| ()) };
         let mut ring = Ring::new(bell, size, reserve).expect("probed");
         let (here, there) = UnixStream::pair().expect("two descriptors");
-        ring.watch(KEY, here.as_fd()).expect("a place");
+        ring.watch(KEY, here.as_fd()).expect("the watch is registered");
         let mut ready = Vec::new();
         ring.enter(Wait::No, &mut ready).expect("the ring works");
         assert!(matches!(ready[..], [Ready::Socket(KEY, Readiness { writable: true, readable: false, .. })]));
@@ -487,7 +486,7 @@ mod tests {
     fn a_change_is_seen_without_a_system_call() {
         let Some((mut ring, _here, mut there)) = watching() else { return };
         assert!(!ring.peek());
-        there.write_all(b"x").expect("room");
+        there.write_all(b"x").expect("the send buffer has space");
         assert!(ring.peek());
         let mut ready = Vec::new();
         ring.enter(Wait::Until(Mono::NEVER), &mut ready).expect("the ring works");
@@ -498,7 +497,7 @@ mod tests {
     #[test]
     fn a_socket_that_is_about_to_report_is_let_go_all_the_same() {
         let Some((mut ring, here, mut there)) = watching() else { return };
-        there.write_all(b"x").expect("room");
+        there.write_all(b"x").expect("the send buffer has space");
         ring.unwatch(KEY);
         drop(here);
         ring.enter(Wait::No, &mut Vec::new()).expect("the ring works");
@@ -537,7 +536,7 @@ mod tests {
             ring.enter(Wait::Until(Mono::NEVER), &mut ready).expect("the ring works");
         }
         assert!(matches!(ready[..], [Ready::File(_, Ok(0))]));
-        std::fs::remove_file(path).expect("it is there");
+        std::fs::remove_file(path).expect("the file exists");
     }
 
     #[test]

@@ -24,8 +24,8 @@ pub(super) enum Task {
     Close(fs::File),
 }
 
-/// The queues by device. The first also serves files on other devices. The threads end with it and are not
-/// waited for.
+/// The queues by device. The first also serves files on other devices. After a drop the threads exit without
+/// being joined.
 pub struct Background(Vec<(u64, Workers<Task>)>);
 
 thread_local! {
@@ -54,7 +54,7 @@ impl Background {
         self.0[0].1.take_queued()
     }
 
-    /// Takes over the closes of the calling thread.
+    /// Makes the calling thread close its files in the background.
     pub fn close_for_this_thread(self: &Arc<Self>) {
         CLOSER.with(|closer| drop(closer.set(Arc::clone(self))));
     }
@@ -80,7 +80,7 @@ pub fn close(device: u64, file: fs::File) {
 }
 
 fn work(tasks: Tasks<Task>) {
-    // At a lower priority it could be preempted for long while it holds a lock that an append needs.
+    // At a lower priority this thread could stay preempted while it holds a lock that an append needs.
     sys::thread::run_without_preempting();
     for task in tasks {
         match task {

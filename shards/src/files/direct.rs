@@ -5,9 +5,9 @@
 //! 6.5), if the filesystem rejects it, or if the disk is so slow that caching for the next reader matters
 //! more.
 //!
-//! Nothing here waits but for the disk: not for space in its queue, and not for pages that are to be written
-//! first, which would hold up appends to the file. What cannot begin at once, or comes short, is read through
-//! the page cache.
+//! A direct read waits only for the transfer. It does not wait for space in the disk's queue, or for
+//! write-back of dirty pages, which would block appends to the file. A read that cannot start immediately, or
+//! is short, is retried through the page cache.
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -33,14 +33,14 @@ const FILES_MAX: usize = 64;
 const KEPT: Duration = Duration::from_secs(2);
 /// A disk is slow if it takes longer than this per in-flight read.
 const SLOW_NS: u64 = 500_000;
-/// So many slow reads one after the other are not chance.
+/// This many consecutive slow reads suspend direct I/O.
 const SLOW_COUNT: u32 = 32;
 /// How long direct I/O is suspended on a slow disk.
 const REST: Duration = Duration::from_secs(5);
 
 /// How a range is best read.
 pub enum ReadMethod {
-    /// All of it lies in the page cache.
+    /// The whole range is in the page cache.
     Cached,
     /// By a kernel thread, through the page cache.
     Kernel,
@@ -51,20 +51,20 @@ pub enum ReadMethod {
 /// A read in flight.
 pub struct DirectRead {
     file: Arc<OwnedFd>,
-    /// Its key among those that are open.
+    /// The file's key in `Direct::opened`.
     key: usize,
     place: AlignedBuffer,
     position: u64,
     len: usize,
-    /// Where the file ended when it began.
+    /// The file's length when the read started.
     end: u64,
     began: Mono,
-    /// Reads that were in flight with it.
+    /// The reads in flight when this read started, including itself.
     beside: u64,
 }
 
 impl DirectRead {
-    /// The descriptor that takes such reads.
+    /// The `O_DIRECT` descriptor.
     pub fn fd(&self) -> i32 {
         self.file.as_raw_fd()
     }
@@ -74,7 +74,7 @@ impl DirectRead {
         (self.position, self.len)
     }
 
-    /// The whole pages that hold the range, and where they go.
+    /// The page-aligned position and length of the range, and the destination buffer.
     pub fn pages(&mut self) -> (u64, usize, &mut AlignedBuffer) {
         let (begin, len) = pages(self.position, self.len);
         (begin, len, &mut self.place)
@@ -92,7 +92,7 @@ impl DirectRead {
         let skip = (self.position % PAGE_SIZE) as usize;
         let len = self.end.saturating_sub(self.position).min(self.len as u64) as usize;
         let range = skip..skip + len;
-        // SAFETY: the kernel says how much it has written.
+        // SAFETY: `filled` is the number of bytes that the kernel has written to the buffer.
         (range.end <= filled).then(|| Bytes::from_owner(unsafe { self.place.filled(filled, range) }))
     }
 }
@@ -108,10 +108,11 @@ fn cache_window(position: u64, len: u64, page_size: u64) -> (u64, u64) {
     (begin, (position + len).next_multiple_of(page_size) - begin)
 }
 
-/// Where a range lies.
+/// Whether a range is cached.
 enum Location {
     Cached,
-    /// Not all in the page cache, of a file that has this length. `is_dirty` if the disk lacks a part too.
+    /// The range is not fully cached. `end` is the file's length; `is_dirty` means that some pages are not
+    /// yet written back.
     Disk {
         end: u64,
         is_dirty: bool,
@@ -137,14 +138,14 @@ pub struct Direct {
     rests_until: Mono,
     used_at: Mono,
     looks_at: Mono,
-    /// The kernel does not say what lies in its page cache.
+    /// The kernel does not support `cachestat`.
     is_blind: bool,
     /// The number of successful direct reads.
     pub count: u64,
 }
 
 impl Direct {
-    /// How a range of a file is best read now.
+    /// Chooses the read method for a range of a file.
     pub fn way(&mut self, file: &FileRef, fd: i32, position: u64, len: usize, now: Mono) -> ReadMethod {
         if pages(position, len).1 > ALIGNED_BUFFER_SIZE {
             return ReadMethod::Kernel;
@@ -179,7 +180,7 @@ impl Direct {
         })
     }
 
-    /// Whether the page cache has a range, as far as the file goes.
+    /// Whether a range is in the page cache, ignoring any part beyond the end of the file.
     pub fn is_cached(&mut self, fd: i32, position: u64, len: usize) -> bool {
         matches!(self.locate(fd, position, len as u64), Location::Cached)
     }
@@ -232,7 +233,7 @@ impl Direct {
         Some(bytes)
     }
 
-    /// Gives back what was not used for a while. Called once a turn.
+    /// Frees idle descriptors and buffers. Called once a turn.
     pub fn expire(&mut self, now: Mono) {
         if now < self.looks_at || (self.opened.is_empty() && self.places.size() == 0) {
             return;
@@ -244,7 +245,7 @@ impl Direct {
         }
     }
 
-    /// Memory that is kept for what is read.
+    /// The memory held by direct I/O buffers, in bytes.
     pub fn memory(&self) -> usize {
         self.places.size()
     }

@@ -1,4 +1,5 @@
-//! The real disk behind the file trait, for jobs and for opening what the loop then works on by descriptor.
+//! Implements the `Disk` trait on the real file system. Jobs use it, and it opens the files that the loop
+//! accesses by descriptor.
 //!
 //! Everything here may block. It runs on job threads, on file threads and at startup.
 
@@ -25,7 +26,7 @@ use crate::sys;
 #[derive(Default, Debug)]
 pub struct RealDisk {
     log_dirs: Vec<Arc<LogDir>>,
-    /// With the paths of their log dirs.
+    /// Each volume with the path of its log dir.
     volumes: Vec<(PathBuf, Arc<Volume>)>,
 }
 
@@ -45,8 +46,8 @@ impl LogDir {
         sys::file::sync_filesystem(self.open.as_raw_fd()).inspect_err(|_| self.sync_failed())
     }
 
-    /// Done by the thread that gets the error, before anybody can end the process over it: the kernel will
-    /// not tell the next one.
+    /// Marks the log dir on the thread that gets the error, before the process can exit because of it. The
+    /// kernel does not report the error again after a restart.
     fn sync_failed(&self) {
         if !self.is_marked.load(Ordering::Relaxed) && self.lock.mark_failed_sync(&StdDisk).is_ok() {
             self.is_marked.store(true, Ordering::Relaxed);
@@ -55,7 +56,7 @@ impl LogDir {
 }
 
 struct RealFile {
-    /// Taken when it is dropped.
+    /// `None` only during the drop.
     file: Option<fs::File>,
     log_dir: Option<Arc<LogDir>>,
     volume: Option<Arc<Volume>>,
@@ -64,7 +65,7 @@ struct RealFile {
 
 impl RealFile {
     fn file(&self) -> &fs::File {
-        self.file.as_ref().expect("only the drop takes it")
+        self.file.as_ref().expect("the file is set until the drop")
     }
 
     fn use_lock(&self, access: Access) -> Option<LockUse> {
@@ -80,7 +81,7 @@ impl Drop for RealFile {
     }
 }
 
-/// Each of `devices` once, or device 0 if there is none.
+/// Deduplicates `devices`. Returns device 0 if the list is empty.
 pub fn distinct_devices(devices: &[u64]) -> Vec<u64> {
     let mut devices = if devices.is_empty() { vec![0] } else { devices.to_vec() };
     devices.sort_unstable();
@@ -188,7 +189,7 @@ impl RealDisk {
 
     pub(crate) fn with_volumes(volumes: impl IntoIterator<Item = (PathBuf, Volume)>) -> Self {
         let mut volumes: Vec<_> = volumes.into_iter().map(|(dir, volume)| (dir, Arc::new(volume))).collect();
-        // One may be mounted inside another, and must then be found first.
+        // Log dirs may be nested, so the longest path must match first.
         volumes.sort_by_key(|(dir, _)| std::cmp::Reverse(dir.as_os_str().len()));
         Self { log_dirs: Vec::new(), volumes }
     }
@@ -201,9 +202,9 @@ impl RealDisk {
         self.volumes.iter().find(|(dir, _)| path.starts_with(dir)).map(|(_, volume)| volume)
     }
 
-    /// The log dir that a path lies in.
+    /// The log dir that contains `path`.
     fn log_dir_of(&self, path: &Path) -> Option<&Arc<LogDir>> {
-        // One may be mounted inside another.
+        // Log dirs may be nested.
         let around = self.log_dirs.iter().filter(|log_dir| path.starts_with(log_dir.lock.dir()));
         around.max_by_key(|log_dir| log_dir.lock.dir().as_os_str().len())
     }

@@ -3,7 +3,7 @@
 //! Creating a segment waits for the directory's lock and the journal, and opening an old one may read the
 //! disk, so a file thread does both.
 //!
-//! Invariant: the effects on one file come back in submission order, and no later effect overtakes them.
+//! Invariant: the effects on one file resume in submission order, and no later effect overtakes them.
 
 use std::sync::Arc;
 

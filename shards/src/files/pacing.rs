@@ -7,7 +7,7 @@
 //!
 //! This promises no durability, and reports no error: the next sync does both.
 //!
-//! Pure.
+//! This module performs no I/O.
 
 use std::ops::Range;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! A core's file reads. Small ones go first, and each uses the cheapest method: the page cache, direct I/O,
 //! or a kernel thread that may block on the disk.
 //!
-//! Invariant: every read ends in exactly one event, or one entry of `loaded` if it is for a connection, with
-//! as many bytes as the file has there.
+//! Invariant: every read produces exactly one event, or one entry of `loaded` if it is for a connection. The
+//! result is short only at the end of the file.
 
 use std::collections::VecDeque;
 use std::io;
@@ -21,7 +21,7 @@ use crate::files::direct::{Direct, ReadMethod};
 
 /// A queued read.
 pub struct Read {
-    /// Comes back with the event.
+    /// Returned in the completion event.
     pub token: Token,
     /// Set where the read replaces a `sendfile` to this connection.
     pub conn: Option<ConnId>,
@@ -41,11 +41,11 @@ pub struct Reads {
     pub loaded: Vec<(ConnId, IoResult<Bytes>)>,
 }
 
-/// Reads in flight at once; the rest waits its turn.
+/// The most reads in flight. Further reads are queued.
 const READS_MAX: usize = 64;
-/// Up to here a read is small and goes before the others.
+/// Reads up to this size have priority.
 const SMALL_SIZE_MAX: usize = (16 << 10) + HEADER_BYTES;
-/// Large reads that begin in one turn. Bytes that lie in the page cache are copied as the kernel is entered.
+/// Large reads started per turn. Cached bytes are copied on the core, during `enter`.
 const LARGE_PER_TURN_MAX: usize = 4;
 /// The largest initial read buffer. It grows as more bytes arrive.
 const ROOM_MAX: usize = (256 << 10) + HEADER_BYTES;
@@ -64,13 +64,13 @@ impl Default for Reads {
 }
 
 impl Reads {
-    /// Takes a read; it begins with [`Reads::start`].
+    /// Queues a read for [`Reads::start`].
     pub fn take(&mut self, read: Read) {
         let list = if read.len <= SMALL_SIZE_MAX { &mut self.small } else { &mut self.large };
         list.push_back(read);
     }
 
-    /// Begins reads. Called once a turn.
+    /// Starts queued reads. Called once a turn.
     pub fn start<B: Backend>(&mut self, disk: &dyn Disk, backend: &mut B, events: &mut Vec<Event>) {
         self.buffers.collect();
         let mut large_count = 0;
@@ -123,14 +123,14 @@ impl Reads {
 
     fn start_buffered<B: Backend>(&mut self, read: Read, fd: i32, is_cached: bool, backend: &mut B) {
         let Read { token, conn, file, position, len } = read;
-        // A piece of a log is read with the header behind it.
+        // A log read includes the header of the next batch.
         let room = len.saturating_sub(HEADER_BYTES).next_power_of_two() + HEADER_BYTES;
         let room = room.clamp(SMALL_SIZE_MAX, ROOM_MAX);
         let op = FileOp::Read { buffer: self.buffers.take(room), position, len, is_cached, conn };
         backend.start(FileTask::new(token, file, fd, op));
     }
 
-    /// Takes a read back from the backend.
+    /// Handles a read completion from the backend.
     pub fn completed<B: Backend>(
         &mut self,
         mut task: FileTask,
@@ -183,12 +183,12 @@ impl Reads {
         self.direct.is_sendable(fd, position, len)
     }
 
-    /// Whether reads wait that may begin in the next turn.
+    /// Whether the next turn has reads to start or results to deliver.
     pub fn has_work(&self) -> bool {
         (self.in_flight < READS_MAX && !self.is_idle()) || !self.loaded.is_empty()
     }
 
-    /// Whether none waits to begin.
+    /// Whether no read is queued.
     pub fn is_idle(&self) -> bool {
         self.small.is_empty() && self.large.is_empty()
     }
@@ -198,7 +198,7 @@ impl Reads {
         self.direct.expire(now);
     }
 
-    /// Bytes of memory for what is read.
+    /// The memory held by read buffers.
     pub fn buffer_bytes(&self) -> u64 {
         self.buffers.held_by_node() + self.direct.memory() as u64
     }

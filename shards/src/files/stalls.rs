@@ -5,17 +5,17 @@
 //! while. A hold lasts a multiple of the stall that caused it, which bounds the share of its time that a core
 //! spends finding out that a disk is still slow.
 //!
-//! A write also looks slow when the thread was preempted or its container ran out of CPU quota. Telling these
-//! apart takes a system call before the write, so a first slow write only starts a period in which writes are
-//! *watched*.
+//! A write also looks slow if the thread was preempted or its container ran out of CPU quota. Distinguishing
+//! these cases takes a system call before the write, so a first slow write only starts a period in which
+//! writes are *watched*.
 //!
-//! Pure.
+//! This module performs no I/O.
 
 use std::time::Duration;
 
 use protocol::Mono;
 
-/// When appends leave the core and when they come back.
+/// The thresholds for moving appends to worker threads and back.
 #[derive(Clone, Copy, Debug)]
 pub struct StallThresholds {
     /// An inline write that takes longer may have been throttled by the kernel.
@@ -86,7 +86,8 @@ impl Stalls {
         }
     }
 
-    /// A slow one prolongs a hold but starts none: it may have waited for `fallocate` or for a free thread.
+    /// A slow backend write extends a hold but never starts one, since it may have waited for `fallocate` or
+    /// a free thread.
     pub fn on_backend_write(&mut self, device: u64, began: Mono, now: Mono) {
         if self.is_slow_in_backend(began, now) && self.held_until(device).is_some() {
             self.hold(device, self.end_of_hold(began, now));

@@ -1,5 +1,5 @@
-//! File effects on file systems and disks that a test machine may not have, against a backend whose
-//! operations end on command.
+//! Tests file effects on file systems and disks that the host may not have. The test completes each backend
+//! operation explicitly.
 
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
@@ -350,6 +350,6 @@ fn a_range_counts_as_cached_only_with_the_two_mebibytes_behind_it() {
     assert!(!core.files.is_cached(&file, 100, 4096));
     assert!(
         !core.files.is_cached(&FileHandle::existing(file.path().to_owned()), 64 << 20, 1),
-        "it is not open"
+        "the file is not open"
     );
 }

@@ -1,4 +1,4 @@
-//! What the cores need to know of the file system under a log dir, and who holds a file's inode lock there.
+//! The properties of a log dir's file system, and counts of the operations that may hold a file's inode lock.
 //!
 //! XFS takes the inode lock for every buffered read, `sendfile` included, and exclusively for a write; it
 //! keeps the lock while it waits for the disk. A core must therefore not touch a file inline while a worker
@@ -18,7 +18,7 @@ use broker::messages::log::{Level, LogLine};
 
 use crate::sys;
 
-/// Numbers that `statfs` reports.
+/// File system magic numbers, as `statfs` reports them.
 pub const XFS: u32 = 0x5846_5342;
 const ZFS: u32 = 0x2fc1_2fc1;
 

@@ -1,14 +1,14 @@
-//! The acceptor: one thread that accepts for all listeners and hands each connection to the core with the
-//! fewest. It opens and closes listeners as the broker's config has them.
+//! The acceptor: one thread that accepts on all listeners and assigns each connection to the core with the
+//! fewest. It opens and closes listeners to match the broker's config.
 //!
-//! Keeps the counts of connections, since it is the only one who sees all of them; cores tell it which have
-//! ended. Connections of a controller listener go to the quorum's core. Knows nothing of what is spoken on a
-//! connection.
+//! It keeps the connection counts, since no other thread sees all connections; cores report closed
+//! connections to it. Connections of a controller listener go to the quorum's core. The acceptor never reads
+//! from a connection.
 //!
 //! Invariants:
 //! - a listener that may not accept is not polled, so waiting connections stay in the kernel's backlog;
-//! - one descriptor is kept in reserve: when none are left, it is spent on accepting and closing one
-//!   connection, so that a client learns of it, and then accepting pauses.
+//! - one descriptor is kept in reserve. When descriptors run out, it is used to accept and close one
+//!   connection, so that the client sees the failure, and then accepting pauses.
 
 use std::io;
 use std::net::IpAddr;
@@ -37,16 +37,16 @@ use crate::net::stores::{SecuredListener, Stores};
 use crate::setup::{Configured, ListenerSetup, StartError};
 use crate::sys;
 
-/// A core as the acceptor sees it.
+/// The acceptor's handle to a core.
 #[derive(Clone)]
 pub struct Host {
-    /// Where to hand connections.
+    /// Receives the accepted connections.
     pub inbox: Arc<Inbox>,
-    /// How many it has.
     pub load: Arc<Load>,
 }
 
-/// The connections of a core: counted when they are handed over, and by the core when they have ended.
+/// A core's connection counts. The acceptor increments them on assignment, and the core decrements them on
+/// close.
 #[derive(Default)]
 pub struct Load {
     connections: AtomicU32,
@@ -74,40 +74,39 @@ pub struct Controls {
     pub bell: Arc<Bell>,
     /// The node is ready for clients.
     pub is_ready: AtomicBool,
-    /// Accept for the controller alone: the quorum needs this node until it has handed over.
+    /// Only controller listeners still accept, since the quorum needs this node until it has handed over.
     pub is_stopping: AtomicBool,
-    /// Accept no more.
+    /// The acceptor must exit.
     pub is_stopped: AtomicBool,
     /// The next broker config to apply.
     pub configured: Mutex<Option<Configured>>,
-    /// The names of the listeners, by number.
+    /// The listener names, by id.
     pub listeners: Mutex<Vec<String>>,
-    /// What the acceptor has counted.
     pub rejected_connections: RejectedConnections,
 }
 
 /// Connections rejected or closed because of a limit.
 #[derive(Default)]
 pub struct RejectedConnections {
-    /// Over `max.connections.per.ip`.
+    /// Rejected by `max.connections.per.ip`.
     pub of_address: AtomicU64,
-    /// Their address connected too often.
+    /// Rejected by the IP address's `connection_creation_rate` quota.
     pub over_rate: AtomicU64,
-    /// The process had no descriptor for them.
+    /// Rejected because the process was out of descriptors.
     pub without_descriptor: AtomicU64,
     /// Evicted to stay within `max.connections`.
     pub evicted: AtomicU64,
 }
 
 impl Controls {
-    /// Has the acceptor take over another config.
+    /// Passes a new config to the acceptor.
     pub fn configure(&self, configured: Configured) {
         *self.configured.lock().unwrap_or_else(PoisonError::into_inner) = Some(configured);
         self.bell.raise();
     }
 }
 
-/// The security of an open listener.
+/// The security state of an open listener.
 pub struct Secured {
     listener: Arc<SecuredListener>,
     /// `None` without TLS.
@@ -123,7 +122,7 @@ impl Secured {
 
 pub struct Acceptor {
     pub listeners: Listeners,
-    /// One for each open listener, unless `stores` follows no config.
+    /// One entry per open listener; empty if `stores` was created without a config.
     pub secured: Vec<Secured>,
     pub stores: Arc<Stores>,
     pub shards: Vec<Host>,
@@ -133,11 +132,11 @@ pub struct Acceptor {
     pub quotas: Quotas,
     /// The quotas of controller listeners, which Kafka counts separately.
     pub controller_quotas: Quotas,
-    /// How fast addresses may connect, to any listener.
+    /// The connection rate quotas per IP address, across all listeners.
     pub rates: AddressRates,
     /// The inter-broker listener.
     pub inter_broker: Option<ListenerId>,
-    /// Connections that have ended.
+    /// Closed connections that the quotas still count.
     pub releases: Arc<Releases>,
     pub controls: Arc<Controls>,
     /// `socket.send.buffer.bytes`; `None` leaves it to the kernel.
@@ -183,8 +182,8 @@ impl Acceptor {
             {
                 names.put(newest.clone());
             }
-            // The stores get each config first, so no listener is opened, and no client let in, ahead of its
-            // TLS and SASL settings.
+            // The stores get each config first, so no listener is opened and no client accepted before its
+            // TLS and SASL settings apply.
             let are_stores_busy = self.stores.is_busy();
             if let Some(props) = self.stores.take_resolved() {
                 self.tell_shards(&SecurityUpdate::Resolved(props));
@@ -194,7 +193,7 @@ impl Acceptor {
                     names.take(|name| self.listeners.has(name))
             {
                 if let Some(listeners) = listeners {
-                    // A stop closes the clients' listeners, and they stay closed.
+                    // Shutdown closes the client listeners, and they must stay closed.
                     if !self.controls.is_stopping.load(Ordering::Acquire) {
                         self.follow(&listeners);
                     }
@@ -213,7 +212,7 @@ impl Acceptor {
             let (open, next, is_full) = self.gates(now, paused_until, is_ready);
             let next = next.min(self.rates.close_due(now));
             if is_full && !anyone_full {
-                // A connection may have ended before we asked to be told: look once more.
+                // A connection may have closed before wake-ups were enabled, so check once more.
                 anyone_full = true;
                 continue;
             }
@@ -227,7 +226,7 @@ impl Acceptor {
                 i32::try_from(next.since(now).as_millis()).unwrap_or(i32::MAX).saturating_add(1)
             };
             if sys::wait::poll_readable(&fds, &mut ready, timeout).is_err() {
-                // Out of kernel memory for a moment.
+                // The kernel is temporarily out of memory.
                 std::thread::sleep(PAUSE);
                 continue;
             }
@@ -247,8 +246,8 @@ impl Acceptor {
         }
     }
 
-    /// Which listeners may accept now, when that may change by itself, and whether one waits for a connection
-    /// to end.
+    /// Returns the listeners that may accept now, the time at which the next throttle ends, and whether any
+    /// listener is at its connection limit.
     fn gates(&mut self, now: Mono, paused_until: Mono, is_ready: bool) -> (Vec<ListenerId>, Mono, bool) {
         let (mut open, mut next, mut is_full) = (Vec::new(), Mono::NEVER, false);
         if paused_until > now {
@@ -363,8 +362,7 @@ impl Acceptor {
         self.controls.rejected_connections.evicted.fetch_add(told, Ordering::Relaxed);
     }
 
-    /// Opens and closes listeners to match the config. One whose port cannot be bound is retried at the
-    /// next change of the config.
+    /// Opens and closes listeners to match the config. A failed bind is retried at the next config change.
     fn follow(&mut self, wanted: &[ListenerSetup]) {
         let usable = self.stores.listeners();
         // A listener that was removed and added again is reopened, even if the config between the two was
@@ -387,7 +385,7 @@ impl Acceptor {
             }
             let security = usable.iter().flatten().find(|known| known.endpoint.name == setup.name);
             if usable.is_some() && security.is_none() {
-                // The renewal has logged the cause.
+                // The renewal thread has logged the cause.
                 continue;
             }
             let secured = security.map(|listener| Secured::start(Arc::clone(listener), &self.releases));
@@ -405,7 +403,7 @@ impl Acceptor {
                         self.secured.push(secured);
                     }
                     if let Some(listener) = new {
-                        // In front of the first connection.
+                        // The cores must know the listener before its first connection.
                         let listens = || Command::Listens { listener, name: setup.name.clone() };
                         self.hosts().for_each(|host| host.inbox.put(listens()));
                     }
@@ -432,7 +430,7 @@ impl Acceptor {
         self.shards.iter().chain(&self.quorum)
     }
 
-    /// The limits of listeners by number, out of those in the order of `wanted`.
+    /// Reorders `limits`, which is parallel to `wanted`, by listener id.
     fn in_order(&self, wanted: &[ListenerSetup], limits: &[ListenerLimits]) -> Vec<ListenerLimits> {
         let mut ordered = vec![ListenerLimits::default(); self.listeners.len()];
         for (id, listener) in self.listeners.iter() {

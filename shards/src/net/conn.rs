@@ -1,8 +1,8 @@
 //! One connection as the loop sees it: a transport with an input side, an output side, and the state that
 //! schedules both.
 //!
-//! It knows frames only by their length and API key. What is in them, who may send them and in which order
-//! responses leave is decided by the broker.
+//! Only the length and API key of a frame are read here. The broker parses and authorizes requests, and
+//! orders the responses.
 
 use std::net::SocketAddr;
 
@@ -16,13 +16,13 @@ use super::transport::Transport;
 use crate::backend::Backend;
 use crate::buffers::Buffers;
 
-/// Above this much to be sent, or received at once, a connection lets those with less go first.
+/// A connection that sends or receives more than this at once yields to connections with less.
 pub(super) const SMALL_SIZE_MAX: usize = 16 << 10;
 
 /// Why a connection ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ended {
-    /// The other side has finished.
+    /// The peer has shut down its sending side.
     ByPeer,
     /// The frame length is invalid.
     BadLength,
@@ -37,42 +37,41 @@ pub struct Conn {
     pub transport: Transport,
     pub input: Input,
     pub output: Output,
-    /// Where it was accepted; none where this node has dialed.
+    /// The listener that accepted the connection; `None` for an outbound connection.
     pub listener: Option<ListenerId>,
     /// The peer's address.
     pub address: SocketAddr,
-    /// The last send was not cut short.
+    /// The last send did not fill the send buffer.
     pub writable: bool,
-    /// The machine wants no more frames for now.
+    /// The state machine has muted the connection.
     pub paused: bool,
-    /// Too much waits to be sent: no more frames until it drains.
+    /// The send backlog is too large, so reading pauses until it drains.
     pub is_backpressured: bool,
-    /// The machine wants to know when little is left unsent.
+    /// The state machine has requested a `Drained` event.
     pub notify_drained: bool,
-    /// The other side has finished and that was seen: there is nothing more to read.
+    /// The end of the input stream has been read.
     pub finished: bool,
-    /// To be closed once everything is sent.
+    /// The connection closes once its output is flushed.
     pub closing: bool,
     /// Whether the connection is in the read list.
     pub to_read: bool,
     /// Whether the connection is in the flush list.
     pub to_flush: bool,
-    /// When bytes last moved either way.
+    /// When bytes were last sent or received.
     pub active_at: Mono,
-    /// When the last frame was handed over, and when something was last queued to be sent.
+    /// When the last frame was delivered.
     pub requested_at: Mono,
-    /// See `requested_at`.
+    /// When output was last queued.
     pub responded_at: Mono,
-    /// When a frame last began, ended, grew by much, or had to wait for room.
+    /// When a frame last started, completed, grew by `PROGRESS_BYTES`, or had to wait for memory.
     pub progress_at: Mono,
-    /// Bytes since then.
+    /// Bytes received since `progress_at`.
     pub received_since: usize,
     /// Whether the connection is listed as having large unsent responses.
     pub is_bulky: bool,
 }
 
 impl Conn {
-    /// A connection from which nothing was read.
     pub fn new(
         id: ConnId,
         transport: Transport,
@@ -105,7 +104,7 @@ impl Conn {
         }
     }
 
-    /// Whether it may be read from now.
+    /// Whether the connection may have input and reading is not suspended.
     pub fn wants_read(&self) -> bool {
         self.input.may_have_more() && !self.is_held_up()
     }
@@ -125,14 +124,14 @@ impl Conn {
         self.input.receive(self.id, &mut self.transport, backend, buffers, frames_max, events)
     }
 
-    /// Bytes in memory that wait to be sent, and pieces of any kind.
+    /// The unsent bytes in memory, and the number of queued pieces of any kind.
     pub fn backlog(&self) -> (usize, usize) {
         let (size, pieces) = self.output.backlog();
         (size, pieces + usize::from(self.transport.has_unsent()))
     }
 
-    /// Sends what is queued as far as the socket takes it, and `share` bytes at most; takes off `share` what
-    /// was sent. `spare` holds emptied byte lists: one is left there when everything is sent.
+    /// Sends up to `share` queued bytes, until the socket would block, and subtracts the bytes sent from
+    /// `share`. Once the queue is empty, its buffer returns to the `spare` pool.
     pub fn flush<B: Backend>(
         &mut self,
         backend: &mut B,

@@ -1,16 +1,16 @@
-//! Connection quotas: counts and rates of connections, decided in one place for all listeners of a role.
+//! Connection quotas: limits on the count and creation rate of connections, for all listeners of a role.
 //!
-//! As Kafka decides: at `max.connections`, of the broker or of a listener, that listener stops accepting
-//! until a connection ends. The inter-broker listener is exempt from the broker-wide limit where there is
-//! another one. More connections than that limit, let in by the exempt listener or left by a limit that was
-//! lowered, are closed, those idle longest first. Above the limit of an address a connection is accepted and
-//! closed. Above a creation rate accepting waits.
+//! As in Kafka, a listener stops accepting at its own or the broker's `max.connections` until a connection
+//! closes. The inter-broker listener is exempt from the broker-wide limit unless it is the only listener. If
+//! that exemption or a lowered limit leaves too many connections, the least recently used are closed. Above
+//! `max.connections.per.ip` a connection is accepted and closed. Above `max.connection.creation.rate`
+//! accepting is delayed.
 //!
 //! A Corelog broker opens its connections to another broker once per shard, where Kafka opens them once. So
 //! that a limit per address chosen for Kafka does not stop replication, the address of each other broker may
 //! have those extra connections on top of the limit, on the inter-broker listener only.
 //!
-//! Pure: takes the time and the addresses of hosts, knows no sockets.
+//! This module performs no I/O: the caller supplies the time and resolves hosts.
 //!
 //! Invariants:
 //! - every admitted connection is released once; counts never go below 0;
@@ -52,9 +52,9 @@ pub struct ConnectionLimits {
     pub peers: Vec<String>,
     /// `max.connection.creation.rate`, per second.
     pub creation_rate_max: u32,
-    /// How fast addresses may connect.
+    /// The connection rate quotas per IP address.
     pub addresses: AddressLimits,
-    /// Those of each listener, by its number; a listener that is not named has none.
+    /// The limits by listener id. A listener without an entry is unlimited.
     pub listeners: Vec<ListenerLimits>,
 }
 
@@ -124,7 +124,7 @@ struct Listener {
     limits: ListenerLimits,
     count: u32,
     bucket: Bucket,
-    /// The inter-broker listener, where there is another one for clients.
+    /// Whether this is the inter-broker listener and clients have another listener.
     is_protected: bool,
 }
 
@@ -132,9 +132,9 @@ struct Listener {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Gate {
     Open,
-    /// Not before a connection ends.
+    /// The listener must wait until a connection closes.
     Full,
-    /// Not before this time.
+    /// The listener is throttled until this time.
     Until(Mono),
 }
 
@@ -142,7 +142,7 @@ pub enum Gate {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Verdict {
     Admit,
-    /// Its address has too many: it is closed.
+    /// The address exceeds `max.connections.per.ip`, so the connection is closed.
     TooManyOfAddress,
 }
 
@@ -159,7 +159,7 @@ const LINKS_PER_SHARD: u32 = 5;
 
 pub struct Quotas {
     limits: ConnectionLimits,
-    /// The overrides of the limits, by address.
+    /// The resolved `max.connections.per.ip.overrides`.
     by_override: Map<IpAddr, u32>,
     listeners: Vec<Listener>,
     by_address: Map<IpAddr, AddressCount>,
@@ -220,7 +220,7 @@ impl Quotas {
         }
     }
 
-    /// Takes over new limits.
+    /// Applies new limits.
     pub fn set_limits(&mut self, limits: ConnectionLimits, resolve: Resolve) {
         if limits.connections_per_ip_overrides != self.limits.connections_per_ip_overrides {
             self.by_override = by_override(&limits, resolve);
@@ -259,7 +259,7 @@ impl Quotas {
         if wait.is_zero() { Gate::Open } else { Gate::Until(now.after(wait)) }
     }
 
-    /// Counts a connection that was accepted through an open gate.
+    /// Counts and checks a connection that was accepted after [`Gate::Open`].
     pub fn accepted(&mut self, listener: ListenerId, address: IpAddr) -> Verdict {
         let mut count = self.by_address.get(&address).copied().unwrap_or_default();
         count.all += 1;
@@ -283,7 +283,7 @@ impl Quotas {
         Verdict::Admit
     }
 
-    /// A connection that was admitted has ended.
+    /// Records that an admitted connection has closed.
     pub fn released(&mut self, listener: ListenerId, address: IpAddr) {
         if let Some(entry) = self.listeners.get_mut(usize::from(listener.0)) {
             entry.count = entry.count.saturating_sub(1);
@@ -347,7 +347,7 @@ mod tests {
         assert_eq!(quotas.accepted(BROKERS, HERE), Verdict::Admit);
         assert_eq!(quotas.surplus(), 1);
         quotas.record_evictions(1);
-        assert_eq!(quotas.surplus(), 0, "one is told once");
+        assert_eq!(quotas.surplus(), 0, "an eviction is requested only once");
         quotas.released(CLIENTS, HERE);
         assert_eq!(quotas.gate(CLIENTS, at(0)), Gate::Full);
         quotas.released(CLIENTS, HERE);

@@ -55,9 +55,9 @@ struct Pending {
     accepted: Accepted,
     context: Arc<Context>,
     session: Box<Session>,
-    /// When it got its slot, and then when the client's first bytes were handled.
+    /// When the handshake got its slot; reset when the client's first bytes are handled.
     since: Instant,
-    /// A health check only connects, and is not worth a log message.
+    /// Whether the client has sent any bytes. A health check only connects, and is not logged.
     has_sent: bool,
 }
 
@@ -65,16 +65,17 @@ struct Worker {
     tls: Arc<ListenerTls>,
     releases: Arc<Releases>,
     slots_count: usize,
-    /// The oldest first.
+    /// The pending handshakes, oldest first.
     pending: VecDeque<Pending>,
-    /// Everything that clients had sent by then has been handled. Time spent on other handshakes since is not
-    /// a client's delay.
+    /// All input that had arrived by this time has been handled. Time spent on other handshakes since then
+    /// does not count against a client.
     polled_at: Instant,
     /// Locked during a hand-over, so that no connection reaches a loop after its listener was removed there.
     is_closed: Arc<Mutex<bool>>,
 }
 
-/// What a handshake waits for. It reads nothing while it has bytes to send, so input must not wake it then.
+/// The poll events that a handshake waits for. It does not read while it has unsent bytes, so input must not
+/// wake it then.
 pub fn interest(session: &Session) -> u32 {
     if session.has_unsent() { sys::wait::OUT } else { sys::wait::IN }
 }
@@ -127,7 +128,7 @@ impl Worker {
         }
     }
 
-    /// Waits for the sockets, and advances the handshakes that are ready. Returns how many those were.
+    /// Polls the sockets, advances the ready handshakes, and returns their number.
     fn poll(&mut self, bell: &Bell, timeout_ms: i32) -> usize {
         let sockets = self.pending.iter().map(|it| (it.accepted.socket.as_fd(), interest(&it.session)));
         let mut ready = Vec::new();
@@ -151,7 +152,8 @@ impl Worker {
         count
     }
 
-    /// Takes new connections as far as there are slots. Returns false when the acceptor is gone.
+    /// Admits new connections while slots are available. Returns false once the acceptor has dropped the
+    /// queue.
     fn admit(&mut self, queue: &Receiver<Accepted>) -> bool {
         while self.pending.len() < self.slots_count || self.polled_at > self.pending[0].since + SLOT_TIME_MIN
         {

@@ -55,7 +55,7 @@ pub struct Input {
     pub is_reserved: bool,
     /// Bytes received or delivered by the last read, whichever is larger.
     pub moved: usize,
-    /// See `Arrived::cost`; of the last receive.
+    /// The `Arrived::cost` of the last receive.
     pub cost: usize,
     buffer: Option<Buffer>,
     receive_size: usize,
@@ -113,7 +113,7 @@ impl Input {
         self.buffer.as_ref().map_or(&[], |buffer| &buffer.bytes)
     }
 
-    /// Puts back what was [`Self::buffered`] on another shard.
+    /// Restores the [`Self::buffered`] bytes of a connection that has moved from another shard.
     pub fn restore(&mut self, id: ConnId, bytes: &[u8], buffers: &mut Buffers) {
         if !bytes.is_empty() {
             let mut buffer = buffers.take(bytes.len().max(self.receive_size));
@@ -189,7 +189,7 @@ impl Input {
         buffers: &mut Buffers,
     ) -> Received {
         self.make_room(id, buffers);
-        let buffer = self.buffer.as_mut().expect("there is room now");
+        let buffer = self.buffer.as_mut().expect("a buffer was allocated above");
         let mut room = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
         let is_beyond_budget = self.has_overdraft || self.is_reserved;
         if (self.needed > RECEIVE_SIZE_MAX || is_beyond_budget) && self.needed > buffer.bytes.len() {

@@ -1,6 +1,6 @@
-//! The limits of connections as a broker's config has them, at the start and after every change.
+//! Reads the connection limits from a broker's config, at startup and after every change.
 //!
-//! Knows keys and names of hosts; counts nothing.
+//! `connection_quotas.rs` and `rates.rs` enforce them.
 
 use std::net::IpAddr;
 
@@ -16,7 +16,7 @@ use crate::net::rates::AddressLimits;
 /// Reads the limits. A listener's id is its index in `listeners`.
 pub fn of(layers: &Layers, rates: Vec<AddressRate>, peers: Vec<String>) -> ConnectionLimits {
     let config = BrokerConfig::read(layers);
-    // The names of other brokers are looked up only where it matters.
+    // The hosts of other brokers are resolved only if a per-IP limit is set.
     let limits_addresses =
         config.values.max_connections_per_ip < i32::MAX || !config.connections_per_ip_max.is_empty();
     let overrides = config.connections_per_ip_max.into_iter();
@@ -44,8 +44,7 @@ pub fn of(layers: &Layers, rates: Vec<AddressRate>, peers: Vec<String>) -> Conne
     }
 }
 
-/// The address of a host with a limit of its own. A name may be asked for over the network, so only a start
-/// comes here.
+/// Resolves a host that has its own limit. It may block on DNS, so only startup calls it.
 pub fn resolve(host: &str) -> Option<IpAddr> {
     Some(names::look_up(host).ok()?.ip().to_canonical())
 }
@@ -79,7 +78,7 @@ mod tests {
             ("controller.quorum.voters", "1@localhost:9093"),
             ("max.connections.per.ip.overrides", "10.0.0.1:5,somewhere:6"),
         ]);
-        let file = StaticConfig::load(file).expect("the settings hold").0;
+        let file = StaticConfig::load(file).expect("the config is valid").0;
         let cluster = props(&[("max.connections", "9"), ("max.connection.creation.rate", "8")]);
         let broker =
             props(&[("listener.name.plaintext.max.connections", "7"), ("max.connections.per.ip", "4")]);

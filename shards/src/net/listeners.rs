@@ -1,10 +1,10 @@
-//! The sockets that the acceptor listens on: opened at the start, opened and closed as the broker's config
+//! The acceptor's listening sockets. They are opened at startup, and opened or closed as the broker's config
 //! changes.
 //!
-//! A listener is its name, as in Kafka: one that stays, under whichever address, keeps the address it was
-//! opened on until the next start. A number goes to another name only when it has no connections left.
+//! As in Kafka, a listener is identified by its name: if only its address changes, it keeps the old address
+//! until a restart. An id is reused for another name only when it has no connections left.
 //!
-//! Decides nothing about connections.
+//! `connection_quotas.rs` decides which connections are admitted.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -17,10 +17,10 @@ use crate::net::names::{self, Find};
 use crate::setup::{ListenerSetup, Setup, StartError};
 use crate::sys;
 
-/// A listener as the acceptor sees it.
+/// The acceptor's state for one listener.
 pub struct Listening {
     pub name: String,
-    /// Absent while it is closed.
+    /// `None` while the listener is closed.
     pub socket: Option<OwnedFd>,
     /// Whether its connections go to the quorum's core.
     pub for_controller: bool,
@@ -28,7 +28,7 @@ pub struct Listening {
     pub when_ready: bool,
 }
 
-/// How sockets are opened.
+/// The options of listening sockets.
 #[derive(Clone, Copy, Debug)]
 pub struct Sockets {
     /// `socket.listen.backlog.size`
@@ -37,14 +37,14 @@ pub struct Sockets {
     pub receive_buffer: Option<i32>,
 }
 
-/// The listeners of a node, by number.
+/// The listeners of a node, by id.
 pub struct Listeners {
     all: Vec<Listening>,
     sockets: Sockets,
 }
 
 impl Listeners {
-    /// Opens those that a node is started with, and says where each listens.
+    /// Opens the initial listeners, and returns their bound addresses.
     pub fn open(setup: &Setup) -> Result<(Self, Vec<SocketAddr>), StartError> {
         let sockets = Sockets { backlog: setup.backlog, receive_buffer: setup.receive_buffer };
         // An IPv6 listener may share its port with one on 0.0.0.0 (KIP-797), so it binds first.
@@ -61,12 +61,12 @@ impl Listeners {
         Ok((Self { all, sockets }, addresses))
     }
 
-    /// How many numbers there are.
+    /// The number of listener ids, including those of closed listeners.
     pub fn len(&self) -> usize {
         self.all.len()
     }
 
-    /// Their names, by number.
+    /// The listener names, by id.
     pub fn names(&self) -> Vec<String> {
         self.all.iter().map(|listener| listener.name.clone()).collect()
     }
@@ -92,7 +92,7 @@ impl Listeners {
         closed
     }
 
-    /// Closes all but the controller's.
+    /// Closes all listeners except the controller listeners.
     pub fn close_for_clients(&mut self) {
         for listener in self.all.iter_mut().filter(|listener| !listener.for_controller) {
             listener.socket = None;
@@ -138,7 +138,7 @@ impl Listening {
     }
 }
 
-/// How to open these listeners of a node.
+/// Builds the setup of each endpoint in `listeners`.
 pub fn of(node: &NodeConfig, listeners: &[metadata::config::listener::Endpoint]) -> Vec<ListenerSetup> {
     listeners
         .iter()

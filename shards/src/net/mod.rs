@@ -1,4 +1,4 @@
-//! Connections: accepting and opening them, their two sides, their transport, and TLS.
+//! Connections: accepting and opening them, their input and output, their transport, and TLS.
 
 pub mod acceptor;
 pub mod conn;

@@ -2,9 +2,9 @@
 //! with addresses before the acceptor applies the config.
 //!
 //! Invariants:
-//! - the config before holds meanwhile, and configs come out in their order; of those that wait only the
-//!   newest is kept;
-//! - there is one such thread at most, and it is never joined.
+//! - the previous config applies during a lookup. Configs are returned in order, and only the newest queued
+//!   config is kept;
+//! - at most one resolver thread runs, and it is never joined.
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -14,12 +14,12 @@ use std::sync::mpsc::{self, Receiver, TryRecvError};
 use crate::backend::Bell;
 use crate::setup::Configured;
 
-/// Finds the address of a host, with the port 0.
+/// Resolves a host to an address with port 0.
 pub type Find = fn(&str) -> io::Result<SocketAddr>;
 
 /// Resolves a host, using DNS unless it is an IP address.
 pub fn look_up(host: &str) -> io::Result<SocketAddr> {
-    // Version 4 where both are there, as Java does.
+    // IPv4 is preferred, as in Java.
     let first = (bare(host), 0).to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6);
     first.ok_or_else(|| io::ErrorKind::NotFound.into())
 }
@@ -36,7 +36,7 @@ fn bare(host: &str) -> &str {
 
 pub struct Names {
     find: Find,
-    /// Raised when a config has come back.
+    /// Wakes the acceptor when a config is resolved.
     bell: Arc<Bell>,
     under_way: Option<Receiver<Configured>>,
     waiting: Option<Configured>,
@@ -47,18 +47,18 @@ impl Names {
         Self { find, bell, under_way: None, waiting: None }
     }
 
-    /// There is a newer config.
+    /// Queues a config, replacing any queued one.
     pub fn put(&mut self, configured: Configured) {
         self.waiting = Some(configured);
     }
 
-    /// Whether a config has not come out yet.
+    /// Whether a config is queued or being resolved.
     pub fn is_busy(&self) -> bool {
         self.under_way.is_some() || self.waiting.is_some()
     }
 
-    /// The next config that is ready. A name that is left in it has no address, or is of a listener that
-    /// `is_open` already.
+    /// Returns the next resolved config. Any remaining host name did not resolve, or belongs to a listener
+    /// that already `is_open`.
     pub fn take(&mut self, is_open: impl Fn(&str) -> bool) -> Option<Configured> {
         if let Some(receiver) = self.under_way.take() {
             match receiver.try_recv() {
@@ -94,7 +94,7 @@ impl Names {
     }
 }
 
-/// The hosts that are to be looked up.
+/// The hosts that need a DNS lookup.
 fn names<'a>(configured: &'a mut Configured, open: &[bool]) -> impl Iterator<Item = &'a mut String> {
     let Configured { limits, listeners } = configured;
     let new = listeners.iter_mut().flatten().zip(open).filter(|(_, is_open)| !**is_open);

@@ -29,7 +29,7 @@ const LOAD_SIZE_MAX: usize = 128 << 10;
 const SEND_SLICES_MAX: usize = 64;
 /// Bytes encrypted at once: four TLS records. A stalled client pins this much memory.
 const ENCRYPTED_SIZE_MAX: usize = 64 << 10;
-/// One record more where that empties the queue, so that a short tail costs no read and no send of its own.
+/// The last chunk may hold one more record, so that a short tail needs no separate read and send.
 const ENCRYPTED_LAST_SIZE_MAX: usize = 80 << 10;
 /// The buffer is compacted once this many bytes at its start have been sent.
 const SENT_KEPT_MAX: usize = 1 << 20;

@@ -1,12 +1,12 @@
-//! How fast each address may connect (KIP-612): the quotas of ips, for the acceptor.
+//! The connection creation rate quotas per IP address (KIP-612).
 //!
-//! Measured as Kafka measures it, over the samples of client quotas. A connection above the rate is accepted
-//! and not served; it is closed when it has waited for as long as it takes until the rate is right again, so
-//! that its client does not try again at once.
+//! As in Kafka, rates are measured over the sample windows of client quotas. A connection above the quota is
+//! accepted but not served. It is closed after its throttle time, so that the client does not retry
+//! immediately.
 //!
 //! Invariants:
-//! - a connection that is rejected does not count, or a client that goes on trying would never get in;
-//! - a bounded number of them are delayed; the rest are closed at once.
+//! - a rejected connection is not counted, or a client that keeps retrying would never be admitted;
+//! - a bounded number of rejected connections are delayed; the rest are closed immediately.
 
 use std::net::IpAddr;
 use std::os::fd::OwnedFd;
@@ -17,16 +17,16 @@ use protocol::{Map, Mono};
 
 use crate::net::connection_quotas::Resolve;
 
-/// Addresses that are remembered, before those that have not connected for long are forgotten.
+/// The number of tracked addresses at which inactive ones are first removed.
 const KNOWN_COUNT_MAX: usize = 10_000;
 /// The most throttled connections that wait to be closed.
 const WAITING_COUNT_MAX: usize = 1_000;
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct AddressLimits {
-    /// How a rate is measured.
+    /// `quota.window.num` and `quota.window.size.seconds`.
     pub window: Window,
-    /// Connections a second, by address or name of a host; `None` stands for each that is not named.
+    /// Connections per second, by IP address or host name; `None` is the default quota.
     pub per_second: Vec<(Option<String>, f64)>,
 }
 
@@ -38,7 +38,7 @@ pub struct AddressRates {
     used: Map<IpAddr, Meter>,
     /// Expired entries are removed when the map reaches this size.
     used_count_max: usize,
-    /// When each is to be closed, not in order.
+    /// Throttled connections with their close times, unordered.
     waiting: Vec<(Mono, OwnedFd)>,
 }
 
@@ -70,11 +70,11 @@ impl AddressRates {
             return None;
         }
         rate.add(now, -1.0);
-        // With a rate of 0 it would be for ever.
+        // The cap keeps the throttle time finite for a quota of 0.
         Some(Duration::from_millis(wait_ms.min(self.window.longest_ms())))
     }
 
-    /// Closes a connection when its time has come.
+    /// Closes a connection at `until`, or immediately if too many are throttled.
     pub fn reject(&mut self, until: Mono, socket: OwnedFd) {
         if self.waiting.len() < WAITING_COUNT_MAX {
             self.waiting.push((until, socket));
@@ -100,15 +100,15 @@ mod tests {
     fn an_address_that_connects_too_often_waits_and_others_do_not() {
         let [one, named, other] = [[10, 0, 0, 1], [10, 0, 0, 2], [10, 0, 0, 3]].map(IpAddr::from);
         let mut rates = AddressRates::default();
-        assert_eq!(rates.connected(Mono(0), one), None, "nothing is set");
+        assert_eq!(rates.connected(Mono(0), one), None, "no quota is set");
         let per_second = vec![(None, 2.0), (Some(named.to_string()), 1000.0)];
         rates.set_limits(&AddressLimits { per_second, ..AddressLimits::default() }, parse);
-        // Ten seconds count at the beginning.
+        // A new rate is measured over ten seconds.
         let let_in = (0..100).filter(|_| rates.connected(Mono(0), one).is_none()).count();
         assert_eq!(let_in, 20);
         assert_eq!(rates.connected(Mono(0), one), Some(Duration::from_millis(500)));
         assert!((0..100).all(|_| rates.connected(Mono(0), named).is_none()));
         assert_eq!(rates.connected(Mono(0), other), None);
-        assert_eq!(rates.connected(Mono(12_000_000_000), one), None, "the rate is right again");
+        assert_eq!(rates.connected(Mono(12_000_000_000), one), None, "the rate is within the quota again");
     }
 }

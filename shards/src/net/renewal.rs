@@ -1,9 +1,9 @@
-//! Follows the security settings of a running node: resolves config providers, reloads stores when their
-//! config or files change, prepares listeners that are added, and validates a change before it is forwarded
-//! to the controller.
+//! Applies changes to the security settings of a running node: resolves config providers, reloads stores when
+//! their config or files change, prepares added listeners, and validates a change before it is forwarded to
+//! the controller.
 //!
-//! As in Kafka, an open listener follows only its stores. Its other `ssl.*` settings are those that it was
-//! opened with.
+//! As in Kafka, only the stores of an open listener are reconfigurable. It keeps the other `ssl.*` settings
+//! that it was opened with.
 //!
 //! Invariants:
 //! - a listener always has stores that loaded; new ones that do not load are logged and leave the old ones in
@@ -67,11 +67,11 @@ struct Tracked {
 }
 
 struct Usage {
-    /// Under which `listener.name.NAME.` the settings are.
+    /// The `NAME` in the settings' `listener.name.NAME.` prefix.
     listener: String,
     has_sasl: bool,
     role: Role,
-    /// The settings of a client that has its own, which replace the listener's.
+    /// A client's own TLS settings, which replace the listener's.
     client: Option<Props>,
 }
 
@@ -84,7 +84,7 @@ enum Role {
     Https(&'static str),
 }
 
-/// What a context is loaded from: the settings, and each file's identity, size and times, through symbolic
+/// The inputs of a TLS context: the settings, and each file's inode, size and times, following symbolic
 /// links.
 type Version = Result<(Settings, Vec<Option<[i64; 6]>>), String>;
 
@@ -172,7 +172,7 @@ impl Renewal {
             );
         }
         if !change.validate_only {
-            // The same values again change no image, so no config will follow.
+            // Setting the same values does not change the metadata image, so no config update will follow.
             for tracked in self.tracked.iter_mut().filter(|tracked| tracked.usage.is_named_by(change)) {
                 if tracked.settings(&props) == tracked.settings(&self.props) {
                     tracked.tried = Err(String::new());
@@ -367,9 +367,9 @@ impl Renewal {
         lock(&self.published.listeners).clone_from(&self.listeners);
     }
 
-    /// The config with the variables of its dynamic security settings replaced. Those of the file were
-    /// replaced at the start. A provider of the file keeps its class and its limits, whatever the dynamic
-    /// config says about that name.
+    /// Resolves the provider variables in the dynamic security settings. Those in `server.properties` were
+    /// resolved at startup. The dynamic config cannot override the class or limits of a statically configured
+    /// provider.
     fn resolved(&self, layers: &Layers) -> Result<Props, String> {
         let (mut props, file) = (layers.originals.clone(), self.file.originals());
         if !layers.has_variables() {
@@ -405,7 +405,7 @@ impl Tracked {
     }
 
     fn maybe_reload(&mut self, props: &Props, is_dynamic: bool) -> Result<(), String> {
-        // Taken before the files are read, so that a write during the load leads to another one.
+        // The version is read before the files, so that a write during the load triggers another reload.
         let current = version(self.settings(props));
         if current != self.tried {
             self.tried = current;
@@ -421,12 +421,12 @@ impl Tracked {
         Ok(())
     }
 
-    /// Whether a listener that still runs on the file's settings would admit clients that these reject.
+    /// Whether a listener that still uses the static settings would admit clients that `props` rejects.
     fn is_too_weak(&self, props: &Props) -> bool {
         if self.opened_with.is_some() || self.usage.role != Role::Listener {
             return false;
         }
-        // The other settings may be what does not load.
+        // Only these keys are read, since the others may be the cause of the load failure.
         let deciding = [
             "ssl.client.auth",
             "ssl.truststore.location",
@@ -503,7 +503,7 @@ fn is_same(one: &Endpoint, other: &Endpoint) -> bool {
     one.name == other.name && one.protocol == other.protocol
 }
 
-/// Puts the variables back in the place of values that came from config providers.
+/// Replaces values that came from config providers with their variables.
 fn redact(cause: String, layers: &Layers, props: &Props) -> String {
     let values = layers.variables().filter_map(|(key, written)| Some((props.get(key)?.trim(), written)));
     let quotable = values.filter(|(value, _)| !value.is_empty());

@@ -1,13 +1,13 @@
-//! The connections of one core: which to read from and which to send to in this turn, and when to end one.
+//! The connections of one core: schedules their reads and sends in each turn, and closes them.
 //!
-//! Decides by bytes, budgets and time only. The machine handles requests and responses.
+//! Scheduling depends only on sizes, budgets and time. The state machine handles requests and responses.
 //!
 //! Invariants:
-//! - a connection stands at most once in each list, and a list may name connections that are gone;
-//! - a turn receives and sends a bounded number of bytes, and what is small does not wait for what is large;
-//! - every connection that was announced by `Accepted`, `Moved` or `Dialed` moves on or ends with one
-//!   `Closed`; nothing follows;
-//! - requests and unsent answers take a bounded amount of memory ([`pressure`]).
+//! - a connection appears at most once in each list, and a list may contain closed connections;
+//! - a turn receives and sends a bounded number of bytes, and small transfers do not wait for large ones;
+//! - every connection announced by `Accepted`, `Moved` or `Dialed` either moves to another shard or gets one
+//!   `Closed` as its last event;
+//! - requests and unsent responses use a bounded amount of memory ([`pressure`]).
 
 mod moves;
 mod pressure;
@@ -44,15 +44,15 @@ pub struct SocketLimits {
     pub request_size_max: usize,
     /// `connections.max.idle.ms`; `None` for never.
     pub idle: Option<Duration>,
-    /// The inter-broker listener, whose connections are counted apart.
+    /// The inter-broker listener, whose connections are counted separately.
     pub inter_broker: Option<ListenerId>,
 }
 
-/// Connections that have ended, for the acceptor to count.
+/// Closed connections that the acceptor has yet to release from its quotas.
 #[derive(Default)]
 pub struct Releases {
     list: Mutex<Vec<(ListenerId, IpAddr)>>,
-    /// Set while the acceptor waits for one.
+    /// Set while the acceptor waits for a connection to close.
     waits: std::sync::atomic::AtomicBool,
     bell: std::sync::OnceLock<Arc<Bell>>,
 }
@@ -86,7 +86,7 @@ impl Releases {
 pub struct Traffic {
     /// Connections that were opened.
     pub opened: u64,
-    /// Connections that have ended.
+    /// Connections that were closed.
     pub closed: u64,
     /// Connections that came from other shards, and that left for them.
     pub moved_in: u64,
@@ -100,19 +100,19 @@ pub struct Traffic {
 /// The connections of a core.
 pub struct Sockets {
     table: Table,
-    /// Buffers to receive into and to read files into.
+    /// The receive buffers.
     pub buffers: Buffers,
     limits: Arc<SocketLimits>,
     to_read: VecDeque<ConnId>,
-    /// Connections whose turn comes later; empty but within a call.
+    /// Connections deferred to a later turn. Empty between calls.
     put_off: Vec<ConnId>,
     to_flush: Vec<ConnId>,
     /// Reads that connections need in place of `sendfile`; the loop starts them after each flush.
     pub loads: Vec<FileLoad>,
     pressure: Pressure,
-    /// When each connection is to be looked at for idleness; one entry each.
+    /// The time of each connection's next idle check; one entry per connection.
     idle: BinaryHeap<Reverse<(Mono, ConnId)>>,
-    /// Connections that are to be closed once flushed, and when that has taken too long.
+    /// Connections that close once flushed, with their deadlines.
     lingering: VecDeque<(Mono, ConnId)>,
     /// Connections of removed listeners.
     leaving: Vec<ConnId>,
@@ -122,34 +122,35 @@ pub struct Sockets {
     releases: Arc<Releases>,
     /// Open connections, for the acceptor.
     load: Arc<Load>,
-    /// By the number of the listener.
+    /// Indexed by listener id.
     traffic: Vec<Traffic>,
-    /// Connections ended by this side, by reason.
+    /// Connections closed by `connections.max.idle.ms`.
     pub closed_idle: u64,
-    /// See `closed_idle`.
+    /// Connections closed because of an invalid frame length.
     pub closed_bad_length: u64,
-    /// See `closed_idle`.
+    /// Connections closed because a file ended within a queued range.
     pub closed_short_file: u64,
-    /// Connections that did not take their last bytes, or kept memory from others.
+    /// Connections closed because they did not read their last responses, or held memory that others needed.
     pub closed_stalled: u64,
 }
 
 /// Connections read from in one turn.
 const READS_PER_TURN_MAX: usize = 64;
-/// Connections of a closed listener that end in one turn.
+/// Connections of a removed listener that are closed per turn.
 const CLOSED_PER_TURN_MAX: usize = 64;
 /// Bytes received, and bytes sent, per turn before busy connections wait for the next. Each is a quarter of a
 /// millisecond's work, which may delay a small request.
 const RECEIVED_PER_TURN_MAX: usize = 512 << 10;
 const SENT_PER_TURN_MAX: usize = 256 << 10;
-/// Frames that are handed over before every connection that has some has had its turn.
+/// Frames delivered per round over all readable connections.
 const FRAMES_PER_ROUND: usize = 1024;
-/// Above this much unsent a connection is not read from any more. Kafka reads nothing until a response is
-/// sent; we read on as long as the client does.
+/// Reading from a connection pauses above this many unsent bytes. Kafka mutes a connection until its response
+/// is sent; Corelog keeps reading as long as the client does.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
-/// As above, while the socket takes no more: small unread responses must not add up over many connections.
+/// The lower limit while the send buffer is full, so that small unread responses do not add up over many
+/// connections.
 const UNSENT_BLOCKED_SIZE_MAX: usize = 32 << 10;
-/// As above, for pieces of any size.
+/// Reading also pauses above this many queued pieces of any size.
 const UNSENT_PIECES_MAX: usize = 256;
 /// How long a connection that is to be closed may take to send its last bytes.
 const LINGER: Duration = Duration::from_secs(30);
@@ -206,7 +207,7 @@ impl Sockets {
         events.extend(user.map(|user| Event::Certified { conn, user }));
     }
 
-    /// Takes a connection of a listener, or one that was dialed. None where the kernel will not watch it.
+    /// Registers an accepted or outbound connection. Returns `None` if the backend cannot watch it.
     pub fn insert<B: Backend>(
         &mut self,
         transport: Transport,
@@ -224,8 +225,7 @@ impl Sockets {
         Some(id)
     }
 
-    /// Starts to serve a connection that was just put into the table. False where the kernel will not watch
-    /// it.
+    /// Starts serving a newly inserted connection. Returns false if the backend cannot watch it.
     fn watch<B: Backend>(&mut self, id: ConnId, now: Mono, backend: &mut B) -> bool {
         let conn = self.table.get(id).expect("the caller has inserted it");
         if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
@@ -237,7 +237,7 @@ impl Sockets {
         }
         if let Some(idle) = self.limits.idle {
             if self.idle.len() > 2 * self.table.len() + 1024 {
-                // Most entries are of connections that are gone.
+                // Most entries belong to closed connections.
                 let table = &mut self.table;
                 self.idle.retain(|&Reverse((_, id))| table.get(id).is_some());
             }
@@ -246,7 +246,7 @@ impl Sockets {
         true
     }
 
-    /// The number of a listener belongs to another name from now on.
+    /// Resets the traffic counters of a listener id that is reused for another name.
     pub fn begin(&mut self, listener: ListenerId) {
         if let Some(traffic) = self.traffic.get_mut(usize::from(listener.0)) {
             *traffic = Traffic::default();
@@ -274,13 +274,13 @@ impl Sockets {
         &mut self.traffic[place]
     }
 
-    /// A connection that was counted is gone.
+    /// Releases a closed connection from the acceptor's counts.
     fn release(&self, listener: ListenerId, address: IpAddr) {
         self.load.left(self.limits.inter_broker != Some(listener));
         self.releases.put(listener, address);
     }
 
-    /// Notes a change on a socket.
+    /// Handles a readiness event.
     pub fn changed<B: Backend>(&mut self, key: WatchKey, change: Readiness, backend: &mut B) {
         let id = ConnId(key.0);
         let Some(conn) = self.table.get(id) else { return };
@@ -310,7 +310,7 @@ impl Sockets {
             over = self.buffers.is_over_budget();
         }
         self.feed_starved(over, now);
-        // The more there are, the less each hands over before the next has its turn.
+        // The more connections are readable, the fewer frames each delivers per round.
         let frames_max = (FRAMES_PER_ROUND / self.to_read.len().max(1)).max(1);
         let (mut reads, mut moved) = (0, 0);
         for _ in 0..self.to_read.len() {
@@ -395,7 +395,7 @@ impl Sockets {
         }
     }
 
-    /// Takes the result of one of `loads`; `None` if the read failed.
+    /// Handles the result of a read in `loads`; `None` if the read failed.
     pub fn on_loaded<B: Backend>(
         &mut self,
         id: ConnId,
@@ -414,7 +414,7 @@ impl Sockets {
         }
     }
 
-    /// Stops reading from a connection or goes on.
+    /// Mutes or unmutes a connection.
     pub fn set_reading(&mut self, id: ConnId, on: bool) {
         let Some(conn) = self.table.get(id) else { return };
         conn.paused = !on;
@@ -431,7 +431,7 @@ impl Sockets {
         }
     }
 
-    /// Says when little is left unsent on a connection, which may be at once.
+    /// Emits `Drained` once the connection's send backlog is small, which may be immediately.
     pub fn notify_drained(&mut self, id: ConnId, events: &mut Vec<Event>) {
         let Some(conn) = self.table.get(id) else { return };
         if is_drained(conn) {
@@ -540,7 +540,7 @@ impl Sockets {
             }
         }
         list.truncate(again);
-        // They queue after the connections that sent nothing in this turn.
+        // Partly flushed connections queue after those that sent nothing in this turn.
         list.append(&mut self.put_off);
     }
 
@@ -565,8 +565,7 @@ impl Sockets {
         events.push(Event::Closed { conn: id });
     }
 
-    /// Closes the connection that was idle longest, of those that did not come in by the listener that is
-    /// spared.
+    /// Closes the least recently used inbound connection that is not on the `spared` listener.
     pub fn evict<B: Backend>(
         &mut self,
         spared: Option<ListenerId>,
@@ -584,8 +583,8 @@ impl Sockets {
         }
     }
 
-    /// Does what is due: ends idle connections, those that will not take their last bytes, and one that holds
-    /// all others up.
+    /// Closes connections that are idle, have not flushed within `LINGER`, belong to a removed listener, or
+    /// hold memory that others need.
     pub fn tick<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         while let Some(&(due, id)) = self.lingering.front()
             && due <= now
@@ -622,7 +621,7 @@ impl Sockets {
         }
     }
 
-    /// When [`Sockets::tick`] or [`Sockets::read`] has something to do although nothing happens.
+    /// The next time at which [`Sockets::tick`] or [`Sockets::read`] must run even without an event.
     pub fn deadline(&self, now: Mono) -> Mono {
         let mut next = Mono::NEVER;
         if let Some(&Reverse((due, _))) = self.idle.peek() {
@@ -634,8 +633,7 @@ impl Sockets {
         next.min(self.pressure.deadline(&self.buffers, now))
     }
 
-    /// Whether there is more to do in the next turn without waiting for anything. `may_read` says whether
-    /// that turn may read.
+    /// Whether the next turn has work that needs no new event. Pending reads count only if `may_read` is set.
     pub fn has_work(&self, may_read: bool) -> bool {
         !self.to_flush.is_empty()
             || !self.leaving.is_empty()
@@ -653,7 +651,7 @@ fn is_drained(conn: &Conn) -> bool {
     unsent <= UNSENT_BLOCKED_SIZE_MAX / 2 && pieces <= UNSENT_PIECES_MAX / 2
 }
 
-/// After something was queued: send it in this turn, and read no more if too much waits.
+/// Schedules a flush for this turn, and pauses reading if the send backlog is too large.
 fn queued(conn: &mut Conn, now: Mono, to_flush: &mut Vec<ConnId>) {
     conn.responded_at = now;
     let (unsent, pieces) = conn.backlog();

@@ -25,8 +25,8 @@ use super::renewal::{self, Renewal};
 use crate::backend::Bell;
 use crate::event_loop::Notify;
 
-/// A listener logs so many failed handshakes in `LOG_WINDOW`; the next message has the number of those left
-/// out.
+/// A listener logs at most this many failed handshakes per `LOG_WINDOW`. The next message reports how many
+/// were suppressed.
 const LOGGED_COUNT_MAX: u64 = 10;
 const LOG_WINDOW: Duration = Duration::from_secs(10);
 /// How long before a CRL expires the warnings start, and how often they repeat.
@@ -42,7 +42,7 @@ pub type HttpsListener = (&'static str, String);
 /// Replaces the variables of config providers. It may block on files and on the network.
 pub type Resolve = fn(&mut Props) -> Result<(), ConfigError>;
 
-/// The default has no TLS listener and follows no config.
+/// The default has no TLS listener and ignores config changes.
 #[derive(Default)]
 pub struct Stores {
     inter_broker: Option<Arc<ListenerTls>>,
@@ -57,7 +57,7 @@ pub struct Stores {
 /// The state of the renewal thread, and its channel. The thread ends when the sender is dropped.
 type RenewalThread = (Arc<Mutex<Renewal>>, Sender<Arc<Layers>>);
 
-/// What the renewal has made of the newest config.
+/// The state that the renewal thread has derived from the newest config.
 #[derive(Default)]
 pub(super) struct Published {
     pub tls: Mutex<Vec<Arc<ListenerTls>>>,
@@ -68,22 +68,22 @@ pub(super) struct Published {
     pub pending_count: AtomicUsize,
     /// A retry has added a listener, and no config will follow that makes the acceptor open it.
     pub has_late_listener: AtomicBool,
-    /// The acceptor's.
+    /// Wakes the acceptor.
     pub bell: OnceLock<Arc<Bell>>,
 }
 
-/// A listener that may be open. A listener that is removed and added again gets a new one.
+/// A listener whose security settings have loaded. Removing and re-adding a listener creates a new instance.
 pub struct SecuredListener {
     pub endpoint: Endpoint,
     pub tls: Option<Arc<ListenerTls>>,
-    /// The resolved config when it was added.
+    /// The resolved config at the time the listener was added.
     pub props: Arc<Props>,
 }
 
 /// The TLS of one listener name: for accepting, for connecting to other nodes, or for both.
 pub struct ListenerTls {
     pub name: String,
-    /// Handshakes that have failed, accepted and dialed.
+    /// Failed handshakes, inbound and outbound.
     pub failures: AtomicU64,
     /// The context would admit clients that the dynamic config, which has not loaded, rejects.
     pub(super) rejects_clients: AtomicBool,
@@ -144,7 +144,7 @@ impl Stores {
         }
     }
 
-    /// Hands a config to the thread. [`Self::is_busy`] holds until it is applied.
+    /// Sends a config to the renewal thread. [`Self::is_busy`] is true until it is applied.
     pub fn reconfigure(&self, layers: &Arc<Layers>) {
         let Some((_, configs)) = &self.renewal else { return };
         if lock(&self.layers).replace(Arc::clone(layers)).is_none_or(|last| !Arc::ptr_eq(&last, layers)) {
@@ -157,12 +157,12 @@ impl Stores {
         self.published.pending_count.load(Ordering::SeqCst) > 0
     }
 
-    /// Has the bell raised whenever a config is applied.
+    /// Registers a bell that is signalled whenever a config is applied.
     pub(crate) fn subscribe(&self, bell: Arc<Bell>) {
         let _ = self.published.bell.set(bell);
     }
 
-    /// The listeners whose security settings have loaded; `None` if no config is followed.
+    /// The listeners whose security settings have loaded; `None` without a renewal thread.
     pub(crate) fn listeners(&self) -> Option<Vec<Arc<SecuredListener>>> {
         self.renewal.as_ref().map(|_| lock(&self.published.listeners).clone())
     }

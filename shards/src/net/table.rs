@@ -1,10 +1,10 @@
-//! The connections of one core by number. A slot is used again, its number is not.
+//! The connections of one core by id. Slots are reused, but ids are not.
 
 use broker::messages::ids::ConnId;
 
 use crate::net::conn::Conn;
 
-/// Generations use 30 bits, so that a connection's number leaves two bits free for the backend.
+/// Generations use 30 bits, so that a connection id leaves two bits free for the backend.
 const GENERATION_MASK: u32 = (1 << 30) - 1;
 
 struct Slot {
@@ -33,7 +33,7 @@ impl Table {
         id
     }
 
-    /// The connection of that number, if it still lives.
+    /// The connection with this id, if it is still open.
     pub fn get(&mut self, id: ConnId) -> Option<&mut Conn> {
         let slot = self.slots.get_mut((id.0 & u64::from(u32::MAX)) as usize)?;
         slot.conn.as_mut().filter(|conn| conn.id == id)

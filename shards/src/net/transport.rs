@@ -1,6 +1,6 @@
 //! A connection's socket, with or without TLS. The handshake is complete before a transport exists.
 //!
-//! Invariant: a receive that leaves decrypted bytes behind reports that there is more, since the socket will
+//! Invariant: a receive that leaves decrypted bytes buffered reports pending input, since the socket will
 //! not.
 
 use std::cell::RefCell;
@@ -13,14 +13,14 @@ use tls::Session;
 use super::input::RECEIVE_SIZE_MAX;
 use crate::backend::Backend;
 
-/// The least that a TLS connection receives at once: a whole record, however little of it the caller has room
-/// for.
+/// The minimum read size of a TLS connection: a whole record, even if the caller's buffer is smaller.
 const RECORD_SIZE_MAX: usize = 17 << 10;
-/// The charge for a receive that TLS has cut short at a flood of KeyUpdates: that of the largest receive.
+/// The cost of a receive that TLS has deferred because of a KeyUpdate flood. It equals that of the largest
+/// receive.
 const DEFERRED_COST: usize = RECEIVE_SIZE_MAX;
 
 thread_local! {
-    /// Ciphertext on its way in, or plaintext on its way out; one for all connections of a loop.
+    /// Holds inbound ciphertext or outbound plaintext. All connections of a loop share it.
     static SCRATCH: RefCell<BytesMut> = RefCell::default();
 }
 
@@ -29,14 +29,14 @@ pub struct Transport {
     pub tls: Option<Box<Session>>,
 }
 
-/// What a receive has appended.
+/// The result of a receive.
 pub struct Arrived {
     pub size: usize,
-    /// The socket filled all the room that it was given.
+    /// The socket returned as many bytes as were requested.
     pub is_full: bool,
     /// TLS has input, or the end of the stream, for the next receive.
     pub is_pending: bool,
-    /// What is charged to the turn's read budget. With TLS that is the ciphertext, whether or not it holds
+    /// The bytes charged to the turn's read budget. With TLS that is the ciphertext, whether or not it holds
     /// plaintext.
     pub cost: usize,
 }
@@ -97,12 +97,12 @@ impl Transport {
         self.tls.as_ref().is_some_and(|session| session.has_unsent())
     }
 
-    /// Whether the handshake has left something to receive that the socket will not report.
+    /// Whether the handshake has left buffered input that the socket will not report.
     pub fn has_pending(&self) -> bool {
         self.tls.as_ref().is_some_and(|session| session.has_plaintext() || session.is_closed_by_peer())
     }
 
-    /// Sends a pending alert or `close_notify` if the socket takes it, and closes the socket.
+    /// Sends a pending alert or `close_notify` unless that would block, and closes the socket.
     pub fn close<B: Backend>(self, backend: &mut B) {
         if let Some(mut session) = self.tls {
             session.close(&mut Sender { backend, socket: self.socket.as_fd() });
@@ -125,7 +125,7 @@ pub fn with_scratch<T>(capacity: usize, work: impl FnOnce(&mut BytesMut) -> T) -
     })
 }
 
-/// A socket as TLS writes to it.
+/// Adapts a socket to `Write` for the TLS session.
 pub struct Sender<'a, B> {
     pub backend: &'a mut B,
     pub socket: BorrowedFd<'a>,

@@ -3,7 +3,7 @@
 //! A disk fills such a buffer in one transfer rather than page by page, and reusing it is free, whereas the
 //! page cache allocates fresh pages.
 //!
-//! Invariants: a buffer has one owner, whose lifetime its memory covers; only filled bytes are read.
+//! Invariants: a buffer has one owner, and its memory outlives that owner; only filled bytes are read.
 
 use std::alloc::{self, Layout};
 use std::ops::Range;
@@ -36,14 +36,14 @@ impl Block {
     fn new() -> Option<Arc<Self>> {
         // SAFETY: the size is not zero.
         let memory = NonNull::new(unsafe { alloc::alloc(LAYOUT) })?;
-        // Where the kernel has no huge pages to give, small ones do as well, if more slowly.
+        // Without huge pages the buffers still work, only more slowly.
         // SAFETY: the range is ours, and the advice changes nothing in it.
         unsafe { libc::madvise(memory.as_ptr().cast(), BLOCK_SIZE, libc::MADV_HUGEPAGE) };
         Some(Arc::new(Self { memory, free: AtomicU32::new((1 << PLACES) - 1) }))
     }
 
     fn take(self: &Arc<Self>) -> Option<AlignedBuffer> {
-        // One thread takes; any may give back meanwhile, which only sets bits.
+        // Only one thread takes buffers. Others may release buffers concurrently, which only sets bits.
         let free = self.free.load(Ordering::Acquire);
         let number = free.trailing_zeros();
         if number >= PLACES {
@@ -56,7 +56,7 @@ impl Block {
 
 impl Drop for Block {
     fn drop(&mut self) {
-        // SAFETY: allocated with this layout, and no buffer is left that leads here.
+        // SAFETY: the block was allocated with this layout, and no buffer references it any more.
         unsafe { alloc::dealloc(self.memory.as_ptr(), LAYOUT) };
     }
 }
@@ -67,11 +67,11 @@ pub struct AlignedBuffers {
     blocks: Vec<Arc<Block>>,
 }
 
-/// Huge pages of a core at most.
+/// The most huge pages per core.
 const BLOCKS_MAX: usize = 8;
 
 impl AlignedBuffers {
-    /// A buffer, unless all are taken.
+    /// Returns a free buffer, or `None` if all are in use.
     pub fn take(&mut self) -> Option<AlignedBuffer> {
         if let Some(place) = self.blocks.iter().find_map(Block::take) {
             return Some(place);
@@ -85,7 +85,7 @@ impl AlignedBuffers {
         place
     }
 
-    /// Bytes that are kept.
+    /// The allocated memory in bytes.
     pub fn size(&self) -> usize {
         self.blocks.len() * BLOCK_SIZE
     }
@@ -104,16 +104,16 @@ pub struct AlignedBuffer {
 }
 
 impl AlignedBuffer {
-    /// Where the kernel writes to: [`ALIGNED_BUFFER_SIZE`] bytes that begin with a page.
+    /// The destination of a read: [`ALIGNED_BUFFER_SIZE`] page-aligned bytes.
     pub fn memory(&mut self) -> *mut u8 {
-        // SAFETY: every number below `PLACES` lies within the block.
+        // SAFETY: every buffer with a number below `PLACES` is within the block.
         unsafe { self.block.memory.as_ptr().add(self.number as usize * ALIGNED_BUFFER_SIZE) }
     }
 
-    /// The bytes of `range`, which lie within the first `filled`.
+    /// Exposes the bytes of `range`, which must be within the first `filled` bytes.
     ///
     /// # Safety
-    /// So many bytes were written to [`AlignedBuffer::memory`].
+    /// The first `filled` bytes of [`AlignedBuffer::memory`] must have been written.
     pub unsafe fn filled(mut self, filled: usize, range: Range<usize>) -> Self {
         assert!(range.start <= range.end && range.end <= filled && filled <= ALIGNED_BUFFER_SIZE);
         self.filled = range;
@@ -123,7 +123,7 @@ impl AlignedBuffer {
 
 impl AsRef<[u8]> for AlignedBuffer {
     fn as_ref(&self) -> &[u8] {
-        // SAFETY: the range lies within the place, was filled, and nothing writes to it while it has this
+        // SAFETY: the range is within the buffer and was filled, and nothing writes to it while it has this
         // owner.
         unsafe {
             let begin = self
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     fn fill(place: &mut AlignedBuffer, byte: u8) {
-        // SAFETY: the place has so many bytes.
+        // SAFETY: the buffer has `ALIGNED_BUFFER_SIZE` bytes.
         unsafe { place.memory().write_bytes(byte, ALIGNED_BUFFER_SIZE) };
     }
 
@@ -163,7 +163,7 @@ mod tests {
         let all: Vec<AlignedBuffer> = all.into_iter().map(read).collect();
         for (place, byte) in all.iter().zip(0..) {
             assert_eq!(place.as_ref().len(), ALIGNED_BUFFER_SIZE - 7);
-            assert!(place.as_ref().iter().all(|&other| other == byte), "place {byte}");
+            assert!(place.as_ref().iter().all(|&other| other == byte), "buffer {byte}");
         }
         std::thread::spawn(move || drop(all)).join().expect("nothing panics");
         assert!(places.take().is_some());
@@ -173,12 +173,12 @@ mod tests {
     #[test]
     fn what_is_held_outlives_its_core() {
         let mut places = AlignedBuffers::default();
-        let mut place = places.take().expect("there is room");
+        let mut place = places.take().expect("a buffer is free");
         fill(&mut place, 9);
         // SAFETY: filled in the line above.
         let place = unsafe { place.filled(ALIGNED_BUFFER_SIZE, 0..10) };
         places.clear();
-        assert_eq!(places.size(), BLOCK_SIZE, "it still counts");
+        assert_eq!(places.size(), BLOCK_SIZE, "a block in use is still counted");
         drop(places);
         assert_eq!(place.as_ref(), [9; 10]);
     }

@@ -1,7 +1,7 @@
-//! File calls the standard library has no name for.
+//! File system calls that the standard library does not wrap.
 //!
-//! Descriptors come as numbers, because the file trait hands them out so; the caller holds the file open
-//! across the call. A wrong number is an error of the call and nothing worse.
+//! Descriptors are raw integers, because the file trait returns them that way. The caller keeps the file open
+//! during the call. An invalid descriptor only makes the call fail.
 
 use std::io::{self, IoSlice};
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -25,20 +25,18 @@ pub fn pwritev(file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<u
     })
 }
 
-/// Reads at most `len` bytes behind the end of `bytes`, as far as memory is there; 0 means the end of the
-/// file.
+/// Appends at most `len` bytes to `bytes`, within its spare capacity. Returns 0 at the end of the file.
 pub fn pread(file: i32, bytes: &mut BytesMut, len: usize, position: u64) -> io::Result<usize> {
     let free = bytes.spare_capacity_mut();
     let len = free.len().min(len);
     // SAFETY: the pointer and length describe memory that `bytes` owns and nothing reads meanwhile.
     let got = check(unsafe { libc::pread(file, free.as_mut_ptr().cast(), len, position as libc::off_t) })?;
-    // SAFETY: the kernel has just filled `got <= len` bytes behind the old end.
+    // SAFETY: the kernel has just filled `got <= len` bytes after the old end.
     unsafe { bytes.set_len(bytes.len() + got) };
     Ok(got)
 }
 
-/// Opens an open file once more, for reads past the page cache. A name would not do: another file may have it
-/// by now.
+/// Reopens a file for direct I/O. It uses the descriptor, since the path may refer to another file by now.
 pub fn open_direct(file: i32) -> io::Result<OwnedFd> {
     let options = libc::O_DIRECT | libc::O_CLOEXEC;
     let path = format!("/proc/self/fd/{file}");
@@ -62,7 +60,7 @@ fn set_status_flags(file: i32, flags: i32) {
 /// The magic number of the file system that holds a file.
 pub fn filesystem_kind(file: i32) -> io::Result<u32> {
     let mut stat = std::mem::MaybeUninit::<libc::statfs>::zeroed();
-    // SAFETY: `stat` has room for the answer.
+    // SAFETY: `stat` is large enough for the result.
     check(unsafe { libc::fstatfs(file, stat.as_mut_ptr()) as isize })?;
     // SAFETY: zeroed memory is a valid statfs, and the call has filled it.
     Ok(unsafe { stat.assume_init() }.f_type as u32)
@@ -70,14 +68,14 @@ pub fn filesystem_kind(file: i32) -> io::Result<u32> {
 
 /// The size of the kernel's pages: 4 KiB on x86-64, and up to 64 KiB on aarch64.
 pub fn page_size() -> u64 {
-    // SAFETY: plain call without pointers. The C library answers it without a system call.
+    // SAFETY: plain call without pointers. The C library needs no system call for it.
     u64::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).unwrap_or(4096)
 }
 
 /// Reads with direct I/O; `position` and `len` must be page-aligned. Does not wait for writers of the file.
 pub fn read_direct(file: i32, place: &mut AlignedBuffer, len: usize, position: u64) -> io::Result<usize> {
     let slice = libc::iovec { iov_base: place.memory().cast(), iov_len: len.min(ALIGNED_BUFFER_SIZE) };
-    // SAFETY: the slice lies within memory that `place` owns and nothing reads meanwhile.
+    // SAFETY: the slice is within memory that `place` owns and nothing reads meanwhile.
     check(unsafe { libc::preadv2(file, &raw const slice, 1, position as libc::off_t, libc::RWF_NOWAIT) })
 }
 
@@ -90,11 +88,11 @@ pub fn would_block(file: i32, position: u64) -> bool {
     check(read).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
 }
 
-/// Bytes of a range that lie in the page cache.
+/// The bytes of a range that are in the page cache.
 pub struct Cached {
-    /// All of them, in whole pages.
+    /// All cached bytes, in whole pages.
     pub all: u64,
-    /// Those that the disk does not have yet.
+    /// The bytes that are dirty or under write-back.
     pub unwritten: u64,
 }
 
@@ -110,18 +108,18 @@ pub fn cached(file: i32, position: u64, len: u64) -> io::Result<Cached> {
     Ok(Cached { all: all * page_size, unwritten: (dirty + writing) * page_size })
 }
 
-/// The same number on all machines.
+/// The system call number, which is the same on all architectures.
 const SYS_CACHESTAT: libc::c_long = 451;
 
 pub fn size(file: i32) -> io::Result<u64> {
     let mut stat = std::mem::MaybeUninit::<libc::stat>::zeroed();
-    // SAFETY: `stat` has room for the answer.
+    // SAFETY: `stat` is large enough for the result.
     check(unsafe { libc::fstat(file, stat.as_mut_ptr()) as isize })?;
     // SAFETY: zeroed memory is a valid stat, and the call has filled it.
     Ok(unsafe { stat.assume_init() }.st_size as u64)
 }
 
-/// Makes the data durable, and what is needed to read it back.
+/// Syncs the file's data and the metadata needed to read it.
 pub fn fdatasync(file: i32) -> io::Result<()> {
     // SAFETY: plain call without pointers.
     check(unsafe { libc::fdatasync(file) as isize }).map(drop)
@@ -154,7 +152,7 @@ pub fn space(path: &std::path::Path) -> io::Result<DiskSpace> {
     let path = std::ffi::CString::new(path.as_os_str().as_bytes())
         .map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, "path holds a zero byte"))?;
     let mut stat = std::mem::MaybeUninit::<libc::statvfs>::zeroed();
-    // SAFETY: `path` ends in a zero byte and `stat` has room for the answer.
+    // SAFETY: `path` is NUL-terminated and `stat` is large enough for the result.
     check(unsafe { libc::statvfs(path.as_ptr(), stat.as_mut_ptr()) as isize })?;
     // SAFETY: zeroed memory is a valid statvfs, and the call has filled it.
     let stat = unsafe { stat.assume_init() };

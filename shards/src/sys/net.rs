@@ -1,8 +1,8 @@
-//! Socket calls that never wait: receive, gathered send, sendfile, accept, and how a socket is set up.
+//! Non-blocking socket calls: receive, vectored send, sendfile, accept, and socket setup.
 //!
 //! Invariants:
-//! - no call here raises SIGPIPE or blocks; "would wait" comes back as `WouldBlock`;
-//! - every descriptor made here is close-on-exec and non-blocking.
+//! - no call here blocks (it returns `WouldBlock` instead), and only `sendfile` can raise SIGPIPE;
+//! - every descriptor created here is close-on-exec and non-blocking.
 
 use std::io::{self, IoSlice};
 use std::mem::{self, MaybeUninit};
@@ -13,8 +13,7 @@ use bytes::BytesMut;
 
 use super::check;
 
-/// Receives at most `max` bytes into what is free in `bytes` behind its end; 0 means the other side has
-/// finished.
+/// Receives at most `max` bytes into the spare capacity of `bytes`. Returns 0 at the end of the stream.
 pub fn recv(socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
     let free = bytes.spare_capacity_mut();
     let len = free.len().min(max);
@@ -22,13 +21,13 @@ pub fn recv(socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Res
     // SAFETY: the pointer and length describe memory that `bytes` owns and nothing reads meanwhile.
     let got =
         check(unsafe { libc::recv(socket.as_raw_fd(), free.as_mut_ptr().cast(), len, libc::MSG_DONTWAIT) })?;
-    // SAFETY: the kernel has just filled `got <= len` bytes behind the old end.
+    // SAFETY: the kernel has just filled `got <= len` bytes after the old end.
     unsafe { bytes.set_len(bytes.len() + got) };
     Ok(got)
 }
 
-/// Sends the slices one behind the other. `more` holds a small packet back because a file range follows at
-/// once.
+/// Sends the slices in order. `more` sets `MSG_MORE`, which delays a small packet because a file range
+/// follows.
 pub fn send(socket: BorrowedFd<'_>, slices: &[IoSlice<'_>], more: bool) -> io::Result<usize> {
     let flags = libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL | if more { libc::MSG_MORE } else { 0 };
     if let [one] = slices {
@@ -56,7 +55,7 @@ pub fn cork(socket: BorrowedFd<'_>, is_on: bool) -> io::Result<()> {
     set_option(&socket, libc::IPPROTO_TCP, libc::TCP_CORK, i32::from(is_on))
 }
 
-/// Takes the next waiting connection.
+/// Accepts the next pending connection.
 pub fn accept(listener: BorrowedFd<'_>) -> io::Result<(OwnedFd, SocketAddr)> {
     let mut storage = MaybeUninit::<libc::sockaddr_storage>::zeroed();
     let mut len = size_of::<libc::sockaddr_storage>() as libc::socklen_t;
@@ -80,8 +79,7 @@ pub fn accept(listener: BorrowedFd<'_>) -> io::Result<(OwnedFd, SocketAddr)> {
 fn parse_address(storage: &libc::sockaddr_storage) -> SocketAddr {
     match i32::from(storage.ss_family) {
         libc::AF_INET => {
-            // SAFETY: the family says which of the two forms the storage holds, and it is large enough for
-            // both.
+            // SAFETY: the family identifies the type in the storage, which is large enough for both types.
             let v4 = unsafe { &*(&raw const *storage).cast::<libc::sockaddr_in>() };
             let ip = Ipv4Addr::from(u32::from_be(v4.sin_addr.s_addr));
             SocketAddr::new(IpAddr::V4(ip), u16::from_be(v4.sin_port))
@@ -150,7 +148,7 @@ fn bind(socket: &OwnedFd, address: SocketAddr) -> io::Result<()> {
     check(result as isize).map(drop)
 }
 
-/// The address a listening socket got, which tells the port when 0 was asked for.
+/// The bound address of a listening socket, with the actual port if port 0 was requested.
 pub fn local_address(socket: &OwnedFd) -> io::Result<SocketAddr> {
     let mut storage = MaybeUninit::<libc::sockaddr_storage>::zeroed();
     let mut len = size_of::<libc::sockaddr_storage>() as libc::socklen_t;
@@ -161,8 +159,8 @@ pub fn local_address(socket: &OwnedFd) -> io::Result<SocketAddr> {
     Ok(parse_address(unsafe { storage.assume_init_ref() }))
 }
 
-/// Configures an accepted socket: `TCP_NODELAY`, keep-alive probes, and the send buffer asked for. The peer
-/// may be gone already, so failures are left for the first receive to find.
+/// Configures an accepted socket: `TCP_NODELAY`, keep-alive probes and the send buffer size. The peer may
+/// have disconnected already, so errors are left for the first receive to report.
 pub fn prepare(socket: &OwnedFd, send_buffer: Option<i32>) {
     let _ = set_option(socket, libc::IPPROTO_TCP, libc::TCP_NODELAY, 1);
     let _ = set_option(socket, libc::SOL_SOCKET, libc::SO_KEEPALIVE, 1);

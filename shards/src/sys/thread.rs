@@ -1,5 +1,4 @@
-//! What a thread asks of the scheduler, and what the process may have: priority, CPUs, descriptors, locked
-//! memory.
+//! Thread scheduling and process limits: priority, CPU affinity, descriptors and locked memory.
 
 use std::io;
 use std::mem;
@@ -15,7 +14,7 @@ pub fn set_low_priority(nice: i32) {
     unsafe { libc::setpriority(libc::PRIO_PROCESS, thread as libc::id_t, nice) };
 }
 
-/// How the kernel is told of a thread's scheduling (`sched_setattr`, first version).
+/// The first version of the kernel's `sched_attr`, for `sched_setattr`.
 #[repr(C)]
 #[derive(Default)]
 struct Scheduling {
@@ -29,18 +28,17 @@ struct Scheduling {
     period: u64,
 }
 
-/// The shortest slice there is, in nanoseconds.
+/// The shortest time slice that the kernel allows.
 const SLICE_NS: u64 = 100_000;
 
-/// Has the calling thread run as soon as it wakes, before threads that are in the middle of a longer slice:
-/// otherwise it may wait milliseconds for a neighbour's to end. It gets no more time than before. Kernels
-/// before 6.12 take no notice.
+/// Lets the calling thread preempt threads with a longer time slice when it wakes; otherwise it could wait
+/// for milliseconds. Its CPU share is unchanged. Kernels before 6.12 ignore this.
 pub fn run_as_soon_as_awake() {
     schedule(libc::SCHED_OTHER, 0, SLICE_NS);
 }
 
-/// For a thread that computes for milliseconds on a CPU that it may share with a core: it preempts no thread
-/// when it wakes, and gives it back soon. Beside a core that never sleeps it still gets a tenth of the time.
+/// For a thread that computes for milliseconds on a CPU that it may share with a core. It preempts no thread
+/// when it wakes, and yields the CPU soon. It still gets a tenth of the CPU if the core never sleeps.
 pub fn run_in_background() {
     schedule(libc::SCHED_BATCH, 10, SLICE_NS * 3 / 2);
 }
@@ -55,12 +53,12 @@ fn schedule(policy: i32, nicer: i32, slice_ns: u64) {
     let size = size_of::<Scheduling>() as u32;
     // SAFETY: the kernel writes at most the size given.
     let got = unsafe { libc::syscall(libc::SYS_sched_getattr, 0, &raw mut scheduling, size, 0) };
-    // A real-time policy knows no slices of this kind.
+    // Real-time policies have no such time slices.
     if got == 0 && scheduling.policy == libc::SCHED_OTHER as u32 {
         scheduling.policy = policy as u32;
         scheduling.nice += nicer;
         scheduling.runtime = slice_ns;
-        // SAFETY: the kernel reads the size that stands in the structure.
+        // SAFETY: the kernel reads only the size recorded in the structure.
         unsafe { libc::syscall(libc::SYS_sched_setattr, 0, &raw const scheduling, 0) };
     }
 }
@@ -80,13 +78,12 @@ fn usable_cpus() -> Vec<usize> {
     (0..NUMBERS_END).filter(|cpu| mask[cpu / WORD_BITS] >> (cpu % WORD_BITS) & 1 == 1).collect()
 }
 
-/// How many CPUs' worth of time this process may have: the usable ones, or less where a container's quota
-/// says so.
+/// The available CPU time, in CPUs: the number of usable CPUs, or the container's quota if that is lower.
 pub fn cpu_count() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get)
 }
 
-/// What of the machine this process may use.
+/// The CPUs and CPU time available to this process.
 pub fn usable() -> Usable {
     let list =
         |name: &str| cpus::parse(&std::fs::read_to_string(format!("/sys/devices/system/cpu/{name}")).ok()?);
@@ -97,8 +94,8 @@ pub fn usable() -> Usable {
     Usable { cpus, time: cpu_count(), is_assigned, siblings }
 }
 
-/// Such a pod's CPU set is not its own even if it lacks some of the host's CPUs: the kubelet's static policy
-/// gives all such pods the same shared pool.
+/// A pod without a CPU limit does not own its CPU set, even if the set lacks some of the host's CPUs: the
+/// kubelet's static policy gives all such pods the same shared pool.
 #[must_use]
 pub fn is_pod_without_cpu_limit() -> bool {
     let quota = |name: &str| std::fs::read_to_string(format!("/sys/fs/cgroup/{name}"));
@@ -138,12 +135,12 @@ pub fn cpu_time() -> std::time::Duration {
     std::time::Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// Raises the limit of open descriptors as far as it may go; says where it stands then.
+/// Raises the soft limit of open descriptors to the hard limit, and returns the resulting limit.
 pub fn raise_descriptor_limit() -> u64 {
     raise_limit(libc::RLIMIT_NOFILE as _).unwrap_or(1024)
 }
 
-/// Raises the limit of locked memory, against which some kernels count rings, as far as it may go.
+/// Raises the soft limit of locked memory to the hard limit. Some kernels charge rings against it.
 pub fn raise_locked_memory_limit() {
     raise_limit(libc::RLIMIT_MEMLOCK as _);
 }

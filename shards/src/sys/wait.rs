@@ -1,21 +1,21 @@
 //! Waiting for descriptors: eventfd, epoll and poll.
 //!
-//! A wait that a signal interrupts counts as a wait that found nothing.
+//! A wait that a signal interrupts returns no events.
 
 use std::io;
 use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 
 use super::check;
 
-/// What `poll` and epoll report; the numbers are the same in both.
+/// The descriptor is readable. `poll` and epoll use the same event bits.
 pub const IN: u32 = libc::EPOLLIN as u32;
 /// The socket is writable.
 pub const OUT: u32 = libc::EPOLLOUT as u32;
-/// The other side has finished sending.
+/// The peer has shut down its sending side.
 pub const RDHUP: u32 = libc::EPOLLRDHUP as u32;
-/// The connection is broken or over.
+/// The connection has failed or is closed.
 pub const BROKEN: u32 = (libc::EPOLLERR | libc::EPOLLHUP) as u32;
-/// Report changes, not states.
+/// Selects edge-triggered events.
 pub const EDGE: u32 = libc::EPOLLET as u32;
 
 /// A counter that wakes the thread that polls it.
@@ -26,7 +26,7 @@ pub fn eventfd() -> io::Result<OwnedFd> {
     Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
 }
 
-/// Raises the counter. A counter that is full has woken everybody already.
+/// Increments the counter. If the counter is full, its pollers have already been woken.
 pub fn raise(event: BorrowedFd<'_>) {
     let one = 1u64;
     // SAFETY: eight readable bytes.
@@ -48,7 +48,7 @@ pub fn epoll() -> io::Result<OwnedFd> {
     Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
 }
 
-/// Adds a descriptor. Closing it takes it out again.
+/// Adds a descriptor to the set. Closing the descriptor removes it.
 pub fn epoll_add(set: BorrowedFd<'_>, fd: BorrowedFd<'_>, events: u32, key: u64) -> io::Result<()> {
     let mut event = libc::epoll_event { events, u64: key };
     // SAFETY: `event` lives across the call.
@@ -57,7 +57,7 @@ pub fn epoll_add(set: BorrowedFd<'_>, fd: BorrowedFd<'_>, events: u32, key: u64)
     check(result as isize).map(drop)
 }
 
-/// Takes a descriptor out that stays open.
+/// Removes a descriptor that stays open.
 pub fn epoll_remove(set: BorrowedFd<'_>, fd: BorrowedFd<'_>) -> io::Result<()> {
     // SAFETY: this operation ignores the event.
     let result = unsafe {
@@ -94,8 +94,8 @@ impl EpollEvents {
     }
 }
 
-/// Waits until one of the descriptors is readable; says of each whether it is. `timeout_ms` of -1 waits for
-/// ever.
+/// Waits until a descriptor is readable, and stores the readiness of each in `ready`. A `timeout_ms` of -1
+/// waits indefinitely.
 pub fn poll_readable(fds: &[BorrowedFd<'_>], ready: &mut Vec<bool>, timeout_ms: i32) -> io::Result<()> {
     poll(fds.iter().map(|fd| (*fd, IN)), ready, timeout_ms)
 }

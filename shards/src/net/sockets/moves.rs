@@ -26,7 +26,7 @@ pub struct Moving {
     moved: Box<MovedConnection>,
 }
 
-/// The loop's part of it.
+/// The I/O state of a moving connection.
 pub(super) struct Detached {
     conn: Conn,
     listener: ListenerId,
@@ -36,7 +36,7 @@ pub(super) struct Detached {
 }
 
 impl Sockets {
-    /// Takes a connection out. One that cannot leave now is given back to the machine.
+    /// Detaches a connection. If it cannot move now, its state returns to the state machine in `Moved`.
     pub fn depart<B: Backend>(
         &mut self,
         id: ConnId,
@@ -52,7 +52,7 @@ impl Sockets {
         Some(Box::new(Moving { socket, moved }))
     }
 
-    /// Takes a connection of another shard in.
+    /// Attaches a connection that has moved from another shard.
     pub fn adopt<B: Backend>(&mut self, moving: Moving, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         let announce = |conn| Event::Moved { conn, moved: moving.moved };
         self.attach(moving.socket, announce, now, backend, events);

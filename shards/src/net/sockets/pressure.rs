@@ -1,14 +1,15 @@
 //! Memory pressure: which connections are still read, which wait, and which are closed for holding memory.
 //!
 //! - A connection between frames is read in small steps, so small requests are always served.
-//! - Of the frames that need more, the node goes on with one, and when its memory is back with the next. So
-//!   the budget is passed by one frame and the smallest buffers, and there is always progress.
-//! - Produces that hold memory may wait for requests of other brokers. Each core reads a few of those beyond
-//!   the budget.
-//! - While others wait, connections that do not get on with their frames may hold half of the budget. The
-//!   largest are closed, and all in the reserve.
-//! - Unsent responses may take what requests leave. Beyond that, the connections that have read nothing for
-//!   longest are closed.
+//! - Of the frames that need more memory, the node reads one at a time (the *overdraft*), and starts the next
+//!   when that memory is released. So the budget is exceeded only by one frame and the minimum buffers, and
+//!   there is always progress.
+//! - Produce requests that hold memory may wait for requests of other brokers. Each core reads a few of those
+//!   beyond the budget (the *reserve*).
+//! - While other connections wait for memory, stalled connections may hold half of the budget. The largest
+//!   are closed, as are all that use the reserve.
+//! - Unsent responses may use the budget that requests leave. Beyond that, the connections that have been
+//!   inactive longest are closed.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -23,9 +24,9 @@ use crate::buffers::Buffers;
 use crate::net::conn::Conn;
 use crate::net::input::{FRAME_ALLOCATION_MAX, RECEIVE_SIZE_MIN};
 
-/// How often starved connections are looked at.
+/// How often starved connections are retried.
 const STARVED_LOOK: Duration = Duration::from_millis(10);
-/// How often a core that holds much looks whether other cores need it, or it still does itself.
+/// How often a core with much memory checks whether other cores need it and whether its buffers have expired.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may keep memory without progress while others wait.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
@@ -34,7 +35,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 pub(super) const STARVED_PATIENCE: Duration = Duration::from_secs(10);
 /// The timeout when the node itself is slow.
 const DISK_PATIENCE: Duration = Duration::from_secs(60);
-/// What counts as progress within a frame.
+/// Receiving this much of a frame counts as progress.
 const PROGRESS_BYTES: usize = 1 << 20;
 /// Above this, the unsent responses of a connection are counted.
 const BULKY_SIZE: usize = 64 << 10;
@@ -43,15 +44,14 @@ const RESERVED_COUNT_MAX: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Pressure {
-    /// Readable and in the middle of a frame, but there is no room for more of it. `Conn::to_read` is set for
-    /// them.
+    /// Readable connections with a partial frame that wait for memory. Their `Conn::to_read` is set.
     starved: Vec<ConnId>,
     /// Whether the other cores know that this core has starved connections.
     is_starving: bool,
-    /// Has the node's one right to pass the budget: while its frame comes (`Input::has_overdraft`), and until
-    /// that memory is back.
+    /// The connection with the node's only overdraft. It holds it while its frame is received
+    /// (`Input::has_overdraft`), and until that memory is released.
     holder: Option<ConnId>,
-    /// When it got that right.
+    /// When `holder` acquired the overdraft.
     held_since: Mono,
     /// Connections with a frame in the reserve, until its memory is released.
     reserved: Vec<ConnId>,
@@ -59,13 +59,13 @@ pub(super) struct Pressure {
     pub look_again: bool,
     /// Connections with large unsent responses.
     bulky: Vec<ConnId>,
-    /// Whether these have grown in this turn.
+    /// Whether large unsent responses have grown in this turn.
     pub has_more_unsent: bool,
     sweep_at: Mono,
 }
 
 impl Pressure {
-    /// Whether a connection is read from although the budget is exhausted. If not, it waits for its turn.
+    /// Whether a connection may be read although the budget is exhausted. If not, it is added to `starved`.
     pub fn allows_read(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
         // Responses to this node's requests are always read: there is one per connection, and clients may be
         // waiting for it.
@@ -93,7 +93,7 @@ impl Pressure {
         conn.input.has_overdraft
     }
 
-    /// A connection was read from; `is_done` if that has ended a frame.
+    /// Records a read. `is_done` means that it completed a frame.
     pub fn note_received(&mut self, conn: &mut Conn, is_done: bool, now: Mono) {
         conn.received_since += conn.input.moved;
         if is_done || conn.received_since >= PROGRESS_BYTES {
@@ -105,7 +105,7 @@ impl Pressure {
         }
     }
 
-    /// A response was copied into a connection.
+    /// Records that a response was copied to a connection's send queue.
     pub fn note_queued(&mut self, conn: &mut Conn) {
         if conn.output.size() > BULKY_SIZE && conn.listener.is_some() {
             self.has_more_unsent = true;
@@ -133,7 +133,7 @@ impl Pressure {
     }
 }
 
-/// Whether a frame gets one of the places of the reserve, or has it.
+/// Tries to give a frame a slot in the reserve. Returns whether it has one.
 fn try_reserve(reserved: &mut Vec<ConnId>, conn: &mut Conn, buffers: &Buffers) -> bool {
     const AWAITED: [ApiKey; 4] =
         [ApiKey::Fetch, ApiKey::AlterPartition, ApiKey::AddPartitionsToTxn, ApiKey::WriteTxnMarkers];
@@ -153,13 +153,14 @@ fn try_reserve(reserved: &mut Vec<ConnId>, conn: &mut Conn, buffers: &Buffers) -
     true
 }
 
-/// Whether the machine still holds one of this connection.
+/// Whether the state machine still holds a large frame of this connection.
 fn has_large_frame(id: ConnId, buffers: &Buffers) -> bool {
     buffers.lent().any(|(owner, size)| owner == id && size > RECEIVE_SIZE_MIN)
 }
 
 impl Sockets {
-    /// Lets starved connections try again, or the first of them go on although there is no room.
+    /// Retries all starved connections, or tries to give the overdraft to the first if the budget is still
+    /// exceeded.
     pub(super) fn feed_starved(&mut self, is_over: bool, now: Mono) {
         let Self { table, pressure, buffers, to_read, .. } = self;
         pressure.look_again = false;
@@ -209,12 +210,12 @@ impl Sockets {
                 conn.input.has_overdraft = !conn.is_held_up() || conn.input.size() > FRAME_ALLOCATION_MAX;
                 conn.input.has_overdraft.then_some(conn.progress_at.after(PATIENCE))
             }
-            // The frame is whole. It waits behind another request of its client, or for the disk.
+            // The frame is complete. It waits for an earlier request of its client, or for the disk.
             Some(conn) => {
                 let patience = if conn.is_held_up() { PATIENCE } else { DISK_PATIENCE };
                 is_kept().then_some(conn.progress_at.after(patience))
             }
-            // A Produce is done although its client has left.
+            // A Produce request is processed even after its client has disconnected.
             None => {
                 Some(self.pressure.held_since.after(DISK_PATIENCE)).filter(|until| now <= *until && is_kept())
             }
@@ -285,7 +286,8 @@ impl Sockets {
         self.buffers.note_unsent(size)
     }
 
-    /// One response is sent however large it is.
+    /// Closes the least recently active connections until unsent responses fit the limit. The last connection
+    /// stays open, however large its response is.
     pub(super) fn end_unread<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         self.pressure.bulky.sort_by_cached_key(|&id| Reverse(self.table.get(id).map(|conn| conn.active_at)));
         while self.recount_unsent()

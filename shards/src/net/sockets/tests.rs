@@ -1,4 +1,4 @@
-//! How a turn is shared out among connections, on sockets that never wait.
+//! Tests fairness and memory limits among connections, on sockets that never block.
 
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
@@ -12,7 +12,7 @@ use super::*;
 use crate::backend::{Calls, FileTask, Ready, Wait};
 use crate::buffers::Budget;
 
-/// Sockets that take everything, and bring as much as there is room for.
+/// A backend whose sockets accept every send and fill every receive buffer.
 struct Endless {
     bell: Arc<Bell>,
     calls: Calls,
@@ -62,7 +62,7 @@ impl Backend for Endless {
         Ok(())
     }
 
-    /// Frames without end.
+    /// Receives from an endless stream of frames.
     fn recv(&mut self, socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
         let (len, key) = ((self.frame_size as u32).to_be_bytes(), self.api_key.code().to_be_bytes());
         let frame = [len.as_slice(), &key, &vec![7; self.frame_size - 2]].concat();
@@ -87,7 +87,7 @@ impl Backend for Endless {
     }
 }
 
-/// So many connections, and their descriptors.
+/// Opens `count` connections, and returns their ids and descriptors.
 fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStream>) {
     let bell = Arc::new(Bell::new().expect("a descriptor"));
     let mut backend = Endless {
@@ -114,7 +114,7 @@ fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStr
             &mut backend,
             &mut events,
         );
-        let Some(Event::Accepted { conn, .. }) = events.pop() else { panic!("it is open") };
+        let Some(Event::Accepted { conn, .. }) = events.pop() else { panic!("expected an Accepted event") };
         ids.push((conn, fd));
         others.push(there);
     }
@@ -126,7 +126,7 @@ fn a_small_answer_leaves_at_once_and_large_ones_take_many_turns_side_by_side() {
     let (mut sockets, mut backend, ids, _others) = connected(4);
     let large = 4 * SENT_PER_TURN_MAX;
     let file = FileHandle::existing("/dev/null".into());
-    file.get(&crate::files::disk::RealDisk::default()).expect("it opens");
+    file.get(&crate::files::disk::RealDisk::default()).expect("the file opens");
     sockets.queue_shared(ids[0].0, Bytes::from(vec![0; large]), Mono(0));
     sockets.queue_file(ids[1].0, file.clone(), 0, large, Mono(0));
     sockets.queue_file(ids[2].0, file, 0, large, Mono(0));
@@ -134,13 +134,13 @@ fn a_small_answer_leaves_at_once_and_large_ones_take_many_turns_side_by_side() {
     while sockets.has_work(false) {
         sockets.queue_copy(ids[3].0, b"small", Mono(0));
         sockets.flush(Mono(0), &mut backend, &mut Vec::new());
-        assert_eq!(backend.sent[0], (ids[3].1, 5), "before anything else");
+        assert_eq!(backend.sent[0], (ids[3].1, 5), "the small response is sent first");
         let sent: usize = backend.sent.iter().map(|(_, len)| len).sum();
         assert!(sent <= SENT_PER_TURN_MAX + 5, "{sent} bytes in a turn");
         backend.sent.drain(..).for_each(|(fd, len)| *totals.entry(fd).or_default() += len);
         turns += 1;
         if turns == 3 {
-            assert!(ids[..3].iter().all(|(_, fd)| totals.contains_key(fd)), "each has had its turn");
+            assert!(ids[..3].iter().all(|(_, fd)| totals.contains_key(fd)), "every connection has sent");
         }
     }
     assert_eq!(turns, 3 * large / SENT_PER_TURN_MAX);
@@ -153,7 +153,7 @@ fn busy_connections_do_not_starve_others() {
     let readable = Readiness { readable: true, ..Readiness::default() };
     let (mut events, mut heard) = (Vec::new(), Map::<ConnId, usize>::default());
     for turn in 0..600 {
-        // The last one begins late: the buffers of the others have grown by then, as they always fill them.
+        // The last connection starts late, when the receive buffers of the others have grown.
         let count = if turn < 300 { 39 } else { 40 };
         for (conn, _) in &ids[..count] {
             sockets.changed(WatchKey(conn.0), readable, &mut backend);
@@ -161,12 +161,12 @@ fn busy_connections_do_not_starve_others() {
         sockets.read(Mono(0), &mut backend, &mut events);
         let mut bytes = 0;
         for event in events.drain(..) {
-            let Event::Frame { conn, frame } = event else { panic!("only frames come") };
+            let Event::Frame { conn, frame } = event else { panic!("expected a frame") };
             *heard.entry(conn).or_default() += 1;
             bytes += frame.len();
         }
         assert!(bytes < 2 * RECEIVED_PER_TURN_MAX, "{bytes} bytes in a turn");
-        assert!(turn != 300 || heard.contains_key(&ids[39].0), "a small one is heard at once");
+        assert!(turn != 300 || heard.contains_key(&ids[39].0), "a small read is not deferred");
     }
     assert_eq!(heard.len(), 40);
 }
@@ -188,7 +188,7 @@ fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
         }
         sockets.buffers.held_by_node()
     };
-    // The events keep their frames, as a request that waits keeps those behind it.
+    // The events hold their frames, as a delayed request holds the requests queued after it.
     let mut events = Vec::new();
     let held = turns(Mono(0), &mut events);
     assert!((BUDGET..2 * BUDGET).contains(&held), "{held}");
@@ -199,14 +199,14 @@ fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
     let closed =
         |events: &[Event]| events.iter().filter(|event| matches!(event, Event::Closed { .. })).count();
     turns(late, &mut events);
-    assert_eq!(closed(&events), 0, "they may wait for the disk");
+    assert_eq!(closed(&events), 0, "the requests may be waiting for the disk");
     ids.iter().for_each(|(conn, _)| sockets.set_reading(*conn, false));
     sockets.tick(Mono(late.0 * 2), &mut backend, &mut events);
-    assert!((1..ids.len()).contains(&closed(&events)), "they wait behind their clients' requests");
+    assert!((1..ids.len()).contains(&closed(&events)), "some muted connections are closed");
 }
 
-/// Lets a connection bring requests of one API for many turns; `kept` keeps their frames. Whether one has
-/// come.
+/// Reads requests of one API from a connection for many turns, and stores the frames in `kept`. Returns
+/// whether a request was delivered.
 fn brings(
     sockets: &mut Sockets,
     backend: &mut Endless,
@@ -255,7 +255,7 @@ fn frames_of_clients_that_have_left_do_not_pass_the_budget_one_after_the_other()
     let (mut sockets, mut backend, ids, _others) = connected(8);
     sockets.buffers = Buffers::new(Budget::new(1 << 20));
     backend.frame_size = 1_000_000;
-    // A Produce that has arrived is done although its client has left.
+    // A Produce request is processed even after its client has disconnected.
     let mut kept = Vec::new();
     for (conn, _) in &ids[..7] {
         brings(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut kept);
@@ -270,7 +270,7 @@ fn frames_of_clients_that_have_left_do_not_pass_the_budget_one_after_the_other()
 #[test]
 fn many_who_wait_for_room_do_not_keep_the_core_busy() {
     let (mut sockets, mut backend, ids, _others) = connected(READS_PER_TURN_MAX + 8);
-    // Another core has the right to pass, and there is room for the beginnings of these frames alone.
+    // Another core holds the overdraft, and the budget fits only the start of each frame.
     sockets.buffers = Buffers::new(Budget::new(3 << 19));
     assert!(sockets.buffers.acquire_overdraft());
     backend.frame_size = 1_000_000;
@@ -295,7 +295,7 @@ fn who_sends_fetch_behind_fetch_keeps_no_place_in_the_reserve() {
     for _ in 0..200 {
         sockets.read(Mono(0), &mut backend, &mut events);
         for event in events.drain(..) {
-            let Event::Frame { conn, .. } = event else { panic!("only frames come") };
+            let Event::Frame { conn, .. } = event else { panic!("expected a frame") };
             heard.insert(conn, ());
         }
     }
@@ -305,7 +305,7 @@ fn who_sends_fetch_behind_fetch_keeps_no_place_in_the_reserve() {
 #[test]
 fn beginnings_of_large_frames_do_not_keep_the_budget_from_a_smaller_one() {
     let (mut sockets, mut backend, ids, _others) = connected(71);
-    // Another core has the right to pass, and hands it from one silent client to the next.
+    // Another core holds the overdraft, and passes it from one stalled client to the next.
     sockets.buffers = Buffers::new(Budget::new(1 << 20));
     assert!(sockets.buffers.acquire_overdraft());
     let mut events = Vec::new();
@@ -316,7 +316,7 @@ fn beginnings_of_large_frames_do_not_keep_the_budget_from_a_smaller_one() {
     sockets.tick(Mono(1).after(pressure::PATIENCE), &mut backend, &mut events);
     assert_eq!(sockets.closed_stalled, 0);
     sockets.tick(Mono(1).after(pressure::STARVED_PATIENCE), &mut backend, &mut events);
-    assert_eq!(sockets.closed_stalled, 71 - 32, "half of the budget is left to them");
+    assert_eq!(sockets.closed_stalled, 71 - 32, "stalled connections keep half of the budget");
     assert!(brings(&mut sockets, &mut backend, ids[70].0, ApiKey::Produce, &mut events));
 }
 
@@ -324,7 +324,7 @@ fn beginnings_of_large_frames_do_not_keep_the_budget_from_a_smaller_one() {
 fn a_connection_whose_listener_closed_during_its_move_is_announced_and_closed() {
     let (mut old, mut backend, ids, mut clients) = connected(1);
     let (mut new, ..) = connected(0);
-    let detached = old.detach(ids[0].0, &mut backend).expect("nothing ties it");
+    let detached = old.detach(ids[0].0, &mut backend).expect("the connection can move");
     new.leave(ListenerId(0));
     let mut events = Vec::new();
     new.attach(detached, |conn| Event::Drained { conn }, Mono(0), &mut backend, &mut events);
