@@ -139,10 +139,10 @@ impl Machine for Core {
         }
     }
 
-    fn report(&self, question: &ReportRequest) -> Option<Report> {
+    fn report(&self, request: &ReportRequest) -> Option<Report> {
         match self {
-            Self::Shard(shard) => shard.report(question),
-            Self::Quorum(quorum) => quorum.report(question),
+            Self::Shard(shard) => shard.report(request),
+            Self::Quorum(quorum) => quorum.report(request),
         }
     }
 
@@ -188,19 +188,19 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         memory_bytes: crate::memory::available(),
     };
     let notify = Arc::clone(&parts.notify);
-    let mut say = |line: LogLine| notify(CoreId(0), line.into());
-    let identity = identity::read(origin, &*disk, &mut say);
+    let mut log_line = |line: LogLine| notify(CoreId(0), line.into());
+    let identity = identity::read(origin, &*disk, &mut log_line);
     let mut identity = identity.map_err(AssembleError::Dirs)?;
     identity.retention_hold = parts.retention_hold;
     let identity = Arc::new(identity);
     let (for_machines, validator) = (Arc::clone(&identity), Arc::clone(&tls));
-    let machine = move |seat: CoreContext| {
-        let rng = Rng::new(seat.seed);
+    let machine = move |context: CoreContext| {
+        let rng = Rng::new(context.seed);
         let identity = Arc::clone(&for_machines);
-        if Some(seat.core) == seat.quorum {
+        if Some(context.core) == context.quorum {
             Core::Quorum(Box::new(Quorum::new(identity, rng)))
         } else {
-            Core::Shard(Box::new(Shard::new(seat.core, identity, rng).with_validator(validator.clone())))
+            Core::Shard(Box::new(Shard::new(context.core, identity, rng).with_validator(validator.clone())))
         }
     };
     let running = run(setup, machine).map_err(AssembleError::Start)?;
@@ -237,7 +237,7 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.quorum = true;
     setup.listeners = listeners::of(node, &node.listeners);
     let inter_broker = node.listeners.iter().position(|listener| listener.name == node.inter_broker_listener);
-    setup.inter_broker = inter_broker.map(|place| ListenerId(place as u16));
+    setup.inter_broker = inter_broker.map(|index| ListenerId(index as u16));
     // Dynamic configs follow with the first metadata, before any client is accepted.
     setup.connections =
         limits::of(&Layers::resolve(&parts.config, &Props::new(), &Props::new()), Vec::new(), Vec::new());

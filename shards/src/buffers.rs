@@ -23,7 +23,7 @@ pub struct Budget {
     used: AtomicU64,
     limit: AtomicU64,
     /// Whether a core holds the *overdraft*: the right to read one frame beyond the budget.
-    is_passed: AtomicBool,
+    is_overdrawn: AtomicBool,
     /// Cores with connections that wait for memory.
     waiting: AtomicU32,
     cores: AtomicU64,
@@ -38,7 +38,7 @@ impl Budget {
         Arc::new(Self {
             used: AtomicU64::new(0),
             limit: AtomicU64::new(limit),
-            is_passed: AtomicBool::new(false),
+            is_overdrawn: AtomicBool::new(false),
             waiting: AtomicU32::new(0),
             cores: AtomicU64::new(0),
             unsent: AtomicU64::new(0),
@@ -101,9 +101,9 @@ const LARGE_FREE_BYTES_MAX: usize = 64 << 20;
 /// Free bytes that never expire.
 const IDLE_BYTES_MAX: usize = 256 << 10;
 /// Unsent responses may use this much, plus the budget that requests leave.
-const UNSENT_BYTES_SPARED: u64 = 32 << 20;
+const UNSENT_BYTES_ALLOWANCE: u64 = 32 << 20;
 /// Lent buffers checked per call, so that a turn never scans a long list.
-const LOOKED_AT_MAX: usize = 32;
+const RECLAIM_CHECKS_MAX: usize = 32;
 
 impl Buffers {
     pub fn new(budget: Arc<Budget>) -> Self {
@@ -165,7 +165,7 @@ impl Buffers {
 
     /// Reclaims buffers whose slices have all been dropped. Called once a turn.
     pub fn collect(&mut self) {
-        for _ in 0..self.lent.len().min(LOOKED_AT_MAX) {
+        for _ in 0..self.lent.len().min(RECLAIM_CHECKS_MAX) {
             let Some(buffer) = self.lent.pop_front() else { break };
             self.give(buffer);
         }
@@ -231,20 +231,20 @@ impl Buffers {
     pub fn note_unsent(&mut self, size: usize) -> bool {
         let Budget { unsent, limit, cores, .. } = &*self.budget;
         unsent.fetch_sub(std::mem::replace(&mut self.unsent, size) as u64, Ordering::Relaxed);
-        let of_node = unsent.fetch_add(size as u64, Ordering::Relaxed) + size as u64;
+        let node_total = unsent.fetch_add(size as u64, Ordering::Relaxed) + size as u64;
         let left = limit.load(Ordering::Relaxed).saturating_sub(self.budget.used());
-        let allowed = left.saturating_add(UNSENT_BYTES_SPARED);
-        of_node > allowed && size as u64 > allowed / cores.load(Ordering::Relaxed)
+        let allowed = left.saturating_add(UNSENT_BYTES_ALLOWANCE);
+        node_total > allowed && size as u64 > allowed / cores.load(Ordering::Relaxed)
     }
 
     /// Tries to acquire the right to exceed the budget, which one core holds at a time.
     pub fn acquire_overdraft(&self) -> bool {
-        !self.budget.is_passed.swap(true, Ordering::Relaxed)
+        !self.budget.is_overdrawn.swap(true, Ordering::Relaxed)
     }
 
     /// Releases the right to exceed the budget.
     pub fn release_overdraft(&self) {
-        self.budget.is_passed.store(false, Ordering::Relaxed);
+        self.budget.is_overdrawn.store(false, Ordering::Relaxed);
     }
 
     /// Records that connections of this core start or stop waiting for memory.
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn large_buffers_are_given_back_and_the_budget_follows() {
+    fn large_buffer_is_charged_until_its_last_slice_is_dropped() {
         let budget = Budget::new(1 << 20);
         let mut buffers = Buffers::new(budget.clone());
         let mut large = buffers.take(8 << 20);
@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_buffer_grows_by_what_is_charged() {
+    fn grow_allocates_exactly_the_charged_size() {
         let budget = Budget::new(u64::MAX);
         let mut buffers = Buffers::new(budget.clone());
         let mut buffer = buffers.take(100_000);

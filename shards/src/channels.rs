@@ -1,7 +1,7 @@
 //! The channels between cores: one bounded queue per ordered pair, and the wake-ups of their receivers.
 //!
 //! Messages are ordered per channel only. If a channel is full, they queue at the sender in order. Above
-//! [`BACKLOG_PARCELS_MAX`] the sender stops reading connections, so only requests that it has already
+//! [`BACKLOG_COUNT_MAX`] the sender stops reading connections, so only requests that it has already
 //! received add more. It keeps draining its own channels, so two cores that send to each other never
 //! deadlock.
 //!
@@ -44,13 +44,13 @@ pub enum ChannelMessage {
 const _: () = assert!(size_of::<ChannelMessage>() <= 152);
 
 /// The capacity of a channel with few cores. It shrinks with more cores, since every pair has one.
-const LANE_PARCELS_MAX: usize = 256;
+const CHANNEL_CAPACITY_MAX: usize = 256;
 /// The total capacity of all channels to one core.
-const CORE_PARCELS_MAX: usize = 4096;
+const CORE_CAPACITY_MAX: usize = 4096;
 /// The backlog of one channel at which the sender stops reading connections.
-const BACKLOG_PARCELS_MAX: usize = 4096;
+const BACKLOG_COUNT_MAX: usize = 4096;
 /// Messages received per channel and turn.
-const TURN_PARCELS_MAX: usize = 1024;
+const TURN_MESSAGES_MAX: usize = 1024;
 
 /// Which channels to a core may hold messages: bit `n` stands for the senders `n`, `n + 64` and so on.
 #[derive(Default)]
@@ -89,7 +89,7 @@ struct Outgoing {
     sender: Sender<ChannelMessage>,
     waiting: VecDeque<ChannelMessage>,
     /// Requests a wake-up from the receiver once the channel has capacity.
-    wants_room: Arc<AtomicBool>,
+    wants_capacity: Arc<AtomicBool>,
     bell: Arc<Bell>,
     arrivals: Arc<Arrivals>,
     pushed: Pushed,
@@ -101,11 +101,11 @@ impl Outgoing {
         &mut self,
         from: CoreId,
         to: u16,
-        parcel: ChannelMessage,
+        message: ChannelMessage,
         used: &mut Vec<u16>,
     ) -> Option<ChannelMessage> {
-        if let Err(parcel) = self.sender.push(parcel) {
-            return Some(parcel);
+        if let Err(message) = self.sender.push(message) {
+            return Some(message);
         }
         if self.pushed == Pushed::Nothing {
             self.arrivals.set(usize::from(from.0));
@@ -120,7 +120,7 @@ impl Outgoing {
 
 struct Incoming {
     receiver: Receiver<ChannelMessage>,
-    wants_room: Arc<AtomicBool>,
+    wants_capacity: Arc<AtomicBool>,
     bell: Arc<Bell>,
 }
 
@@ -143,7 +143,7 @@ impl Channels {
     /// Creates the channels between all cores, given each core's bell. Returns one set of ends per core.
     pub fn between(bells: &[Arc<Bell>]) -> Vec<Self> {
         let count = bells.len();
-        let parcels = (CORE_PARCELS_MAX / count.max(1)).next_power_of_two().clamp(16, LANE_PARCELS_MAX);
+        let capacity = (CORE_CAPACITY_MAX / count.max(1)).next_power_of_two().clamp(16, CHANNEL_CAPACITY_MAX);
         let mut all: Vec<Self> = (0..count)
             .map(|me| Self {
                 me: CoreId(me as u16),
@@ -158,33 +158,34 @@ impl Channels {
             .collect();
         for from in 0..count {
             for to in (0..count).filter(|&to| to != from) {
-                let (sender, receiver) = spsc::channel(parcels);
-                let wants_room = Arc::new(AtomicBool::new(false));
+                let (sender, receiver) = spsc::channel(capacity);
+                let wants_capacity = Arc::new(AtomicBool::new(false));
                 let arrivals = Arc::clone(&all[to].arrivals);
                 all[from].outgoing[to] = Some(Outgoing {
                     sender,
                     waiting: VecDeque::new(),
-                    wants_room: wants_room.clone(),
+                    wants_capacity: wants_capacity.clone(),
                     bell: bells[to].clone(),
                     arrivals,
                     pushed: Pushed::Nothing,
                 });
-                all[to].incoming[from] = Some(Incoming { receiver, wants_room, bell: bells[from].clone() });
+                all[to].incoming[from] =
+                    Some(Incoming { receiver, wants_capacity, bell: bells[from].clone() });
             }
         }
         all
     }
 
     /// Sends a message to another core. If there is no such core, drops it and returns false.
-    pub fn send(&mut self, to: CoreId, parcel: ChannelMessage) -> bool {
-        let Some(Some(lane)) = self.outgoing.get_mut(usize::from(to.0)) else { return false };
-        if !lane.waiting.is_empty() {
-            lane.waiting.push_back(parcel);
-        } else if let Some(parcel) = lane.push(self.me, to.0, parcel, &mut self.used) {
-            lane.waiting.push_back(parcel);
+    pub fn send(&mut self, to: CoreId, message: ChannelMessage) -> bool {
+        let Some(Some(channel)) = self.outgoing.get_mut(usize::from(to.0)) else { return false };
+        if !channel.waiting.is_empty() {
+            channel.waiting.push_back(message);
+        } else if let Some(message) = channel.push(self.me, to.0, message, &mut self.used) {
+            channel.waiting.push_back(message);
             self.backlogged.push(to.0);
         }
-        self.backlog_max = self.backlog_max.max(lane.waiting.len());
+        self.backlog_max = self.backlog_max.max(channel.waiting.len());
         true
     }
 
@@ -206,14 +207,14 @@ impl Channels {
     }
 
     fn drain_from(&mut self, index: usize, events: &mut Vec<Event>, wake: &mut impl FnMut(&Bell)) {
-        let Some(lane) = &mut self.incoming[index] else { return };
+        let Some(channel) = &mut self.incoming[index] else { return };
         let from = CoreId(index as u16);
         let mut taken = 0;
-        while taken < TURN_PARCELS_MAX
-            && let Some(parcel) = lane.receiver.pop()
+        while taken < TURN_MESSAGES_MAX
+            && let Some(message) = channel.receiver.pop()
         {
             taken += 1;
-            events.push(match parcel {
+            events.push(match message {
                 ChannelMessage::Mesh(message) => Event::Mesh { from, message },
                 ChannelMessage::PeerRequest(token, request) => Event::PeerRequest { from, token, request },
                 ChannelMessage::PeerResponse(token, result) => Event::PeerResponse { token, result },
@@ -223,13 +224,15 @@ impl Channels {
                 }
             });
         }
-        if taken == TURN_PARCELS_MAX {
+        if taken == TURN_MESSAGES_MAX {
             self.arrivals.set(index);
         }
         if taken > 0 {
             fence(Ordering::SeqCst);
-            if lane.wants_room.load(Ordering::Relaxed) && lane.wants_room.swap(false, Ordering::SeqCst) {
-                wake(&lane.bell);
+            if channel.wants_capacity.load(Ordering::Relaxed)
+                && channel.wants_capacity.swap(false, Ordering::SeqCst)
+            {
+                wake(&channel.bell);
             }
         }
     }
@@ -238,31 +241,30 @@ impl Channels {
     /// once, and a sender that is awake misses the signal, so both are checked again before sleeping.
     pub fn has_work(&mut self) -> bool {
         self.arrivals.any()
-            || self
-                .backlogged
-                .iter()
-                .any(|to| self.outgoing[usize::from(*to)].as_mut().is_some_and(|lane| !lane.sender.is_full()))
+            || self.backlogged.iter().any(|to| {
+                self.outgoing[usize::from(*to)].as_mut().is_some_and(|channel| !channel.sender.is_full())
+            })
     }
 
     /// Moves backlogged messages into channels with capacity. Called once a turn, before [`Channels::ring`].
     pub fn move_on(&mut self) {
         self.backlogged.retain(|&to| {
-            let Some(lane) = &mut self.outgoing[usize::from(to)] else { return false };
+            let Some(channel) = &mut self.outgoing[usize::from(to)] else { return false };
             // Set before the push, so that capacity freed in between is either seen here or signalled.
-            lane.wants_room.store(true, Ordering::SeqCst);
+            channel.wants_capacity.store(true, Ordering::SeqCst);
             fence(Ordering::SeqCst);
-            while let Some(parcel) = lane.waiting.pop_front() {
-                if let Some(parcel) = lane.push(self.me, to, parcel, &mut self.used) {
-                    lane.waiting.push_front(parcel);
+            while let Some(message) = channel.waiting.pop_front() {
+                if let Some(message) = channel.push(self.me, to, message, &mut self.used) {
+                    channel.waiting.push_front(message);
                     // Capacity may have been freed, signalled and used again, so the wake-up is requested
                     // once more.
-                    if lane.wants_room.swap(true, Ordering::SeqCst) {
+                    if channel.wants_capacity.swap(true, Ordering::SeqCst) {
                         break;
                     }
                     fence(Ordering::SeqCst);
                 }
             }
-            !lane.waiting.is_empty()
+            !channel.waiting.is_empty()
         });
     }
 
@@ -273,11 +275,11 @@ impl Channels {
 
     fn ring_with(&mut self, mut wake: impl FnMut(&Bell)) {
         for to in self.used.drain(..) {
-            if let Some(Some(lane)) = self.outgoing.get_mut(usize::from(to)) {
-                if std::mem::replace(&mut lane.pushed, Pushed::Nothing) == Pushed::More {
-                    lane.arrivals.set(usize::from(self.me.0));
+            if let Some(Some(channel)) = self.outgoing.get_mut(usize::from(to)) {
+                if std::mem::replace(&mut channel.pushed, Pushed::Nothing) == Pushed::More {
+                    channel.arrivals.set(usize::from(self.me.0));
                 }
-                wake(&lane.bell);
+                wake(&channel.bell);
             }
         }
     }
@@ -289,12 +291,12 @@ impl Channels {
 
     /// Whether the backlog is too large to start new requests.
     pub fn is_backed_up(&self) -> bool {
-        self.backlogs().any(|count| count > BACKLOG_PARCELS_MAX)
+        self.backlogs().any(|count| count > BACKLOG_COUNT_MAX)
     }
 
     fn backlogs(&self) -> impl Iterator<Item = usize> {
-        let lanes = self.backlogged.iter().filter_map(|to| self.outgoing[usize::from(*to)].as_ref());
-        lanes.map(|lane| lane.waiting.len())
+        let channels = self.backlogged.iter().filter_map(|to| self.outgoing[usize::from(*to)].as_ref());
+        channels.map(|channel| channel.waiting.len())
     }
 
     /// The largest backlog that one channel has had.
@@ -312,16 +314,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn room_that_was_made_while_the_sender_was_awake_is_seen_before_it_sleeps() {
+    fn sender_sees_freed_capacity_before_it_sleeps() {
         let bells = [(); 2].map(|()| Arc::new(Bell::new().expect("a descriptor")));
         let mut ends = Channels::between(&bells);
         let (mut there, mut here) = (ends.remove(1), ends.remove(0));
-        let parcel = || ChannelMessage::PeerResponse(Token::NONE, Ok(Bytes::new()));
-        (0..2 * LANE_PARCELS_MAX).for_each(|_| assert!(here.send(CoreId(1), parcel())));
+        let message = || ChannelMessage::PeerResponse(Token::NONE, Ok(Bytes::new()));
+        (0..2 * CHANNEL_CAPACITY_MAX).for_each(|_| assert!(here.send(CoreId(1), message())));
         here.move_on();
-        assert_eq!((here.waiting_count(), here.has_work()), (LANE_PARCELS_MAX, false));
-        let lane = there.incoming[0].as_mut().expect("each other core has a channel");
-        assert!(lane.receiver.pop().is_some());
+        assert_eq!((here.waiting_count(), here.has_work()), (CHANNEL_CAPACITY_MAX, false));
+        let channel = there.incoming[0].as_mut().expect("each other core has a channel");
+        assert!(channel.receiver.pop().is_some());
         assert!(here.has_work(), "no further wake-up will come");
     }
 
@@ -347,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn senders_that_share_a_bit_are_all_heard() {
+    fn all_channels_that_share_an_arrival_bit_are_drained() {
         let (_, mut ends) = ends(131);
         for from in [2, 66, 130, 64] {
             ends[from].send(CoreId(0), numbered(7));
@@ -357,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parcel_pushed_after_the_receiver_took_the_bit_is_announced_before_the_bell_rings() {
+    fn push_after_a_drain_sets_the_arrival_bit_before_the_wake_up() {
         let (_, mut ends) = ends(2);
         let (mut there, mut here) = (ends.remove(1), ends.remove(0));
         here.send(CoreId(1), numbered(1));
@@ -371,7 +373,7 @@ mod tests {
     /// Each core sends bursts to all others, some larger than a channel, and continues once it has received
     /// theirs. After a lost wake-up all cores sleep, and the timeout fails the test.
     #[test]
-    fn cores_that_sleep_whenever_they_may_get_every_parcel_in_order() {
+    fn sleeping_cores_receive_every_message_in_order() {
         const CORES: u16 = 3;
         const ROUNDS: u32 = 2_000;
         let burst = |round: u32| if round.is_multiple_of(100) { 700 } else { 1 + round % 3 };
@@ -387,13 +389,13 @@ mod tests {
                 scope.spawn(move || {
                     let me = end.me().0;
                     let others = || (0..CORES).filter(move |core| *core != me);
-                    let (mut round, mut sent, mut heard) = (0, 0, [0; CORES as usize]);
+                    let (mut round, mut sent, mut received) = (0, 0, [0; CORES as usize]);
                     loop {
                         for (from, number) in drained(&mut end, wake) {
-                            assert_eq!(number, heard[usize::from(from)]);
-                            heard[usize::from(from)] += 1;
+                            assert_eq!(number, received[usize::from(from)]);
+                            received[usize::from(from)] += 1;
                         }
-                        while round < ROUNDS && others().all(|core| heard[usize::from(core)] >= sent) {
+                        while round < ROUNDS && others().all(|core| received[usize::from(core)] >= sent) {
                             for number in sent..sent + burst(round) {
                                 others().for_each(|to| assert!(end.send(CoreId(to), numbered(number))));
                             }
@@ -401,7 +403,7 @@ mod tests {
                         }
                         end.move_on();
                         end.ring_with(wake);
-                        let has_all = others().all(|core| heard[usize::from(core)] == sent);
+                        let has_all = others().all(|core| received[usize::from(core)] == sent);
                         if round == ROUNDS && has_all && end.waiting_count() == 0 {
                             return;
                         }

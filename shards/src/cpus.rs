@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shards_and_everything_else_share_the_cpus_as_in_the_table() {
+    fn layout_depends_on_cpu_set_quota_and_config() {
         // Columns: usable CPUs, CPU quota, corelog.shards, corelog.cpus, expected layout.
         let table = [
             ("0", 1, None, None, "1 anywhere"),
@@ -185,11 +185,11 @@ mod tests {
         match Layout::of(usable, wanted, named.as_deref()) {
             Err(NotUsable(cpu)) => format!("{cpu} is not usable"),
             Ok(Layout { shards, pinned, others }) => {
-                let place =
+                let pinning =
                     if pinned.is_empty() { "anywhere".into() } else { format!("on {}", list(&pinned)) };
                 let others =
                     if others.is_empty() { String::new() } else { format!(", others on {}", list(&others)) };
-                format!("{shards} {place}{others}")
+                format!("{shards} {pinning}{others}")
             }
         }
     }
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_read_as_linux_writes_them() {
+    fn cpu_lists_use_the_linux_format() {
         for (text, cpus) in [("3", &[3][..]), ("0-2,5", &[0, 1, 2, 5]), (" 7, 1 - 2,2", &[1, 2, 7])] {
             assert_eq!(parse(text).as_deref(), Some(cpus), "{text}");
         }

@@ -52,7 +52,7 @@ const DRAIN_AT_STOP: Duration = Duration::from_secs(30);
 
 /// The core's lifecycle state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Life {
+enum Lifecycle {
     Running,
     /// The state machine has stopped. The loop flushes connections and waits for operations in flight.
     Closing {
@@ -108,7 +108,7 @@ pub struct Loop<M, B> {
     turns: u64,
     /// Turns after which reading paused because of a channel backlog.
     channel_pauses: u64,
-    life: Life,
+    lifecycle: Lifecycle,
     spin: Spin,
     busy: Busy,
 }
@@ -137,7 +137,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             stats: parts.stats,
             turns: 0,
             channel_pauses: 0,
-            life: Life::Running,
+            lifecycle: Lifecycle::Running,
             spin: Spin::new(parts.spin),
             busy: Busy::default(),
         }
@@ -156,7 +156,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     /// Runs a turn and returns how long to wait after it; `None` when the loop has ended.
     pub(crate) fn step(&mut self) -> Option<Wait> {
         self.turn();
-        if self.is_over() { None } else { Some(self.prepare_to_sleep()) }
+        if self.is_finished() { None } else { Some(self.prepare_to_sleep()) }
     }
 
     /// Submits, waits, and collects events for the next turn.
@@ -170,7 +170,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.turns += 1;
         self.now = self.backend.now();
         self.machine.on_turn(self.now.mono);
-        self.spin.woke(self.now.mono);
+        self.spin.on_wake(self.now.mono);
         self.take_ready();
         if !self.channels.is_backed_up() {
             self.sockets.read(self.now.mono, &mut self.backend, &mut self.events);
@@ -185,12 +185,12 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             let percent = self.busy.measure(self.now.mono, crate::sys::thread::cpu_time());
             self.events.extend(percent.map(|busy_percent| Event::Load { busy_percent }));
         }
-        if self.life != Life::Running {
+        if self.lifecycle != Lifecycle::Running {
             // Closes the connections that were handed over in the meantime.
             self.sockets.close_all_when_flushed(self.now.mono);
         }
         self.sockets.tick(self.now.mono, &mut self.backend, &mut self.events);
-        self.passes();
+        self.run_passes();
         for (conn, result) in self.files.take_loaded() {
             self.sockets.on_loaded(conn, result.ok(), &mut self.backend, &mut self.events);
         }
@@ -253,26 +253,27 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 }
                 Command::StoreDone { token, result } => events.push(Event::Store { token, result }),
                 // The requester may have stopped waiting.
-                Command::Pulse(answer) => drop(answer.send(())),
-                Command::Report(look) => {
-                    if let Some(report) = self.machine.report(&look.question) {
+                Command::Pulse(ack) => drop(ack.send(())),
+                Command::Report(query) => {
+                    if let Some(report) = self.machine.report(&query.question) {
                         let traffic = self.sockets.traffic().to_vec();
-                        (look.tell)(Observation { report, traffic });
+                        (query.tell)(Observation { report, traffic });
                     }
                 }
                 Command::Stop => events.push(Event::Stop),
                 Command::Force => {
                     let now = self.now.mono;
-                    self.life = Life::Closing { flush_until: now, drain_until: now.after(DRAIN_AT_STOP) };
+                    self.lifecycle =
+                        Lifecycle::Closing { flush_until: now, drain_until: now.after(DRAIN_AT_STOP) };
                 }
             }
         }
     }
 
     /// Runs the state machine and performs its effects until no event is left, up to `PASSES_MAX` times.
-    fn passes(&mut self) {
+    fn run_passes(&mut self) {
         for _ in 0..PASSES_MAX {
-            if self.life != Life::Running {
+            if self.lifecycle != Lifecycle::Running {
                 // A stopped state machine gets no more events.
                 self.events.clear();
                 return;
@@ -291,7 +292,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
             if self.stopped {
                 let flush_until = self.now.mono.after(FLUSH_AT_STOP);
-                self.life = Life::Closing { flush_until, drain_until: flush_until.after(DRAIN_AT_STOP) };
+                self.lifecycle =
+                    Lifecycle::Closing { flush_until, drain_until: flush_until.after(DRAIN_AT_STOP) };
                 self.jobs.cancel();
                 self.sockets.close_all_when_flushed(self.now.mono);
             }
@@ -299,8 +301,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     }
 
     /// Whether shutdown is complete. Closes the remaining connections once the flush has timed out.
-    fn is_over(&mut self) -> bool {
-        let Life::Closing { flush_until, drain_until } = self.life else { return false };
+    fn is_finished(&mut self) -> bool {
+        let Lifecycle::Closing { flush_until, drain_until } = self.lifecycle else { return false };
         if flush_until <= self.now.mono {
             self.sockets.close_all(&mut self.backend, &mut self.events);
             self.events.clear();
@@ -318,20 +320,20 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             return Wait::No;
         }
         let mut until = self.sockets.deadline(self.now.mono);
-        match self.life {
-            Life::Running => until = until.min(self.machine.deadline()),
-            Life::Closing { flush_until, drain_until } => {
+        match self.lifecycle {
+            Lifecycle::Running => until = until.min(self.machine.deadline()),
+            Lifecycle::Closing { flush_until, drain_until } => {
                 until = until.min(if flush_until > self.now.mono { flush_until } else { drain_until });
             }
         }
-        if self.spin.is_worth_it() && !self.backend.has_unsubmitted() && self.spin_until_work(until) {
+        if self.spin.should_spin() && !self.backend.has_unsubmitted() && self.spin_until_work(until) {
             return Wait::No;
         }
         self.backend.bell().begin_sleep();
         if self.channels.has_work() || self.inbox.any() {
             return Wait::No;
         }
-        self.spin.sleeps(self.now.mono);
+        self.spin.on_sleep(self.now.mono);
         self.machine.on_turn(Mono::NEVER);
         Wait::Until(until)
     }
@@ -397,15 +399,15 @@ impl Spin {
         Self { limit, score: 0, slept_at: None }
     }
 
-    fn is_worth_it(&self) -> bool {
+    fn should_spin(&self) -> bool {
         self.score > 0 && !self.limit.is_zero()
     }
 
-    fn sleeps(&mut self, now: Mono) {
+    fn on_sleep(&mut self, now: Mono) {
         self.slept_at = Some(now);
     }
 
-    fn woke(&mut self, now: Mono) {
+    fn on_wake(&mut self, now: Mono) {
         if let Some(then) = self.slept_at.take()
             && now.since(then) < self.limit
         {
@@ -425,17 +427,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spinning_stops_after_it_has_found_nothing_and_comes_back_when_sleeps_are_short() {
+    fn spinning_starts_after_short_sleeps_and_stops_without_work() {
         let mut spin = Spin::new(Duration::from_micros(30));
-        assert!(!spin.is_worth_it());
-        spin.sleeps(Mono(1_000_000));
-        spin.woke(Mono(1_010_000));
-        assert!(spin.is_worth_it());
+        assert!(!spin.should_spin());
+        spin.on_sleep(Mono(1_000_000));
+        spin.on_wake(Mono(1_010_000));
+        assert!(spin.should_spin());
         spin.found(false);
         spin.found(false);
-        assert!(!spin.is_worth_it());
-        spin.sleeps(Mono(2_000_000));
-        spin.woke(Mono(9_000_000));
-        assert!(!spin.is_worth_it(), "a long sleep is no reason to spin");
+        assert!(!spin.should_spin());
+        spin.on_sleep(Mono(2_000_000));
+        spin.on_wake(Mono(9_000_000));
+        assert!(!spin.should_spin(), "a long sleep is no reason to spin");
     }
 }

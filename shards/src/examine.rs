@@ -56,15 +56,15 @@ pub fn examine(
         secret_seed: Default::default(),
         memory_bytes: 1 << 30,
     };
-    let mut say = |line: LogLine| {
+    let mut log_line = |line: LogLine| {
         let fields = line.fields.iter().map(|(name, value)| format!(" {name}={value}"));
         said.push(line.message.to_owned() + &fields.collect::<String>());
     };
-    match identity::read(origin, disk, &mut say) {
+    match identity::read(origin, disk, &mut log_line) {
         Ok(identity) => {
             let now = Now { mono: Mono(1), wall };
             match Quorum::examine(Arc::new(identity), disk, now) {
-                Ok(begun_with) => image = begun_with,
+                Ok(initial_image) => image = initial_image,
                 Err(why) => refusals.push(why),
             }
         }

@@ -104,7 +104,7 @@ impl Files {
     pub fn new(
         disk: Arc<dyn Disk>,
         background: Arc<Background>,
-        slowness: StallThresholds,
+        thresholds: StallThresholds,
         log: Box<dyn Fn(LogLine)>,
     ) -> Self {
         Self {
@@ -116,7 +116,7 @@ impl Files {
             pacing: Pacing::default(),
             background,
             reads: Reads::default(),
-            stalls: Stalls::new(slowness),
+            stalls: Stalls::new(thresholds),
             expires_at: Mono(0),
             log,
         }
@@ -191,12 +191,12 @@ impl Files {
             && let Some(detour) = self.detours.get_mut(&key)
         {
             detour.waiting.extend(group.iter_mut().map(take));
-            self.go_on(key, backend, events);
+            self.advance_detour(key, backend, events);
             return;
         }
         let total: usize = group.iter().map(Append::len).sum();
         let (written, failure) = match opened {
-            Ok(fd) => self.write_now(fd, group, total, backend),
+            Ok(fd) => self.write_inline(fd, group, total, backend),
             Err(error) => (0, Some(io_failure(&error))),
         };
         self.write_back(&group[0].file, group[0].position..group[0].position + written as u64, backend);
@@ -216,7 +216,7 @@ impl Files {
     }
 
     /// Writes a group inline. Returns the bytes written, and the error if the write is incomplete.
-    fn write_now<B: Backend>(
+    fn write_inline<B: Backend>(
         &mut self,
         fd: i32,
         group: &[Append],
@@ -258,7 +258,7 @@ impl Files {
     }
 
     /// Starts the next append of a file on its detour, or ends the detour.
-    fn go_on<B: Backend>(&mut self, key: usize, backend: &mut B, events: &mut Vec<Event>) {
+    fn advance_detour<B: Backend>(&mut self, key: usize, backend: &mut B, events: &mut Vec<Event>) {
         let Some(detour) = self.detours.get_mut(&key) else { return };
         if detour.in_flight.is_some() {
             return;
@@ -316,10 +316,10 @@ impl Files {
 
     /// Queues a read for [`Files::start_reads`].
     pub fn read(&mut self, token: Token, file: FileRef, position: u64, len: u32) {
-        self.take_read(Read { token, conn: None, file, position, len: len as usize });
+        self.queue_read(Read { token, conn: None, file, position, len: len as usize });
     }
 
-    fn take_read(&mut self, read: Read) {
+    fn queue_read(&mut self, read: Read) {
         match self.opens.queue_of(&read.file) {
             Some(queue) => queue.push(Pending::Read(read)),
             None => self.reads.take(read),
@@ -334,7 +334,7 @@ impl Files {
 
     /// Queues a read that replaces a `sendfile`. [`Files::take_loaded`] returns the result.
     pub fn load(&mut self, FileLoad { conn, file, position, len }: FileLoad) {
-        self.take_read(Read { token: Token::NONE, conn: Some(conn), file, position, len });
+        self.queue_read(Read { token: Token::NONE, conn: Some(conn), file, position, len });
     }
 
     /// The results of [`Files::load`].
@@ -406,7 +406,7 @@ impl Files {
                     if let Some((device, began)) = detour.in_flight.take() {
                         self.stalls.on_backend_write(device, began, backend.mono());
                     }
-                    self.go_on(key, backend, events);
+                    self.advance_detour(key, backend, events);
                 }
             }
             FileOp::Sync => {
@@ -424,7 +424,7 @@ impl Files {
                 }
                 if let Some(detour) = self.detours.get_mut(&key) {
                     detour.allocations_count -= 1;
-                    self.go_on(key, backend, events);
+                    self.advance_detour(key, backend, events);
                 }
             }
             FileOp::Open(_) => self.on_opened(&task.file, outcome.err().map(failure), backend, events),

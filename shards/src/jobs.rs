@@ -28,7 +28,7 @@ const LONG_CPUS_MAX: usize = 32;
 /// While one thread waits for a JWKS, the other validates tokens.
 const SASL_THREADS_COUNT: usize = 2;
 
-struct Order {
+struct QueuedJob {
     job: Job,
     inbox: Arc<Inbox>,
     /// The core's epoch at submission. Cancelling bumps the epoch.
@@ -36,18 +36,18 @@ struct Order {
     current: Arc<AtomicU64>,
 }
 
-type Pool = Workers<Order>;
+type Pool = Workers<QueuedJob>;
 
 /// Starts `count` threads with niceness `nice`. They run on `cpus`, or on the caller's CPUs if that is empty.
 fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dyn Disk>) -> io::Result<Pool> {
     let mut pool = Pool::new();
     for _ in 0..count {
         let (cpus, disk) = (cpus.to_vec(), Arc::clone(disk));
-        pool.spawn(name.to_owned(), move |orders| {
+        pool.spawn(name.to_owned(), move |tasks| {
             if !cpus.is_empty() {
                 let _ = sys::thread::set_affinity(&cpus);
             }
-            work(orders, nice, &*disk);
+            work(tasks, nice, &*disk);
         })?;
     }
     Ok(pool)
@@ -104,22 +104,23 @@ impl Jobs {
         })
     }
 
-    pub fn run(&mut self, lane: JobQueue, job: Job) {
+    pub fn run(&mut self, queue: JobQueue, job: Job) {
         self.running += 1;
         let epoch = self.epoch.load(Ordering::Relaxed);
-        let order = Order { job, inbox: Arc::clone(&self.inbox), epoch, current: Arc::clone(&self.epoch) };
-        match lane {
-            JobQueue::Compute => self.compute.put(order),
-            JobQueue::File => self.files.put(order),
-            JobQueue::Failover => self.node.failover.put(order),
-            JobQueue::Long => self.node.long.put(order),
+        let queued =
+            QueuedJob { job, inbox: Arc::clone(&self.inbox), epoch, current: Arc::clone(&self.epoch) };
+        match queue {
+            JobQueue::Compute => self.compute.put(queued),
+            JobQueue::File => self.files.put(queued),
+            JobQueue::Failover => self.node.failover.put(queued),
+            JobQueue::Long => self.node.long.put(queued),
             JobQueue::Sasl(_) => {
-                if self.sasl.iter().all(|(known, _)| *known != lane) {
+                if self.sasl.iter().all(|(known, _)| *known != queue) {
                     let started = start_pool("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, &[], &self.disk);
-                    self.sasl.extend(started.map(|pool| (lane, pool)));
+                    self.sasl.extend(started.map(|pool| (queue, pool)));
                 }
-                let pool = self.sasl.iter().find(|(known, _)| *known == lane);
-                pool.map_or(&self.node.long, |(_, pool)| pool).put(order);
+                let pool = self.sasl.iter().find(|(known, _)| *known == queue);
+                pool.map_or(&self.node.long, |(_, pool)| pool).put(queued);
             }
         }
     }
@@ -148,9 +149,9 @@ impl Drop for Jobs {
 }
 
 /// Aborts the process if it is dropped during a panic.
-struct Fuse;
+struct AbortOnPanic;
 
-impl Drop for Fuse {
+impl Drop for AbortOnPanic {
     fn drop(&mut self) {
         if std::thread::panicking() {
             std::process::abort();
@@ -158,15 +159,15 @@ impl Drop for Fuse {
     }
 }
 
-fn work(orders: Tasks<Order>, nice: i32, disk: &dyn Disk) {
-    let _fuse = Fuse;
+fn work(tasks: Tasks<QueuedJob>, nice: i32, disk: &dyn Disk) {
+    let _guard = AbortOnPanic;
     if nice > 0 {
         sys::thread::set_low_priority(nice);
     } else {
         sys::thread::run_as_soon_as_awake();
     }
     let mut scratch = Scratch::new();
-    for Order { job, inbox, epoch, current } in orders {
+    for QueuedJob { job, inbox, epoch, current } in tasks {
         let is_current = current.load(Ordering::Relaxed) == epoch;
         inbox.put(Command::JobDone(is_current.then(|| job(disk, &mut scratch))));
     }
@@ -184,7 +185,7 @@ mod tests {
     use crate::files::disk::RealDisk;
 
     #[test]
-    fn long_jobs_run_side_by_side_and_a_failover_waits_for_none_of_them() {
+    fn concurrent_long_jobs_do_not_delay_a_failover_job() {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
         let inbox = Inbox::new(Arc::new(Bell::new().unwrap()));
         let mut jobs = Jobs::start(0, &disk, inbox, NodePools::start(&disk, Vec::new(), 4).unwrap()).unwrap();

@@ -61,12 +61,12 @@ pub struct Launched {
 /// Tracks the cores whose loops have exited.
 #[derive(Default)]
 pub struct Ended {
-    state: Mutex<Ends>,
+    state: Mutex<ExitState>,
     changed: Condvar,
 }
 
 #[derive(Default)]
-struct Ends {
+struct ExitState {
     cores: Vec<CoreId>,
     /// The number of cores to wait for, excluding any that never started.
     expected: usize,
@@ -107,24 +107,24 @@ impl Ended {
 
 /// The start signal for all cores.
 #[derive(Default)]
-struct Word {
-    go_on: Mutex<Option<bool>>,
-    given: Condvar,
+struct StartSignal {
+    should_run: Mutex<Option<bool>>,
+    signalled: Condvar,
 }
 
-impl Word {
-    fn give(&self, go_on: bool) {
-        *self.go_on.lock().unwrap_or_else(PoisonError::into_inner) = Some(go_on);
-        self.given.notify_all();
+impl StartSignal {
+    fn signal(&self, should_run: bool) {
+        *self.should_run.lock().unwrap_or_else(PoisonError::into_inner) = Some(should_run);
+        self.signalled.notify_all();
     }
 
-    fn hear(&self) -> bool {
-        let mut go_on = self.go_on.lock().unwrap_or_else(PoisonError::into_inner);
+    fn wait_for_signal(&self) -> bool {
+        let mut should_run = self.should_run.lock().unwrap_or_else(PoisonError::into_inner);
         loop {
-            if let Some(go_on) = *go_on {
-                return go_on;
+            if let Some(should_run) = *should_run {
+                return should_run;
             }
-            go_on = self.given.wait(go_on).unwrap_or_else(PoisonError::into_inner);
+            should_run = self.signalled.wait(should_run).unwrap_or_else(PoisonError::into_inner);
         }
     }
 }
@@ -133,14 +133,14 @@ impl Word {
 type Run<M, B> = fn(&mut Loop<M, B>) -> std::io::Result<()>;
 
 /// The inputs of one core's thread.
-struct Post {
+struct CoreInputs {
     core: CoreId,
     channels: Channels,
     inbox: Arc<Inbox>,
     bell: Arc<Bell>,
     load: Arc<Load>,
     stats: Arc<Stats>,
-    answers: mpsc::Sender<Result<(), StartError>>,
+    init_sender: mpsc::Sender<Result<(), StartError>>,
 }
 
 /// The state shared by the threads of all cores.
@@ -158,8 +158,8 @@ struct Shared<F> {
     node_pools: Arc<jobs::NodePools>,
     quorum: Option<CoreId>,
     /// There is a CPU for each shard, and one more.
-    has_room: bool,
-    word: Word,
+    has_spare_cpu: bool,
+    start_signal: StartSignal,
     ended: Arc<Ended>,
 }
 
@@ -183,7 +183,7 @@ where
         rejected_connections: RejectedConnections::default(),
     });
     // Spinning only helps a shard that has its own CPU.
-    let has_room = !setup.pinned.is_empty() || plan.cpus_count > usize::from(setup.shards);
+    let has_spare_cpu = !setup.pinned.is_empty() || plan.cpus_count > usize::from(setup.shards);
     // Startup does not fail if a CPU has since been removed from the process.
     let set_affinity = |cpus: &[usize]| drop(sys::thread::set_affinity(cpus));
     let mut all_cpus = Vec::new();
@@ -229,12 +229,12 @@ where
         background,
         node_pools,
         quorum: setup.quorum.then_some(CoreId(setup.shards)),
-        has_room,
-        word: Word::default(),
+        has_spare_cpu,
+        start_signal: StartSignal::default(),
         ended: Arc::default(),
     });
     shared.ended.expect(count);
-    let (answers, asked) = mpsc::channel();
+    let (init_sender, init_results) = mpsc::channel();
     let mut launched = Launched {
         hosts: Vec::with_capacity(count),
         stats: Vec::with_capacity(count),
@@ -247,21 +247,21 @@ where
     for (index, channels) in Channels::between(&bells).into_iter().enumerate() {
         let bell = bells[index].clone();
         let host = Host { inbox: Inbox::new(bell.clone()), load: Arc::default() };
-        let post = Post {
+        let inputs = CoreInputs {
             core: CoreId(index as u16),
             channels,
             inbox: host.inbox.clone(),
             bell,
             load: host.load.clone(),
             stats: Arc::default(),
-            answers: answers.clone(),
+            init_sender: init_sender.clone(),
         };
         launched.hosts.push(host);
-        launched.stats.push(post.stats.clone());
-        let is_quorum = Some(post.core) == shared.quorum;
+        launched.stats.push(inputs.stats.clone());
+        let is_quorum = Some(inputs.core) == shared.quorum;
         let name = if is_quorum { "quorum".to_string() } else { format!("shard-{index}") };
         let shared = shared.clone();
-        match std::thread::Builder::new().name(name).spawn(move || shared.core(runtime, post)) {
+        match std::thread::Builder::new().name(name).spawn(move || shared.core(runtime, inputs)) {
             Ok(thread) => launched.threads.push(thread),
             Err(error) => {
                 failure = Some(StartError::Thread(error));
@@ -269,14 +269,14 @@ where
             }
         }
     }
-    drop(answers);
-    for answer in asked.iter().take(launched.threads.len()) {
-        if let Err(error) = answer {
+    drop(init_sender);
+    for init_result in init_results.iter().take(launched.threads.len()) {
+        if let Err(error) = init_result {
             failure.get_or_insert(error);
         }
     }
     shared.ended.expect(launched.threads.len());
-    shared.word.give(failure.is_none());
+    shared.start_signal.signal(failure.is_none());
     match failure {
         None => Ok(launched),
         Some(error) => {
@@ -307,9 +307,9 @@ fn task_limit_warning(notify: Notify) -> Arc<dyn Fn() + Send + Sync> {
 }
 
 /// Aborts the process if it is dropped during a panic, so that the node does not run on with a dead core.
-struct Fuse;
+struct AbortOnPanic;
 
-impl Drop for Fuse {
+impl Drop for AbortOnPanic {
     fn drop(&mut self) {
         if std::thread::panicking() {
             std::process::abort();
@@ -319,9 +319,9 @@ impl Drop for Fuse {
 
 impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
     /// The main function of a core's thread.
-    fn core(&self, runtime: Runtime, post: Post) {
-        let _fuse = Fuse;
-        let core = post.core;
+    fn core(&self, runtime: Runtime, inputs: CoreInputs) {
+        let _guard = AbortOnPanic;
+        let core = inputs.core;
         let setup = &self.plan.setup;
         if let Some(cpu) = setup.pinned.get(usize::from(core.0)) {
             // The core's file job thread is started from here and inherits this affinity.
@@ -332,44 +332,44 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         match runtime {
             Runtime::Ring => {
                 let reserve = Reserve { pools, on_use: self.on_task_limit.clone() };
-                let ring = Ring::new(post.bell.clone(), self.ring, reserve);
-                self.drive(ring.map_err(|why| StartError::Ring(runtime, why)), post, Loop::run);
+                let ring = Ring::new(inputs.bell.clone(), self.ring, reserve);
+                self.drive(ring.map_err(|why| StartError::Ring(runtime, why)), inputs, Loop::run);
             }
             Runtime::Epoll | Runtime::Glommio => {
-                let epoll = Epoll::new(post.bell.clone(), pools).map_err(StartError::System);
+                let epoll = Epoll::new(inputs.bell.clone(), pools).map_err(StartError::System);
                 let run = Loop::run;
                 #[cfg(not(target_env = "musl"))]
                 let run = if runtime == Runtime::Glommio { crate::backend::glommio::run } else { run };
-                self.drive(epoll, post, run);
+                self.drive(epoll, inputs, run);
             }
         }
     }
 
-    fn drive<B: Backend>(&self, backend: Result<B, StartError>, post: Post, run: Run<M, B>) {
+    fn drive<B: Backend>(&self, backend: Result<B, StartError>, inputs: CoreInputs, run: Run<M, B>) {
         let setup = &self.plan.setup;
         let jobs = || {
-            Jobs::start(post.core.0, &setup.disk, post.inbox.clone(), self.node_pools.clone())
+            Jobs::start(inputs.core.0, &setup.disk, inputs.inbox.clone(), self.node_pools.clone())
                 .map_err(StartError::Thread)
         };
-        let means = backend.and_then(|backend| Ok((backend, jobs()?)));
-        let (answer, means) = match means {
-            Ok(means) => (Ok(()), Some(means)),
+        let resources = backend.and_then(|backend| Ok((backend, jobs()?)));
+        let (init_result, resources) = match resources {
+            Ok(resources) => (Ok(()), Some(resources)),
             Err(error) => (Err(error), None),
         };
-        let _ = post.answers.send(answer);
-        let goes_on = self.word.hear();
-        match means {
-            Some((backend, jobs)) if goes_on => self.run(backend, jobs, post, run),
+        let _ = inputs.init_sender.send(init_result);
+        let may_run = self.start_signal.wait_for_signal();
+        match resources {
+            Some((backend, jobs)) if may_run => self.run(backend, jobs, inputs, run),
             // Dropped only after the other cores have received the start signal too.
-            means => {
-                self.ended.end(post.core);
-                drop(means);
+            resources => {
+                self.ended.end(inputs.core);
+                drop(resources);
             }
         }
     }
 
-    fn run<B: Backend>(&self, backend: B, jobs: Jobs, post: Post, run: Run<M, B>) {
-        let (core, setup) = (post.core, &self.plan.setup);
+    fn run<B: Backend>(&self, backend: B, jobs: Jobs, inputs: CoreInputs, run: Run<M, B>) {
+        let (core, setup) = (inputs.core, &self.plan.setup);
         sys::thread::run_as_soon_as_awake();
         self.background.close_for_this_thread();
         let machine = (self.plan.machine)(CoreContext {
@@ -381,7 +381,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
             disk: setup.disk.clone(),
         });
         // Spinning needs a backend that can see events without a system call.
-        let spins = self.has_room && B::PEEKS && Some(core) != self.quorum;
+        let spins = self.has_spare_cpu && B::PEEKS && Some(core) != self.quorum;
         let spin = if spins { setup.tuning.spin } else { Duration::ZERO };
         let notify = setup.notify.clone();
         let log = Box::new(move |line: LogLine| notify(core, line.into()));
@@ -392,15 +392,15 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
                 Buffers::expiring(self.budget.clone()),
                 self.limits.clone(),
                 self.releases.clone(),
-                post.load,
+                inputs.load,
             ),
             files: Files::new(setup.disk.clone(), self.background.clone(), setup.tuning.slowness, log),
-            channels: post.channels,
+            channels: inputs.channels,
             jobs,
             tls: setup.tls.clone(),
             remote_store: setup.remote_store.clone(),
-            inbox: post.inbox,
-            stats: post.stats,
+            inbox: inputs.inbox,
+            stats: inputs.stats,
             notify: self.notify(),
             quorum: self.quorum,
             spin,

@@ -50,7 +50,7 @@ mod tests {
     const MACHINE: (&str, &str) = ("/proc/meminfo", "MemTotal:       24000000 kB\nMemFree: 1 kB\n");
 
     #[test]
-    fn the_smallest_limit_counts() {
+    fn available_memory_is_the_lowest_host_or_cgroup_limit() {
         assert_eq!(of(&[]), UNKNOWN);
         assert_eq!(of(&[MACHINE]), 24_576_000_000);
         let group = ("/proc/self/cgroup", "0::/a/b\n");

@@ -51,7 +51,7 @@ pub struct Running {
 pub struct Stopper {
     inboxes: Vec<Arc<Inbox>>,
     controls: Arc<Controls>,
-    asked: Arc<AtomicBool>,
+    is_requested: Arc<AtomicBool>,
 }
 
 /// Checks the liveness of a node's cores from any thread.
@@ -62,10 +62,10 @@ impl Pulse {
     /// Whether every core responds within `limit`.
     #[must_use]
     pub fn beats(&self, limit: Duration) -> bool {
-        let (answer, answers) = mpsc::channel();
-        self.0.iter().for_each(|inbox| inbox.put(Command::Pulse(answer.clone())));
+        let (ack, acks) = mpsc::channel();
+        self.0.iter().for_each(|inbox| inbox.put(Command::Pulse(ack.clone())));
         let until = Instant::now() + limit;
-        self.0.iter().all(|_| answers.recv_timeout(until.saturating_duration_since(Instant::now())).is_ok())
+        self.0.iter().all(|_| acks.recv_timeout(until.saturating_duration_since(Instant::now())).is_ok())
     }
 }
 
@@ -78,7 +78,7 @@ impl Stopper {
     pub fn request(&self) {
         self.controls.is_stopping.store(true, Ordering::Release);
         self.controls.bell.raise();
-        let is_second = self.asked.swap(true, Ordering::AcqRel);
+        let is_second = self.is_requested.swap(true, Ordering::AcqRel);
         for inbox in &self.inboxes {
             inbox.put(if is_second { Command::Force } else { Command::Stop });
         }
@@ -229,7 +229,7 @@ where
     let stopper = Stopper {
         inboxes: launched.hosts.iter().map(|host| host.inbox.clone()).collect(),
         controls: launched.controls.clone(),
-        asked: Arc::new(AtomicBool::new(false)),
+        is_requested: Arc::new(AtomicBool::new(false)),
     };
     let mut running = Running {
         runtime,

@@ -58,8 +58,8 @@ impl Observer {
     /// The queries for all partitions of this broker, each with the core that it is for.
     #[must_use]
     pub fn partitions_of(&self, image: &Image) -> Vec<(usize, ReportRequest)> {
-        let questions = report::partition_report_requests(image, &self.identity);
-        questions.into_iter().map(|(CoreId(core), question)| (usize::from(core), question)).collect()
+        let requests = report::partition_report_requests(image, &self.identity);
+        requests.into_iter().map(|(CoreId(core), question)| (usize::from(core), question)).collect()
     }
 
     /// Counts of rejected and evicted connections, by reason.

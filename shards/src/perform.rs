@@ -91,7 +91,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                     ranges.iter().map(|(file, position, len)| self.files.is_cached(file, *position, *len));
                 self.events.push(Event::CacheChecked { token, cached: cached.collect() });
             }
-            Effect::Job { queue: lane, job } => self.jobs.run(lane, job),
+            Effect::Job { queue: job_queue, job } => self.jobs.run(job_queue, job),
             Effect::Store { token, request } => self.submit_to_store(token, *request, None),
             Effect::StoreRead { token, request, wait } => self.submit_to_store(token, *request, Some(wait)),
             Effect::Mesh { to, message } if to == self.channels.me() => {
@@ -101,14 +101,14 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 let is_known = self.channels.send(to, ChannelMessage::Mesh(message));
                 debug_assert!(is_known, "a message to a core that does not exist");
             }
-            Effect::PeerRequest { token, peer, request } => self.ask(token, peer, request),
+            Effect::PeerRequest { token, peer, request } => self.send_peer_request(token, peer, request),
             Effect::PeerResponse { to, token, result } if to == self.channels.me() => {
                 self.events.push(Event::PeerResponse { token, result });
             }
             Effect::PeerResponse { to, token, result } => {
                 self.channels.send(to, ChannelMessage::PeerResponse(token, result));
             }
-            Effect::Log(line) => self.tell(Notice::Log(line)),
+            Effect::Log(line) => self.emit_notice(Notice::Log(line)),
             Effect::Reconfigure(layers, rates, peers) => {
                 self.dialer.tls.reconfigure(&layers);
                 if let Some(store) = &self.remote_store {
@@ -116,21 +116,21 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 }
                 let listeners = Some(listeners::of(&layers.node, &layers.listeners));
                 let configured = Configured { limits: limits::of(&layers, rates, peers), listeners };
-                self.tell(Notice::Configured(Box::new(configured)));
+                self.emit_notice(Notice::Configured(Box::new(configured)));
             }
-            Effect::SetLogLevel(level) => self.tell(Notice::LogLevel(level)),
-            Effect::Ready => self.tell(Notice::Ready),
+            Effect::SetLogLevel(level) => self.emit_notice(Notice::LogLevel(level)),
+            Effect::Ready => self.emit_notice(Notice::Ready),
             Effect::Stopped => {
                 self.stopped = true;
-                self.tell(Notice::Stopped);
+                self.emit_notice(Notice::Stopped);
             }
-            Effect::Fatal(text) => self.tell(Notice::Fatal(text)),
+            Effect::Fatal(text) => self.emit_notice(Notice::Fatal(text)),
         }
     }
 
     /// Routes a controller request through the quorum's core. For other peers the state machine opens a
     /// connection instead.
-    fn ask(&mut self, token: Token, peer: Peer, request: Box<PeerRequest>) {
+    fn send_peer_request(&mut self, token: Token, peer: Peer, request: Box<PeerRequest>) {
         let to: Option<CoreId> = match peer {
             Peer::Controller => self.quorum,
             Peer::Broker(_) | Peer::RemoteLogMetadata(_) | Peer::Voter(_) => None,
@@ -143,7 +143,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
     }
 
-    fn tell(&self, notice: Notice) {
+    fn emit_notice(&self, notice: Notice) {
         (self.notify)(self.channels.me(), notice);
     }
 }

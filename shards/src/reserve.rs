@@ -18,7 +18,7 @@ use storage::jobs::perform::is_full;
 use crate::sys;
 
 /// The reserve is the file system's size divided by this, up to `SIZE_BYTES_MAX`.
-const SIZE_PART: u64 = 32;
+const SIZE_DIVISOR: u64 = 32;
 const SIZE_BYTES_MAX: u64 = 8 << 20;
 /// Space is taken and released in multiples of this.
 const PIECE_BYTES: u64 = 16 << 10;
@@ -38,7 +38,7 @@ impl Reserve {
     /// An empty reserve on the file system of `dir`.
     pub fn create(dir: &Path) -> io::Result<Self> {
         let file = fs::File::options().write(true).custom_flags(libc::O_TMPFILE).mode(0o600).open(dir)?;
-        let target_bytes = (sys::file::space(dir)?.total_bytes / SIZE_PART).min(SIZE_BYTES_MAX);
+        let target_bytes = (sys::file::space(dir)?.total_bytes / SIZE_DIVISOR).min(SIZE_BYTES_MAX);
         Ok(Self {
             file,
             target_bytes: target_bytes.next_multiple_of(PIECE_BYTES),

@@ -11,11 +11,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Prevents false sharing between the sender's and the receiver's index.
 #[repr(align(128))]
-struct Apart<T>(T);
+struct CachePadded<T>(T);
 
 struct Shared<T> {
-    head: Apart<AtomicUsize>,
-    tail: Apart<AtomicUsize>,
+    head: CachePadded<AtomicUsize>,
+    tail: CachePadded<AtomicUsize>,
     slots: Box<[UnsafeCell<MaybeUninit<T>>]>,
 }
 
@@ -42,8 +42,8 @@ pub struct Receiver<T> {
 pub fn channel<T: Send>(capacity: usize) -> (Sender<T>, Receiver<T>) {
     assert!(capacity.is_power_of_two());
     let shared = Arc::new(Shared {
-        head: Apart(AtomicUsize::new(0)),
-        tail: Apart(AtomicUsize::new(0)),
+        head: CachePadded(AtomicUsize::new(0)),
+        tail: CachePadded(AtomicUsize::new(0)),
         slots: (0..capacity).map(|_| UnsafeCell::new(MaybeUninit::uninit())).collect(),
     });
     (Sender { shared: shared.clone(), tail: 0, head_seen: 0 }, Receiver { shared, head: 0, tail_seen: 0 })
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_come_out_in_order_and_a_full_queue_gives_them_back() {
+    fn queue_is_fifo_and_bounded() {
         let (mut sender, mut receiver) = channel(4);
         for round in 0..10 {
             for i in 0..4 {
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_inside_is_dropped_once() {
+    fn queued_values_are_dropped_once_with_the_queue() {
         let value = Arc::new(());
         let (mut sender, mut receiver) = channel(8);
         for _ in 0..5 {
@@ -146,8 +146,8 @@ mod tests {
         let thread = std::thread::spawn(move || {
             for i in 0..count {
                 let mut value = Box::new(i);
-                while let Err(back) = sender.push(value) {
-                    value = back;
+                while let Err(rejected) = sender.push(value) {
+                    value = rejected;
                     std::thread::yield_now();
                 }
             }

@@ -25,7 +25,7 @@ pub struct Epoll {
     bell: Arc<Bell>,
     pool: Arc<FilePools>,
     finished: Arc<Finished>,
-    back: Vec<(FileTask, Result<usize, i32>)>,
+    completed: Vec<(FileTask, Result<usize, i32>)>,
     in_flight: usize,
     calls: Calls,
 }
@@ -41,7 +41,7 @@ impl Epoll {
             finished: Finished::new(bell.clone()),
             bell,
             pool,
-            back: Vec::new(),
+            completed: Vec::new(),
             in_flight: 0,
             calls: Calls::default(),
         })
@@ -127,9 +127,9 @@ impl Backend for Epoll {
             wait::lower(self.bell.event());
             self.calls.other += 1;
         }
-        self.finished.take(&mut self.back);
-        self.in_flight -= self.back.len();
-        ready.extend(self.back.drain(..).map(|(task, result)| Ready::File(task, result)));
+        self.finished.take(&mut self.completed);
+        self.in_flight -= self.completed.len();
+        ready.extend(self.completed.drain(..).map(|(task, result)| Ready::File(task, result)));
         Ok(())
     }
 }

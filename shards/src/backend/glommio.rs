@@ -38,7 +38,7 @@ pub fn run<M: Machine>(running: &mut Loop<M, Epoll>) -> io::Result<()> {
         .map_err(|error: GlommioError<()>| io::Error::from(error))?;
     executor.run(async {
         while let Some(wait) = running.step() {
-            let mut rest = Wait::No;
+            let mut remaining_wait = Wait::No;
             // File operations that finished before the core announced its sleep did not ring the bell.
             if let Wait::Until(until) = wait
                 && !running.backend.peek()
@@ -47,10 +47,10 @@ pub fn run<M: Machine>(running: &mut Loop<M, Epoll>) -> io::Result<()> {
                 if readable(running.backend.as_fd(), limit).await.is_err() {
                     // The process may be out of descriptors. The thread then blocks in epoll, since no other
                     // task needs it.
-                    rest = wait;
+                    remaining_wait = wait;
                 }
             }
-            running.enter(rest)?;
+            running.enter(remaining_wait)?;
         }
         running.enter(Wait::No)
     })

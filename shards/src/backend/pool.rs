@@ -53,11 +53,11 @@ impl Finished {
 }
 
 /// An operation, and where its result goes.
-type Order = (FileTask, Arc<Finished>);
+type Submission = (FileTask, Arc<Finished>);
 
 /// The pools that a core uses, by device. The first also serves files on other devices. Dropping them waits
 /// for their pending operations.
-pub struct FilePools(Vec<(u64, Workers<Order>)>);
+pub struct FilePools(Vec<(u64, Workers<Submission>)>);
 
 impl FilePools {
     /// Starts `count` threads for each distinct device, or for one pool if no device is named.
@@ -78,15 +78,15 @@ impl FilePools {
     }
 }
 
-fn start_pool(count: usize) -> io::Result<Workers<Order>> {
+fn start_pool(count: usize) -> io::Result<Workers<Submission>> {
     let mut pool = Workers::new();
     (0..count).try_for_each(|index| pool.spawn(format!("file-{index}"), work))?;
     Ok(pool)
 }
 
-fn work(orders: Tasks<Order>) {
+fn work(submissions: Tasks<Submission>) {
     sys::thread::run_as_soon_as_awake();
-    for (mut task, finished) in orders {
+    for (mut task, finished) in submissions {
         let result = perform(&mut task).map_err(|error| errno(&error));
         finished.put(task, result);
     }
@@ -131,7 +131,7 @@ mod tests {
     use crate::files::volume::Volume;
 
     #[test]
-    fn a_device_whose_threads_all_hang_blocks_no_other() {
+    fn hung_file_threads_of_one_device_do_not_block_other_devices() {
         let top = std::env::temp_dir().join(format!("corelog-pool-{}", std::process::id()));
         let disk = RealDisk::with_volumes([1, 2].map(|device: u64| {
             let dir = top.join(device.to_string());

@@ -143,9 +143,9 @@ pub struct Ring {
 const KIND_SHIFT: u32 = 62;
 const KIND_POLL: u64 = 1 << KIND_SHIFT;
 const KIND_TASK: u64 = 2 << KIND_SHIFT;
-const NOTHING: u64 = u64::MAX;
+const IGNORED: u64 = u64::MAX;
 const BELL: u64 = u64::MAX - 1;
-const REST: u64 = (1 << KIND_SHIFT) - 1;
+const PAYLOAD_MASK: u64 = (1 << KIND_SHIFT) - 1;
 
 impl Ring {
     /// Checks that this process can create a ring with all required features.
@@ -216,13 +216,13 @@ impl Ring {
         loop {
             let Some(entry) = self.ring.completion().next() else { return };
             let (data, result) = (entry.user_data(), entry.result());
-            let goes_on = cqueue::more(entry.flags());
+            let is_armed = cqueue::more(entry.flags());
             match data {
-                NOTHING => {}
+                IGNORED => {}
                 BELL => {
                     self.calls.other += 1;
                     wait::lower(self.bell.event());
-                    if !goes_on {
+                    if !is_armed {
                         self.watch_bell();
                     }
                 }
@@ -232,10 +232,10 @@ impl Ring {
                     } else {
                         readiness(result as u32)
                     };
-                    changed.ended = !goes_on;
-                    ready.push(Ready::Socket(WatchKey(data & REST), changed));
+                    changed.ended = !is_armed;
+                    ready.push(Ready::Socket(WatchKey(data & PAYLOAD_MASK), changed));
                 }
-                _ => ready.extend(self.roll_back((data & REST) as u32, result)),
+                _ => ready.extend(self.complete_slot((data & PAYLOAD_MASK) as u32, result)),
             }
         }
     }
@@ -278,7 +278,7 @@ impl Ring {
         self.reserve.pools.start(task, self.finished.clone());
     }
 
-    fn roll_back(&mut self, index: u32, result: i32) -> Option<Ready> {
+    fn complete_slot(&mut self, index: u32, result: i32) -> Option<Ready> {
         let slot = self.slots.get_mut(index as usize)?;
         let mut task = slot.task.take()?;
         slot.iovecs.clear();
@@ -332,8 +332,8 @@ impl Backend for Ring {
         self.calls.wake += 1;
         match other.ring_fd() {
             Some(fd) => {
-                let message = opcode::MsgRingData::new(types::Fd(fd), 0, NOTHING, None).build();
-                self.push(message.flags(squeue::Flags::SKIP_SUCCESS).user_data(NOTHING));
+                let message = opcode::MsgRingData::new(types::Fd(fd), 0, IGNORED, None).build();
+                self.push(message.flags(squeue::Flags::SKIP_SUCCESS).user_data(IGNORED));
             }
             None => {
                 self.calls.other += 1;
@@ -343,7 +343,7 @@ impl Backend for Ring {
     }
 
     fn watch(&mut self, key: WatchKey, socket: BorrowedFd<'_>) -> io::Result<()> {
-        debug_assert!(key.0 <= REST);
+        debug_assert!(key.0 <= PAYLOAD_MASK);
         let events = wait::IN | wait::OUT | wait::RDHUP | wait::EDGE;
         let poll = opcode::PollAdd::new(types::Fd(socket.as_raw_fd()), events).multi(true).build();
         self.push(poll.user_data(KIND_POLL | key.0));
@@ -355,7 +355,7 @@ impl Backend for Ring {
         // PollRemove is not enough: it fails with EALREADY if the poll is about to fire, and the poll would
         // leak.
         let cancel = opcode::AsyncCancel::new(KIND_POLL | key.0).build();
-        self.push(cancel.flags(squeue::Flags::SKIP_SUCCESS).user_data(NOTHING));
+        self.push(cancel.flags(squeue::Flags::SKIP_SUCCESS).user_data(IGNORED));
     }
 
     fn start(&mut self, task: FileTask) {
@@ -393,8 +393,8 @@ impl Backend for Ring {
             }
             FileOp::Direct(read) => {
                 let direct = types::Fd(read.fd());
-                let (position, len, place) = read.pages();
-                let read = opcode::Read::new(direct, place.memory(), len as u32).offset(position);
+                let (position, len, aligned) = read.pages();
+                let read = opcode::Read::new(direct, aligned.memory(), len as u32).offset(position);
                 read.rw_flags(libc::RWF_NOWAIT).build()
             }
             FileOp::Open(_) => unreachable!("opens run on reserve threads"),
@@ -432,10 +432,10 @@ impl Backend for Ring {
         ready.append(&mut self.early);
         self.reap(ready);
         if self.has_reserved_results() {
-            let mut back = Vec::new();
-            self.finished.take(&mut back);
-            self.reserved_count -= back.len();
-            ready.extend(back.into_iter().map(|(task, outcome)| Ready::File(task, outcome)));
+            let mut completed = Vec::new();
+            self.finished.take(&mut completed);
+            self.reserved_count -= completed.len();
+            ready.extend(completed.into_iter().map(|(task, outcome)| Ready::File(task, outcome)));
         }
         Ok(())
     }
@@ -483,7 +483,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_seen_without_a_system_call() {
+    fn peek_sees_readiness_without_a_system_call() {
         let Some((mut ring, _here, mut there)) = watching() else { return };
         assert!(!ring.peek());
         there.write_all(b"x").expect("the send buffer has space");
@@ -495,7 +495,7 @@ mod tests {
     }
 
     #[test]
-    fn a_socket_that_is_about_to_report_is_let_go_all_the_same() {
+    fn unwatch_releases_a_socket_with_a_pending_event() {
         let Some((mut ring, here, mut there)) = watching() else { return };
         there.write_all(b"x").expect("the send buffer has space");
         ring.unwatch(KEY);
@@ -512,7 +512,7 @@ mod tests {
     }
 
     #[test]
-    fn the_deadline_ends_a_wait_in_which_nothing_happens() {
+    fn idle_enter_returns_at_the_deadline() {
         let Some((mut ring, _here, _there)) = watching() else { return };
         let began = ring.mono();
         ring.enter(Wait::Until(began.after_ms(20)), &mut Vec::new()).expect("the ring works");
@@ -521,7 +521,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sync_that_the_kernel_had_no_worker_for_is_done_by_the_reserve() {
+    fn cancelled_sync_is_retried_on_a_reserve_thread() {
         let Some((mut ring, _here, _there)) = watching() else { return };
         let path = std::env::temp_dir().join(format!("corelog-reserve-{}", std::process::id()));
         let open = std::fs::File::create(&path).expect("a writable folder");
@@ -529,7 +529,7 @@ mod tests {
         let index = ring.slot();
         let task = FileTask::new(broker::messages::ids::Token::NONE, file, open.as_raw_fd(), FileOp::Sync);
         (ring.slots[index as usize].task, ring.in_flight) = (Some(task), 1);
-        assert!(ring.roll_back(index, -libc::ECANCELED).is_none());
+        assert!(ring.complete_slot(index, -libc::ECANCELED).is_none());
         let mut ready = Vec::new();
         while ring.in_flight() > 0 {
             ring.bell.begin_sleep();

@@ -102,7 +102,7 @@ mod tests {
     use crate::files::disk::RealDisk;
 
     #[test]
-    fn a_core_passes_its_closes_on_until_the_queue_is_full() {
+    fn core_closes_files_in_the_background_until_the_queue_is_full() {
         let background = Background::without_thread();
         let open = || RealDisk::default().open("/dev/null".as_ref(), OpenMode::Read).unwrap();
         let of_core = Arc::clone(&background);

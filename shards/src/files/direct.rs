@@ -30,13 +30,13 @@ const AHEAD_SIZE: u64 = 2 << 20;
 /// The most files kept open for direct I/O.
 const FILES_MAX: usize = 64;
 /// How long files and buffers are kept after the last read.
-const KEPT: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A disk is slow if it takes longer than this per in-flight read.
 const SLOW_NS: u64 = 500_000;
 /// This many consecutive slow reads suspend direct I/O.
 const SLOW_COUNT: u32 = 32;
 /// How long direct I/O is suspended on a slow disk.
-const REST: Duration = Duration::from_secs(5);
+const BACKOFF: Duration = Duration::from_secs(5);
 
 /// How a range is best read.
 pub enum ReadMethod {
@@ -53,14 +53,14 @@ pub struct DirectRead {
     file: Arc<OwnedFd>,
     /// The file's key in `Direct::opened`.
     key: usize,
-    place: AlignedBuffer,
+    buffer: AlignedBuffer,
     position: u64,
     len: usize,
     /// The file's length when the read started.
     end: u64,
     began: Mono,
     /// The reads in flight when this read started, including itself.
-    beside: u64,
+    concurrency: u64,
 }
 
 impl DirectRead {
@@ -77,14 +77,14 @@ impl DirectRead {
     /// The page-aligned position and length of the range, and the destination buffer.
     pub fn pages(&mut self) -> (u64, usize, &mut AlignedBuffer) {
         let (begin, len) = pages(self.position, self.len);
-        (begin, len, &mut self.place)
+        (begin, len, &mut self.buffer)
     }
 
     /// Reads on this thread.
     pub fn perform(&mut self) -> io::Result<usize> {
         let fd = self.fd();
-        let (position, len, place) = self.pages();
-        read_direct(fd, place, len, position)
+        let (position, len, buffer) = self.pages();
+        read_direct(fd, buffer, len, position)
     }
 
     /// The requested bytes, if the kernel has read enough.
@@ -93,7 +93,7 @@ impl DirectRead {
         let len = self.end.saturating_sub(self.position).min(self.len as u64) as usize;
         let range = skip..skip + len;
         // SAFETY: `filled` is the number of bytes that the kernel has written to the buffer.
-        (range.end <= filled).then(|| Bytes::from_owner(unsafe { self.place.filled(filled, range) }))
+        (range.end <= filled).then(|| Bytes::from_owner(unsafe { self.buffer.filled(filled, range) }))
     }
 }
 
@@ -131,15 +131,15 @@ struct Opened {
 /// A core's direct I/O state.
 #[derive(Default)]
 pub struct Direct {
-    places: AlignedBuffers,
+    buffers: AlignedBuffers,
     opened: Map<usize, Opened>,
     in_flight: u64,
     slow_count: u32,
-    rests_until: Mono,
+    suspended_until: Mono,
     used_at: Mono,
-    looks_at: Mono,
+    next_expiry_at: Mono,
     /// The kernel does not support `cachestat`.
-    is_blind: bool,
+    lacks_cachestat: bool,
     /// The number of successful direct reads.
     pub count: u64,
 }
@@ -152,7 +152,7 @@ impl Direct {
         }
         let end = match self.locate(fd, position, len as u64 + AHEAD_SIZE) {
             Location::Cached => return ReadMethod::Cached,
-            Location::Disk { end, is_dirty: false } if now >= self.rests_until => end,
+            Location::Disk { end, is_dirty: false } if now >= self.suspended_until => end,
             Location::Disk { .. } | Location::Unknown => return ReadMethod::Kernel,
         };
         let key = Arc::as_ptr(file) as usize;
@@ -165,18 +165,18 @@ impl Direct {
         });
         opened.used_at = now;
         let Some(file) = opened.direct.clone() else { return ReadMethod::Kernel };
-        let Some(place) = self.places.take() else { return ReadMethod::Kernel };
+        let Some(buffer) = self.buffers.take() else { return ReadMethod::Kernel };
         self.in_flight += 1;
         self.used_at = now;
         ReadMethod::Direct(DirectRead {
             file,
             key,
-            place,
+            buffer,
             position,
             len,
             end,
             began: now,
-            beside: self.in_flight,
+            concurrency: self.in_flight,
         })
     }
 
@@ -193,16 +193,16 @@ impl Direct {
     }
 
     fn locate(&mut self, fd: i32, position: u64, len: u64) -> Location {
-        if self.is_blind {
+        if self.lacks_cachestat {
             return Location::Unknown;
         }
         let page_size = file::page_size();
-        let (begin, wide) = cache_window(position, len, page_size);
-        let Ok(cached) = cached(fd, begin, wide) else {
-            self.is_blind = true;
+        let (begin, window_len) = cache_window(position, len, page_size);
+        let Ok(cached) = cached(fd, begin, window_len) else {
+            self.lacks_cachestat = true;
             return Location::Unknown;
         };
-        if cached.all >= wide {
+        if cached.all >= window_len {
             return Location::Cached;
         }
         match file::size(fd) {
@@ -222,11 +222,11 @@ impl Direct {
         {
             opened.direct = None;
         }
-        let is_slow = outcome.is_err() || now.0.saturating_sub(read.began.0) / read.beside > SLOW_NS;
+        let is_slow = outcome.is_err() || now.0.saturating_sub(read.began.0) / read.concurrency > SLOW_NS;
         self.slow_count = if is_slow { self.slow_count + 1 } else { 0 };
         if self.slow_count == SLOW_COUNT {
             self.slow_count = 0;
-            self.rests_until = now.after(REST);
+            self.suspended_until = now.after(BACKOFF);
         }
         let bytes = read.take(outcome.ok()?)?;
         self.count += 1;
@@ -235,19 +235,19 @@ impl Direct {
 
     /// Frees idle descriptors and buffers. Called once a turn.
     pub fn expire(&mut self, now: Mono) {
-        if now < self.looks_at || (self.opened.is_empty() && self.places.size() == 0) {
+        if now < self.next_expiry_at || (self.opened.is_empty() && self.buffers.size() == 0) {
             return;
         }
-        self.looks_at = now.after(KEPT / 2);
-        self.opened.retain(|_, opened| now.since(opened.used_at) < KEPT);
-        if now.since(self.used_at) >= KEPT {
-            self.places.clear();
+        self.next_expiry_at = now.after(IDLE_TIMEOUT / 2);
+        self.opened.retain(|_, opened| now.since(opened.used_at) < IDLE_TIMEOUT);
+        if now.since(self.used_at) >= IDLE_TIMEOUT {
+            self.buffers.clear();
         }
     }
 
     /// The memory held by direct I/O buffers, in bytes.
     pub fn memory(&self) -> usize {
-        self.places.size()
+        self.buffers.size()
     }
 }
 

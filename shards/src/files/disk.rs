@@ -205,8 +205,8 @@ impl RealDisk {
     /// The log dir that contains `path`.
     fn log_dir_of(&self, path: &Path) -> Option<&Arc<LogDir>> {
         // Log dirs may be nested.
-        let around = self.log_dirs.iter().filter(|log_dir| path.starts_with(log_dir.lock.dir()));
-        around.max_by_key(|log_dir| log_dir.lock.dir().as_os_str().len())
+        let containing = self.log_dirs.iter().filter(|log_dir| path.starts_with(log_dir.lock.dir()));
+        containing.max_by_key(|log_dir| log_dir.lock.dir().as_os_str().len())
     }
 }
 

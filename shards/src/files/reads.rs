@@ -48,7 +48,7 @@ const SMALL_SIZE_MAX: usize = (16 << 10) + HEADER_BYTES;
 /// Large reads started per turn. Cached bytes are copied on the core, during `enter`.
 const LARGE_PER_TURN_MAX: usize = 4;
 /// The largest initial read buffer. It grows as more bytes arrive.
-const ROOM_MAX: usize = (256 << 10) + HEADER_BYTES;
+const INITIAL_BUFFER_SIZE_MAX: usize = (256 << 10) + HEADER_BYTES;
 
 impl Default for Reads {
     fn default() -> Self {
@@ -124,9 +124,9 @@ impl Reads {
     fn start_buffered<B: Backend>(&mut self, read: Read, fd: i32, is_cached: bool, backend: &mut B) {
         let Read { token, conn, file, position, len } = read;
         // A log read includes the header of the next batch.
-        let room = len.saturating_sub(HEADER_BYTES).next_power_of_two() + HEADER_BYTES;
-        let room = room.clamp(SMALL_SIZE_MAX, ROOM_MAX);
-        let op = FileOp::Read { buffer: self.buffers.take(room), position, len, is_cached, conn };
+        let buffer_size = len.saturating_sub(HEADER_BYTES).next_power_of_two() + HEADER_BYTES;
+        let buffer_size = buffer_size.clamp(SMALL_SIZE_MAX, INITIAL_BUFFER_SIZE_MAX);
+        let op = FileOp::Read { buffer: self.buffers.take(buffer_size), position, len, is_cached, conn };
         backend.start(FileTask::new(token, file, fd, op));
     }
 
@@ -152,11 +152,11 @@ impl Reads {
                 }
             }
             FileOp::Read { ref mut buffer, len, .. } => {
-                let goes_on = match outcome {
+                let is_incomplete = match outcome {
                     Ok(more) => more > 0 && buffer.bytes.len() < len,
                     Err(errno) => matches!(errno, libc::EINTR | libc::EAGAIN),
                 };
-                if goes_on {
+                if is_incomplete {
                     let have = buffer.bytes.len();
                     if have == buffer.bytes.capacity() {
                         let mut larger = self.buffers.take(len.min(have * 2));

@@ -42,15 +42,15 @@ const HOLD_MAX: Duration = Duration::from_secs(30);
 
 /// The stalls that one core has seen.
 pub struct Stalls {
-    slowness: StallThresholds,
+    thresholds: StallThresholds,
     watched_until: Mono,
     /// Devices and the ends of their holds.
     held: Vec<(u64, Mono)>,
 }
 
 impl Stalls {
-    pub fn new(slowness: StallThresholds) -> Self {
-        Self { slowness, watched_until: Mono(0), held: Vec::new() }
+    pub fn new(thresholds: StallThresholds) -> Self {
+        Self { thresholds, watched_until: Mono(0), held: Vec::new() }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -67,17 +67,17 @@ impl Stalls {
     }
 
     pub fn is_slow_inline(&self, began: Mono, now: Mono) -> bool {
-        now.0 - began.0 > self.slowness.write_ns_max
+        now.0 - began.0 > self.thresholds.write_ns_max
     }
 
     pub fn is_slow_in_backend(&self, began: Mono, now: Mono) -> bool {
-        now.0.saturating_sub(began.0) > self.slowness.write_ns_max.saturating_mul(BACKEND_FACTOR)
+        now.0.saturating_sub(began.0) > self.thresholds.write_ns_max.saturating_mul(BACKEND_FACTOR)
     }
 
     /// `has_slept` is whether the thread slept in the kernel during the write; `None` if the write was not
     /// watched.
     pub fn on_slow_inline_write(&mut self, device: u64, began: Mono, now: Mono, has_slept: Option<bool>) {
-        let is_certain = now.0 - began.0 > self.slowness.write_ns_max.saturating_mul(CERTAIN_FACTOR);
+        let is_certain = now.0 - began.0 > self.thresholds.write_ns_max.saturating_mul(CERTAIN_FACTOR);
         let until = self.end_of_hold(began, now);
         match has_slept {
             None if !is_certain => self.watched_until = until,
@@ -100,7 +100,7 @@ impl Stalls {
     }
 
     fn end_of_hold(&self, began: Mono, now: Mono) -> Mono {
-        now.after((now.since(began) * HOLD_FACTOR).min(HOLD_MAX).max(self.slowness.detour))
+        now.after((now.since(began) * HOLD_FACTOR).min(HOLD_MAX).max(self.thresholds.detour))
     }
 
     fn hold(&mut self, device: u64, until: Mono) {
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_that_only_lost_its_cpu_holds_no_device() {
+    fn preempted_write_does_not_count_as_a_device_stall() {
         let mut stalls = Stalls::new(StallThresholds::default());
         assert!(!stalls.is_watching(ms(0)));
         stalls.on_slow_inline_write(1, ms(0), ms(5), None);

@@ -17,7 +17,7 @@ use crate::net::output::Flushed;
 
 const EXT4: u32 = 0xef53;
 
-struct Manual {
+struct ManualBackend {
     calls: Calls,
     bell: Arc<Bell>,
     now: Mono,
@@ -26,7 +26,7 @@ struct Manual {
     started: VecDeque<FileTask>,
 }
 
-impl Backend for Manual {
+impl Backend for ManualBackend {
     const PEEKS: bool = false;
 
     fn mono(&self) -> Mono {
@@ -77,7 +77,7 @@ struct Core {
     dir: PathBuf,
     disk: Arc<RealDisk>,
     files: Files,
-    backend: Manual,
+    backend: ManualBackend,
     events: Vec<Event>,
     log: Arc<Mutex<Vec<LogLine>>>,
 }
@@ -99,8 +99,13 @@ impl Core {
             Box::new(move |line| sink.lock().unwrap().push(line)),
         );
         let bell = Arc::new(Bell::new().unwrap());
-        let backend =
-            Manual { calls: Calls::default(), bell, now: Mono(1), write_ms: 0, started: VecDeque::new() };
+        let backend = ManualBackend {
+            calls: Calls::default(),
+            bell,
+            now: Mono(1),
+            write_ms: 0,
+            started: VecDeque::new(),
+        };
         Self { dir, disk, files, backend, events: Vec::new(), log }
     }
 
@@ -126,7 +131,7 @@ impl Core {
         self.files.completed(task, outcome, &mut self.backend, &mut self.events);
     }
 
-    fn pass(&mut self, ms: i64) {
+    fn advance_clock(&mut self, ms: i64) {
         self.backend.now = self.backend.now.after_ms(ms);
         self.files.expire(self.backend.now);
     }
@@ -158,11 +163,11 @@ fn a_stalled_append_detours_every_file_of_its_device_and_no_other() {
     core.backend.write_ms = 0;
     assert!(!core.append(&neighbour, 0, b"x"));
     assert!(core.append(&elsewhere, 0, b"x"));
-    core.pass(60_000);
+    core.advance_clock(60_000);
     assert!(!core.append(&third, 0, b"x"), "the device has not finished a write yet");
     core.complete();
     core.complete();
-    core.pass(60_000);
+    core.advance_clock(60_000);
     assert!(core.append(&stalled, 1, b"x") && core.append(&neighbour, 1, b"x"));
     assert_eq!(core.files.detour_count(), 0);
 }
@@ -254,7 +259,7 @@ fn a_closed_segment_is_opened_for_sendfile_off_the_core() {
 }
 
 #[test]
-fn unsupported_fallocate_is_logged_once_and_not_tried_again() {
+fn unsupported_fallocate_is_logged_once_and_not_retried() {
     let mut core = Core::new("nfs", EXT4);
     let allocate = |core: &mut Core, name: &str| {
         core.files.allocate(core.file(name), 0, 4096);
@@ -340,12 +345,12 @@ fn inline_and_detoured_appends_write_back_the_chunks_that_they_complete() {
 }
 
 #[test]
-fn a_range_counts_as_cached_only_with_the_two_mebibytes_behind_it() {
+fn range_counts_as_cached_only_if_the_next_two_mib_are_cached() {
     let mut core = Core::new("cached", EXT4);
     let file = core.file("a/0");
     assert!(core.append(&file, 0, &[1; 8192]));
-    let can_tell = sys::file::cached(core.files.descriptor(&file).unwrap(), 0, 1).is_ok();
-    assert_eq!(core.files.is_cached(&file, 100, 4096), can_tell);
+    let has_cachestat = sys::file::cached(core.files.descriptor(&file).unwrap(), 0, 1).is_ok();
+    assert_eq!(core.files.is_cached(&file, 100, 4096), has_cachestat);
     assert!(core.append(&file, 64 << 20, b"behind a hole"));
     assert!(!core.files.is_cached(&file, 100, 4096));
     assert!(

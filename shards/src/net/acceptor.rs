@@ -152,7 +152,7 @@ const ACCEPTS_PER_ROUND_MAX: usize = 64;
 /// How long accepting pauses when no descriptor is left.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The shortest interval between log messages about that pause.
-const SAY_EVERY: Duration = Duration::from_secs(10);
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Acceptor {
     /// Accepts until stopped; then the listeners are closed.
@@ -161,14 +161,14 @@ impl Acceptor {
         let mut ended: Vec<(ListenerId, IpAddr)> = Vec::new();
         let mut ready = Vec::new();
         let mut paused_until = Mono(0);
-        let mut said_at: Option<Mono> = None;
-        let (mut anyone_full, mut is_ready) = (false, false);
+        let mut logged_at: Option<Mono> = None;
+        let (mut is_any_full, mut is_ready) = (false, false);
         let mut names = Names::new(names::look_up, Arc::clone(&self.controls.bell));
         let mut newest: Option<Configured> = None;
-        self.listeners_changed();
+        self.on_listeners_changed();
         self.stores.subscribe(Arc::clone(&self.controls.bell));
         while !self.controls.is_stopped.load(Ordering::Acquire) {
-            self.releases.take(anyone_full, &mut ended);
+            self.releases.take(is_any_full, &mut ended);
             for (listener, address) in ended.drain(..) {
                 self.quotas_of(listener).released(listener, address);
             }
@@ -186,7 +186,7 @@ impl Acceptor {
             // TLS and SASL settings apply.
             let are_stores_busy = self.stores.is_busy();
             if let Some(props) = self.stores.take_resolved() {
-                self.tell_shards(&SecurityUpdate::Resolved(props));
+                self.notify_shards(&SecurityUpdate::Resolved(props));
             }
             while !are_stores_busy
                 && let Some(Configured { mut limits, listeners }) =
@@ -195,14 +195,14 @@ impl Acceptor {
                 if let Some(listeners) = listeners {
                     // Shutdown closes the client listeners, and they must stay closed.
                     if !self.controls.is_stopping.load(Ordering::Acquire) {
-                        self.follow(&listeners);
+                        self.reconcile_listeners(&listeners);
                     }
-                    limits.listeners = self.in_order(&listeners, &limits.listeners);
+                    limits.listeners = self.limits_by_id(&listeners, &limits.listeners);
                 }
                 self.rates.set_limits(&limits.addresses, limits::resolved);
                 self.controller_quotas.set_limits(limits.clone(), limits::resolved);
                 self.quotas.set_limits(limits, limits::resolved);
-                self.make_room();
+                self.evict_surplus();
             }
             if self.controls.is_stopping.load(Ordering::Acquire) {
                 self.listeners.close_for_clients();
@@ -211,12 +211,12 @@ impl Acceptor {
             let now = clock::mono();
             let (open, next, is_full) = self.gates(now, paused_until, is_ready);
             let next = next.min(self.rates.close_due(now));
-            if is_full && !anyone_full {
+            if is_full && !is_any_full {
                 // A connection may have closed before wake-ups were enabled, so check once more.
-                anyone_full = true;
+                is_any_full = true;
                 continue;
             }
-            anyone_full = is_full;
+            is_any_full = is_full;
             let mut fds: Vec<BorrowedFd<'_>> = vec![self.controls.bell.event()];
             let sockets = open.iter().filter_map(|&id| self.listeners.get(id).socket.as_ref());
             fds.extend(sockets.map(AsFd::as_fd));
@@ -237,9 +237,9 @@ impl Acceptor {
                 if let Err(error) = self.accept_from(id, &mut reserve) {
                     let now = clock::mono();
                     paused_until = now.after(PAUSE);
-                    if said_at.is_none_or(|then| now.since(then) > SAY_EVERY) {
-                        said_at = Some(now);
-                        self.say(Level::Error, "accepting pauses", vec![("error", error.to_string())]);
+                    if logged_at.is_none_or(|then| now.since(then) > LOG_INTERVAL) {
+                        logged_at = Some(now);
+                        self.emit_log(Level::Error, "accepting pauses", vec![("error", error.to_string())]);
                     }
                 }
             }
@@ -316,7 +316,7 @@ impl Acceptor {
                 }
                 Verdict::Admit => {
                     // The new connection must not be the one evicted.
-                    self.make_room();
+                    self.evict_surplus();
                     self.hand_over(id, socket, address);
                 }
             }
@@ -352,18 +352,18 @@ impl Acceptor {
     }
 
     /// Evicts connections above `max.connections`.
-    fn make_room(&mut self) {
+    fn evict_surplus(&mut self) {
         let spared = self.protected();
         let of_shards = evict(&self.shards, self.quotas.surplus(), spared);
         self.quotas.record_evictions(of_shards);
         let of_quorum = evict(self.quorum.as_slice(), self.controller_quotas.surplus(), spared);
         self.controller_quotas.record_evictions(of_quorum);
-        let told = u64::from(of_shards + of_quorum);
-        self.controls.rejected_connections.evicted.fetch_add(told, Ordering::Relaxed);
+        let evicted_count = u64::from(of_shards + of_quorum);
+        self.controls.rejected_connections.evicted.fetch_add(evicted_count, Ordering::Relaxed);
     }
 
     /// Opens and closes listeners to match the config. A failed bind is retried at the next config change.
-    fn follow(&mut self, wanted: &[ListenerSetup]) {
+    fn reconcile_listeners(&mut self, wanted: &[ListenerSetup]) {
         let usable = self.stores.listeners();
         // A listener that was removed and added again is reopened, even if the config between the two was
         // skipped.
@@ -377,7 +377,7 @@ impl Acceptor {
         for listener in self.listeners.close_others(&kept) {
             self.hosts().for_each(|host| host.inbox.put(Command::Leave { listener }));
             let name = self.listeners.get(listener).name.clone();
-            self.say(Level::Info, "closed listener", vec![("listener", name)]);
+            self.emit_log(Level::Info, "closed listener", vec![("listener", name)]);
         }
         for setup in wanted {
             if self.listeners.has(&setup.name) {
@@ -396,7 +396,7 @@ impl Acceptor {
                 Ok((secured, new)) => {
                     if let Some(secured) = secured {
                         let SecuredListener { endpoint, props, .. } = &*secured.listener;
-                        self.tell_shards(&SecurityUpdate::ListenerOpening(
+                        self.notify_shards(&SecurityUpdate::ListenerOpening(
                             endpoint.clone(),
                             Arc::clone(props),
                         ));
@@ -407,11 +407,11 @@ impl Acceptor {
                         let listens = || Command::Listens { listener, name: setup.name.clone() };
                         self.hosts().for_each(|host| host.inbox.put(listens()));
                     }
-                    self.say(Level::Info, "opened listener", vec![("listener", setup.name.clone())]);
+                    self.emit_log(Level::Info, "opened listener", vec![("listener", setup.name.clone())]);
                 }
                 Err(error) => {
                     let why = vec![("error", error.to_string())];
-                    self.say(Level::Error, "failed to open listener", why);
+                    self.emit_log(Level::Error, "failed to open listener", why);
                 }
             }
             if self.listeners.len() > known {
@@ -419,10 +419,10 @@ impl Acceptor {
                 self.controller_quotas.add();
             }
         }
-        self.listeners_changed();
+        self.on_listeners_changed();
     }
 
-    fn tell_shards(&self, update: &SecurityUpdate) {
+    fn notify_shards(&self, update: &SecurityUpdate) {
         self.shards.iter().for_each(|host| host.inbox.put(Command::Security(update.clone())));
     }
 
@@ -431,11 +431,11 @@ impl Acceptor {
     }
 
     /// Reorders `limits`, which is parallel to `wanted`, by listener id.
-    fn in_order(&self, wanted: &[ListenerSetup], limits: &[ListenerLimits]) -> Vec<ListenerLimits> {
+    fn limits_by_id(&self, wanted: &[ListenerSetup], limits: &[ListenerLimits]) -> Vec<ListenerLimits> {
         let mut ordered = vec![ListenerLimits::default(); self.listeners.len()];
         for (id, listener) in self.listeners.iter() {
-            let place = wanted.iter().position(|wanted| wanted.name == listener.name);
-            if let Some(limits) = place.and_then(|place| limits.get(place)) {
+            let index = wanted.iter().position(|wanted| wanted.name == listener.name);
+            if let Some(limits) = index.and_then(|index| limits.get(index)) {
                 ordered[usize::from(id.0)] = *limits;
             }
         }
@@ -449,12 +449,12 @@ impl Acceptor {
         self.inter_broker.filter(|_| for_brokers > 1)
     }
 
-    fn listeners_changed(&mut self) {
+    fn on_listeners_changed(&mut self) {
         self.quotas.protect(self.protected());
         *self.controls.listeners.lock().unwrap_or_else(PoisonError::into_inner) = self.listeners.names();
     }
 
-    fn say(&self, level: Level, message: &'static str, fields: Vec<(&'static str, String)>) {
+    fn emit_log(&self, level: Level, message: &'static str, fields: Vec<(&'static str, String)>) {
         (self.notify)(CoreId(0), LogLine::new(level, message, fields).into());
     }
 }
@@ -470,15 +470,15 @@ fn evict(hosts: &[Host], count: u32, spared: Option<ListenerId>) -> u32 {
         count.load(Ordering::Relaxed)
     };
     let mut left: Vec<u32> = hosts.iter().map(evictable).collect();
-    for told in 0..count {
-        let Some((place, most)) = left.iter_mut().enumerate().max_by_key(|(_, left)| **left) else {
-            return told;
+    for evicted_count in 0..count {
+        let Some((index, most)) = left.iter_mut().enumerate().max_by_key(|(_, left)| **left) else {
+            return evicted_count;
         };
         if *most == 0 {
-            return told;
+            return evicted_count;
         }
         *most -= 1;
-        hosts[place].inbox.put(Command::Evict { spared });
+        hosts[index].inbox.put(Command::Evict { spared });
     }
     count
 }

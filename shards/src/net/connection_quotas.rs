@@ -59,8 +59,8 @@ pub struct ConnectionLimits {
 }
 
 impl ConnectionLimits {
-    fn listener(&self, place: usize) -> ListenerLimits {
-        self.listeners.get(place).copied().unwrap_or_default()
+    fn listener(&self, index: usize) -> ListenerLimits {
+        self.listeners.get(index).copied().unwrap_or_default()
     }
 }
 
@@ -170,15 +170,15 @@ pub struct Quotas {
     peer_allowance: u32,
     total: u32,
     /// The connections that are being evicted.
-    leaving: u32,
+    evicting: u32,
     bucket: Bucket,
 }
 
 impl Quotas {
     /// Quotas for `listeners` listeners, without connections.
     pub fn new(limits: ConnectionLimits, listeners: usize, resolve: Resolve) -> Self {
-        let listener = |place: usize| {
-            let limits = limits.listener(place);
+        let listener = |index: usize| {
+            let limits = limits.listener(index);
             Listener { limits, count: 0, bucket: Bucket::new(limits.creation_rate_max), is_protected: false }
         };
         Self {
@@ -191,7 +191,7 @@ impl Quotas {
             limits,
             by_address: Map::default(),
             total: 0,
-            leaving: 0,
+            evicting: 0,
         }
     }
 
@@ -215,8 +215,8 @@ impl Quotas {
 
     /// Exempts only this listener from `max.connections`.
     pub fn protect(&mut self, protected: Option<ListenerId>) {
-        for (place, listener) in self.listeners.iter_mut().enumerate() {
-            listener.is_protected = protected == Some(ListenerId(place as u16));
+        for (index, listener) in self.listeners.iter_mut().enumerate() {
+            listener.is_protected = protected == Some(ListenerId(index as u16));
         }
     }
 
@@ -227,8 +227,8 @@ impl Quotas {
         }
         self.peers = peers(&limits, resolve);
         self.bucket.set_rate(limits.creation_rate_max);
-        for (place, listener) in self.listeners.iter_mut().enumerate() {
-            listener.limits = limits.listener(place);
+        for (index, listener) in self.listeners.iter_mut().enumerate() {
+            listener.limits = limits.listener(index);
             listener.bucket.set_rate(listener.limits.creation_rate_max);
         }
         self.limits = limits;
@@ -236,12 +236,12 @@ impl Quotas {
 
     /// The connections above `max.connections`, excluding those already being evicted.
     pub fn surplus(&self) -> u32 {
-        (self.total - self.leaving).saturating_sub(self.limits.connections_max)
+        (self.total - self.evicting).saturating_sub(self.limits.connections_max)
     }
 
     /// Records that `count` connections are being evicted.
     pub fn record_evictions(&mut self, count: u32) {
-        self.leaving = (self.leaving + count).min(self.total);
+        self.evicting = (self.evicting + count).min(self.total);
     }
 
     /// Whether the listener may accept.
@@ -289,7 +289,7 @@ impl Quotas {
             entry.count = entry.count.saturating_sub(1);
         }
         self.total = self.total.saturating_sub(1);
-        self.leaving = self.leaving.saturating_sub(1);
+        self.evicting = self.evicting.saturating_sub(1);
         if let Some(count) = self.by_address.get_mut(&address) {
             count.all -= 1;
             count.inter_broker -= u32::from(self.inter_broker == Some(listener));
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_of_all_kinds_change_while_connections_are_there() {
+    fn connection_limits_can_change_while_connections_are_open() {
         let mut limits = ConnectionLimits::default();
         let mut quotas = quotas(&limits);
         for _ in 0..3 {
@@ -384,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_with_too_many_is_refused_and_an_override_goes_first() {
+    fn max_connections_per_ip_applies_unless_overridden() {
         let limits = ConnectionLimits {
             connections_per_ip_max: 1,
             connections_per_ip_overrides: vec![(HERE.to_string(), 2)],
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn a_creation_rate_of_zero_lets_one_in_each_second() {
+    fn creation_rate_of_zero_admits_one_connection_per_second() {
         let mut quotas = quotas(&ConnectionLimits { creation_rate_max: 0, ..ConnectionLimits::default() });
         for ms in [1000, 2001] {
             assert_eq!(quotas.gate(CLIENTS, at(ms)), Gate::Open);
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn above_the_creation_rate_accepting_waits() {
+    fn max_connection_creation_rate_delays_accepts() {
         let mut quotas = quotas(&ConnectionLimits { creation_rate_max: 10, ..ConnectionLimits::default() });
         for _ in 0..10 {
             assert_eq!(quotas.gate(CLIENTS, at(1000)), Gate::Open);

@@ -45,7 +45,7 @@ impl Dialer {
         timeout: Duration,
         frame_size_max: usize,
     ) {
-        let has_room = Arc::strong_count(&self.attempts) <= ATTEMPTS_COUNT_MAX;
+        let has_capacity = Arc::strong_count(&self.attempts) <= ATTEMPTS_COUNT_MAX;
         let (inbox, attempt) = (Arc::clone(&self.inbox), Arc::clone(&self.attempts));
         let tls = self.tls.of_link(kind);
         let work = move || {
@@ -56,7 +56,7 @@ impl Dialer {
             inbox.put(Command::Dialed { token, frame_size_max, result });
             drop(attempt);
         };
-        if !has_room || std::thread::Builder::new().name("dialer".to_owned()).spawn(work).is_err() {
+        if !has_capacity || std::thread::Builder::new().name("dialer".to_owned()).spawn(work).is_err() {
             self.inbox.put(Command::Dialed { token, frame_size_max, result: Err(DialError::Unreachable) });
         }
     }
@@ -136,7 +136,7 @@ mod tests {
     use io::ErrorKind::{ConnectionRefused, NetworkUnreachable, TimedOut};
 
     #[test]
-    fn a_name_refuses_if_one_address_does_and_the_others_have_no_route() {
+    fn connection_refused_is_reported_if_the_other_addresses_have_no_route() {
         let dial = |errors: [Option<io::ErrorKind>; 2]| {
             let addresses = (0..2).map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
             let open =

@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn input_does_not_wake_a_handshake_whose_socket_takes_no_bytes() {
+    fn input_does_not_wake_a_handshake_with_a_full_send_buffer() {
         let mut rig = Rig::new(1);
         let mut client = rig.connect();
         rig.admitted();

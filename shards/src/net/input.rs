@@ -60,7 +60,7 @@ pub struct Input {
     buffer: Option<Buffer>,
     receive_size: usize,
     /// The allocation for a frame that spans several reads, sized by this connection's earlier frames.
-    frame_room: usize,
+    frame_allocation: usize,
     /// The size of the last frame delivered.
     last_frame_size: usize,
     small_receives: u8,
@@ -69,7 +69,7 @@ pub struct Input {
     /// The buffer holds a complete frame that has not been delivered.
     has_frame: bool,
     /// No frame shares the buffer's allocation, so it can grow in place.
-    is_whole: bool,
+    is_unshared: bool,
     /// The limit of frames delivered per turn. Responses can be much larger than requests, so it grows only
     /// while the client keeps up with them.
     frame_share: usize,
@@ -88,12 +88,12 @@ impl Input {
             cost: 0,
             buffer: None,
             receive_size: RECEIVE_SIZE_MIN,
-            frame_room: RECEIVE_SIZE_MIN,
+            frame_allocation: RECEIVE_SIZE_MIN,
             last_frame_size: 0,
             small_receives: 0,
             needed: 0,
             has_frame: false,
-            is_whole: false,
+            is_unshared: false,
             frame_share: FRAME_SHARE_MIN,
         }
     }
@@ -119,7 +119,7 @@ impl Input {
             let mut buffer = buffers.take(bytes.len().max(self.receive_size));
             buffer.owner = Some(id);
             buffer.bytes.extend_from_slice(bytes);
-            (self.buffer, self.is_whole) = (Some(buffer), true);
+            (self.buffer, self.is_unshared) = (Some(buffer), true);
         }
     }
 
@@ -146,7 +146,7 @@ impl Input {
     /// Under memory pressure: resets the next buffer to the minimum size.
     pub fn shrink_buffer(&mut self) {
         self.receive_size = RECEIVE_SIZE_MIN;
-        self.frame_room = RECEIVE_SIZE_MIN;
+        self.frame_allocation = RECEIVE_SIZE_MIN;
         self.last_frame_size = 0;
     }
 
@@ -188,15 +188,15 @@ impl Input {
         backend: &mut B,
         buffers: &mut Buffers,
     ) -> Received {
-        self.make_room(id, buffers);
+        self.ensure_capacity(id, buffers);
         let buffer = self.buffer.as_mut().expect("a buffer was allocated above");
-        let mut room = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
+        let mut spare = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
         let is_beyond_budget = self.has_overdraft || self.is_reserved;
         if (self.needed > RECEIVE_SIZE_MAX || is_beyond_budget) && self.needed > buffer.bytes.len() {
             // Stop at the frame's end, or the start of the next frame would pin this large buffer.
-            room = room.min(self.needed - buffer.bytes.len());
+            spare = spare.min(self.needed - buffer.bytes.len());
         }
-        match transport.receive(backend, &mut buffer.bytes, room) {
+        match transport.receive(backend, &mut buffer.bytes, spare) {
             Ok(None) => Received::Over(Ended::ByPeer),
             Ok(Some(Arrived { size, is_full, is_pending, cost })) => {
                 (self.moved, self.cost) = (size, cost);
@@ -218,13 +218,14 @@ impl Input {
     fn next_buffer(&self) -> Option<usize> {
         let (have, capacity) = self.buffer.as_ref().map_or((0, 0), |b| (b.bytes.len(), b.bytes.capacity()));
         let missing = self.needed.max(4).saturating_sub(have).max(1);
-        let room = capacity - have;
-        if self.has_frame || room >= missing {
+        let spare = capacity - have;
+        if self.has_frame || spare >= missing {
             return None;
         }
-        let step = if self.needed > self.receive_size { self.frame_room } else { 0 }.max(self.receive_size);
+        let step =
+            if self.needed > self.receive_size { self.frame_allocation } else { 0 }.max(self.receive_size);
         let size = reusable_size(self.needed).min((have * 2).max(step)).max(have + 1).max(self.receive_size);
-        (size > capacity && (size >= self.needed || room < self.receive_size)).then_some(size)
+        (size > capacity && (size >= self.needed || spare < self.receive_size)).then_some(size)
     }
 
     /// The additional memory needed to complete the partial frame, if the next read allocates. It is
@@ -236,13 +237,13 @@ impl Input {
     }
 
     /// Ensures capacity for at least one more byte.
-    fn make_room(&mut self, id: ConnId, buffers: &mut Buffers) {
+    fn ensure_capacity(&mut self, id: ConnId, buffers: &mut Buffers) {
         if let Some(size) = self.next_buffer() {
             let expected = if self.needed == 0 { self.last_frame_size } else { self.needed };
             let is_usual = expected > RECEIVE_SIZE_MAX && expected / 8 <= self.last_frame_size;
             let free = if is_usual { buffers.take_free(expected) } else { None };
             match &mut self.buffer {
-                Some(buffer) if self.is_whole && free.is_none() => buffers.grow(buffer, size),
+                Some(buffer) if self.is_unshared && free.is_none() => buffers.grow(buffer, size),
                 old => {
                     let mut larger = free.unwrap_or_else(|| buffers.take(size));
                     larger.owner = Some(id);
@@ -251,7 +252,7 @@ impl Input {
                         buffers.give(old);
                     }
                     self.buffer = Some(larger);
-                    self.is_whole = true;
+                    self.is_unshared = true;
                 }
             }
         }
@@ -266,7 +267,7 @@ impl Input {
             self.small_receives += 1;
             if self.small_receives == SMALL_RECEIVES_MAX {
                 self.receive_size /= 2;
-                self.frame_room = self.receive_size;
+                self.frame_allocation = self.receive_size;
                 self.small_receives = 0;
             }
         } else {
@@ -278,7 +279,7 @@ impl Input {
         self.has_frame = false;
         let Some(buffer) = self.buffer.as_mut() else { return Ok(()) };
         let mut share = self.frame_share.min(frames_max);
-        let mut handed = 0;
+        let mut delivered = 0;
         loop {
             let Some(announced) = buffer.bytes.first_chunk::<4>() else {
                 self.needed = 0;
@@ -294,24 +295,24 @@ impl Input {
             if self.unauthenticated_size_max.is_some_and(|max| len > max) {
                 // The preceding frames may complete the authentication, so the size is checked again in the
                 // next turn.
-                self.has_frame = handed > 0;
+                self.has_frame = delivered > 0;
                 return if self.has_frame { Ok(()) } else { Err(Ended::BadLength) };
             }
             self.needed = len + 4;
             if buffer.bytes.len() < self.needed {
                 return Ok(());
             }
-            if share == 0 || handed >= RECEIVE_SIZE_MAX {
+            if share == 0 || delivered >= RECEIVE_SIZE_MAX {
                 self.has_frame = true;
                 return Ok(());
             }
             share -= 1;
-            handed += len;
-            self.moved = self.moved.max(handed);
-            if self.needed > self.frame_room {
-                self.frame_room = self.needed.next_power_of_two().min(FRAME_ALLOCATION_MAX);
+            delivered += len;
+            self.moved = self.moved.max(delivered);
+            if self.needed > self.frame_allocation {
+                self.frame_allocation = self.needed.next_power_of_two().min(FRAME_ALLOCATION_MAX);
             }
-            (self.is_whole, self.last_frame_size) = (false, self.needed);
+            (self.is_unshared, self.last_frame_size) = (false, self.needed);
             buffer.bytes.advance(4);
             events.push(Event::Frame { conn: id, frame: buffer.bytes.split_to(len) });
         }

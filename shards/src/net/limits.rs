@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_has_its_own_limit_or_that_of_all() {
+    fn listener_limits_default_to_the_broker_wide_limits() {
         let file = props(&[
             ("node.id", "1"),
             ("process.roles", "broker,controller"),

@@ -77,7 +77,7 @@ impl Listeners {
 
     /// The open listeners.
     pub fn iter(&self) -> impl Iterator<Item = (ListenerId, &Listening)> {
-        let all = self.all.iter().enumerate().map(|(place, listener)| (ListenerId(place as u16), listener));
+        let all = self.all.iter().enumerate().map(|(slot, listener)| (ListenerId(slot as u16), listener));
         all.filter(|(_, listener)| listener.socket.is_some())
     }
 
@@ -112,7 +112,7 @@ impl Listeners {
         is_idle: impl Fn(ListenerId) -> bool,
     ) -> Result<Option<ListenerId>, StartError> {
         let listening = Listening::new(wanted, self.sockets.open(wanted, names::literal)?);
-        let ids = (0..self.all.len()).map(|place| ListenerId(place as u16));
+        let ids = (0..self.all.len()).map(|slot| ListenerId(slot as u16));
         let mut closed = ids.filter(|id| self.get(*id).socket.is_none());
         if let Some(same) = closed.clone().find(|id| self.get(*id).name == wanted.name) {
             self.all[usize::from(same.0)] = listening;
@@ -120,7 +120,7 @@ impl Listeners {
         }
         let id = closed.find(|id| is_idle(*id)).unwrap_or(ListenerId(self.all.len() as u16));
         match self.all.get_mut(usize::from(id.0)) {
-            Some(place) => *place = listening,
+            Some(slot) => *slot = listening,
             None => self.all.push(listening),
         }
         Ok(Some(id))

@@ -38,13 +38,13 @@ pub struct Names {
     find: Find,
     /// Wakes the acceptor when a config is resolved.
     bell: Arc<Bell>,
-    under_way: Option<Receiver<Configured>>,
+    in_flight: Option<Receiver<Configured>>,
     waiting: Option<Configured>,
 }
 
 impl Names {
     pub fn new(find: Find, bell: Arc<Bell>) -> Self {
-        Self { find, bell, under_way: None, waiting: None }
+        Self { find, bell, in_flight: None, waiting: None }
     }
 
     /// Queues a config, replacing any queued one.
@@ -54,17 +54,17 @@ impl Names {
 
     /// Whether a config is queued or being resolved.
     pub fn is_busy(&self) -> bool {
-        self.under_way.is_some() || self.waiting.is_some()
+        self.in_flight.is_some() || self.waiting.is_some()
     }
 
     /// Returns the next resolved config. Any remaining host name did not resolve, or belongs to a listener
     /// that already `is_open`.
     pub fn take(&mut self, is_open: impl Fn(&str) -> bool) -> Option<Configured> {
-        if let Some(receiver) = self.under_way.take() {
+        if let Some(receiver) = self.in_flight.take() {
             match receiver.try_recv() {
                 Ok(configured) => return Some(configured),
                 Err(TryRecvError::Empty) => {
-                    self.under_way = Some(receiver);
+                    self.in_flight = Some(receiver);
                     return None;
                 }
                 Err(TryRecvError::Disconnected) => {}
@@ -88,7 +88,7 @@ impl Names {
             let _ = sender.send(found);
             bell.raise();
         });
-        self.under_way = thread.is_ok().then_some(receiver);
+        self.in_flight = thread.is_ok().then_some(receiver);
         // If no thread can be started, the names stay unresolved.
         thread.is_err().then_some(configured)
     }
@@ -129,14 +129,14 @@ mod tests {
             Some(hosts.into_iter().map(|(host, _)| host).collect::<Vec<_>>().join(" "))
         };
         let mut names = Names::new(find, Arc::new(Bell::new().unwrap()));
-        let silence = SERVER.lock();
+        let dns_stall = SERVER.lock();
         for (hosts, is_at_once) in
             [("10.0.0.1 [::1]", true), ("known unknown", false), ("10.0.0.2", false), ("10.0.0.3", false)]
         {
             names.put(config(hosts));
             assert_eq!(take(&mut names).as_deref(), is_at_once.then_some(hosts));
         }
-        drop(silence);
+        drop(dns_stall);
         crate::sys::wait::poll_readable(&[names.bell.event()], &mut Vec::new(), 60_000).unwrap();
         assert_eq!(take(&mut names).as_deref(), Some("[::1] unknown"));
         assert_eq!(take(&mut names).as_deref(), Some("10.0.0.3"));

@@ -211,13 +211,13 @@ impl Output {
     /// file range is in the page cache, as it has to be for `sendfile`.
     fn gather(&mut self, plaintext: &mut BytesMut, want: usize) -> Flushed {
         while let Some(front) = self.pieces.front_mut() {
-            let room = want - plaintext.len();
+            let spare = want - plaintext.len();
             let bytes = match front {
-                _ if room == 0 => return Flushed::More,
+                _ if spare == 0 => return Flushed::More,
                 Piece::File { .. } if self.is_loading => return Flushed::Loading,
                 Piece::File { file, position, len } => {
                     let Some(fd) = readable_descriptor(file) else { return Flushed::Locked };
-                    match sys::file::pread(fd, plaintext, room.min(*len), *position) {
+                    match sys::file::pread(fd, plaintext, spare.min(*len), *position) {
                         Ok(0) => return Flushed::Over(Ended::ShortFile),
                         Ok(size) => self.consume_file(size),
                         Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -228,7 +228,7 @@ impl Output {
                 Piece::Copied(len) => &self.bytes[self.sent..][..*len],
                 Piece::Shared(bytes) => &bytes[..],
             };
-            let size = bytes.len().min(room);
+            let size = bytes.len().min(spare);
             plaintext.extend_from_slice(&bytes[..size]);
             self.queued -= size;
             self.consume(size);
@@ -259,9 +259,9 @@ impl Output {
                         Err(error) => Err(error),
                     }
                 }
-                _ => self.send_memory(socket, backend, want).map(|(sent, is_taken)| {
+                _ => self.send_memory(socket, backend, want).map(|(sent, is_complete)| {
                     *share -= sent;
-                    is_taken
+                    is_complete
                 }),
             };
             match step {

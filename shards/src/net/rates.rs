@@ -34,7 +34,7 @@ pub struct AddressLimits {
 pub struct AddressRates {
     window: Window,
     by_address: Map<IpAddr, f64>,
-    others: Option<f64>,
+    default_rate: Option<f64>,
     used: Map<IpAddr, Meter>,
     /// Expired entries are removed when the map reaches this size.
     used_count_max: usize,
@@ -46,11 +46,11 @@ impl AddressRates {
     /// Applies new limits and keeps the measured rates.
     pub fn set_limits(&mut self, limits: &AddressLimits, resolve: Resolve) {
         self.window = limits.window;
-        self.others = None;
+        self.default_rate = None;
         self.by_address.clear();
         for (host, per_second) in &limits.per_second {
             match host {
-                None => self.others = Some(*per_second),
+                None => self.default_rate = Some(*per_second),
                 Some(host) => drop(resolve(host).map(|ip| self.by_address.insert(ip, *per_second))),
             }
         }
@@ -58,7 +58,7 @@ impl AddressRates {
 
     /// Records a connection. Returns how long to delay its close, or `None` if it is within the quota.
     pub fn connected(&mut self, now: Mono, address: IpAddr) -> Option<Duration> {
-        let per_second = self.by_address.get(&address).copied().or(self.others)?;
+        let per_second = self.by_address.get(&address).copied().or(self.default_rate)?;
         if self.used.len() >= self.used_count_max.max(KNOWN_COUNT_MAX) {
             self.used.retain(|_, rate| rate.is_used(now));
             self.used_count_max = 2 * self.used.len();
@@ -97,15 +97,15 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_connects_too_often_waits_and_others_do_not() {
+    fn connection_rate_quota_throttles_only_the_exceeding_address() {
         let [one, named, other] = [[10, 0, 0, 1], [10, 0, 0, 2], [10, 0, 0, 3]].map(IpAddr::from);
         let mut rates = AddressRates::default();
         assert_eq!(rates.connected(Mono(0), one), None, "no quota is set");
         let per_second = vec![(None, 2.0), (Some(named.to_string()), 1000.0)];
         rates.set_limits(&AddressLimits { per_second, ..AddressLimits::default() }, parse);
         // A new rate is measured over ten seconds.
-        let let_in = (0..100).filter(|_| rates.connected(Mono(0), one).is_none()).count();
-        assert_eq!(let_in, 20);
+        let admitted = (0..100).filter(|_| rates.connected(Mono(0), one).is_none()).count();
+        assert_eq!(admitted, 20);
         assert_eq!(rates.connected(Mono(0), one), Some(Duration::from_millis(500)));
         assert!((0..100).all(|_| rates.connected(Mono(0), named).is_none()));
         assert_eq!(rates.connected(Mono(0), other), None);

@@ -239,7 +239,7 @@ impl Renewal {
     fn refresh(&mut self) {
         if let Some(layers) = self.layers.clone() {
             self.resolve_providers(&layers);
-            self.follow_listeners(&layers);
+            self.reconcile_listeners(&layers);
         }
         let mut all = std::mem::take(&mut self.tracked);
         for tracked in &mut all {
@@ -278,7 +278,7 @@ impl Renewal {
         }
     }
 
-    fn follow_listeners(&mut self, layers: &Layers) {
+    fn reconcile_listeners(&mut self, layers: &Layers) {
         let removed: Vec<_> = self
             .listeners
             .extract_if(.., |known| !layers.listeners.iter().any(|it| is_same(it, &known.endpoint)))
@@ -328,12 +328,12 @@ impl Renewal {
 
     fn is_needed(&self, usage: &Usage, layers: &Layers) -> bool {
         let node = &self.file.node;
-        let is_it =
+        let is_match =
             |it: &Endpoint| it.name == usage.listener && it.protocol.has_tls() && self.has_listener(it);
         usage.role != Role::Listener
             || usage.listener == node.inter_broker_listener
             || node.is_controller_listener(&usage.listener)
-            || layers.listeners.iter().any(is_it)
+            || layers.listeners.iter().any(is_match)
     }
 
     fn add_listener(&mut self, endpoint: &Endpoint) -> Result<(), String> {

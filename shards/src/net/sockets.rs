@@ -105,7 +105,7 @@ pub struct Sockets {
     limits: Arc<SocketLimits>,
     to_read: VecDeque<ConnId>,
     /// Connections deferred to a later turn. Empty between calls.
-    put_off: Vec<ConnId>,
+    deferred: Vec<ConnId>,
     to_flush: Vec<ConnId>,
     /// Reads that connections need in place of `sendfile`; the loop starts them after each flush.
     pub loads: Vec<FileLoad>,
@@ -167,7 +167,7 @@ impl Sockets {
             buffers,
             limits,
             to_read: VecDeque::new(),
-            put_off: Vec::new(),
+            deferred: Vec::new(),
             to_flush: Vec::new(),
             loads: Vec::new(),
             pressure: Pressure::default(),
@@ -267,11 +267,11 @@ impl Sockets {
     }
 
     fn traffic_of(&mut self, listener: ListenerId) -> &mut Traffic {
-        let place = usize::from(listener.0);
-        if self.traffic.len() <= place {
-            self.traffic.resize(place + 1, Traffic::default());
+        let index = usize::from(listener.0);
+        if self.traffic.len() <= index {
+            self.traffic.resize(index + 1, Traffic::default());
         }
-        &mut self.traffic[place]
+        &mut self.traffic[index]
     }
 
     /// Releases a closed connection from the acceptor's counts.
@@ -320,7 +320,7 @@ impl Sockets {
             let Some(id) = self.to_read.pop_front() else { break };
             let Some(conn) = self.table.get(id) else { continue };
             if moved >= RECEIVED_PER_TURN_MAX && conn.input.expects_large_read() {
-                self.put_off.push(id);
+                self.deferred.push(id);
                 continue;
             }
             conn.to_read = false;
@@ -343,11 +343,12 @@ impl Sockets {
             if let Some(listener) = conn.listener {
                 self.traffic[usize::from(listener.0)].received += conn.input.moved as u64;
             }
-            let has_asked = events.len() > frames_before;
-            if has_asked {
+            let has_request = events.len() > frames_before;
+            if has_request {
                 conn.requested_at = now;
             }
-            let is_done = has_asked || !conn.input.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
+            let is_done =
+                has_request || !conn.input.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
             self.pressure.note_received(conn, is_done, now);
             match outcome {
                 Received::Drained => {}
@@ -363,7 +364,7 @@ impl Sockets {
                 Received::Over(ended) => self.end(id, ended, backend, events),
             }
         }
-        for id in self.put_off.drain(..).rev() {
+        for id in self.deferred.drain(..).rev() {
             self.to_read.push_front(id);
         }
         self.pressure.publish_pressure(&self.buffers);
@@ -375,7 +376,7 @@ impl Sockets {
             conn.output.lend(&mut self.spare);
             conn.output.queue_copy(bytes);
             self.pressure.note_queued(conn);
-            queued(conn, now, &mut self.to_flush);
+            on_queued(conn, now, &mut self.to_flush);
         }
     }
 
@@ -383,7 +384,7 @@ impl Sockets {
     pub fn queue_shared(&mut self, id: ConnId, bytes: Bytes, now: Mono) {
         if let Some(conn) = self.table.get(id) {
             conn.output.queue_shared(bytes);
-            queued(conn, now, &mut self.to_flush);
+            on_queued(conn, now, &mut self.to_flush);
         }
     }
 
@@ -391,7 +392,7 @@ impl Sockets {
     pub fn queue_file(&mut self, id: ConnId, file: FileRef, position: u64, len: usize, now: Mono) {
         if let Some(conn) = self.table.get(id) {
             conn.output.queue_file(file, position, len);
-            queued(conn, now, &mut self.to_flush);
+            on_queued(conn, now, &mut self.to_flush);
         }
     }
 
@@ -494,21 +495,21 @@ impl Sockets {
         backend: &mut B,
         events: &mut Vec<Event>,
     ) {
-        let mut again = 0;
+        let mut kept = 0;
         for index in 0..list.len() {
             let id = list[index];
             let Some(conn) = self.table.get(id) else { continue };
             if share == 0 && conn.output.has_large_backlog() {
-                list[again] = id;
-                again += 1;
+                list[kept] = id;
+                kept += 1;
                 continue;
             }
             conn.to_flush = false;
             if !conn.writable {
                 continue;
             }
-            let mut little = usize::MAX;
-            let left = if conn.output.has_large_backlog() { &mut share } else { &mut little };
+            let mut unlimited = usize::MAX;
+            let left = if conn.output.has_large_backlog() { &mut share } else { &mut unlimited };
             let before = *left;
             let outcome = conn.flush(backend, left, &mut self.spare);
             if let Some(listener) = conn.listener {
@@ -534,14 +535,14 @@ impl Sockets {
                 Flushed::Locked => self.loads.push(conn.output.begin_load(conn.id)),
                 Flushed::More => {
                     conn.to_flush = true;
-                    self.put_off.push(id);
+                    self.deferred.push(id);
                 }
                 Flushed::Over(ended) => self.end(id, ended, backend, events),
             }
         }
-        list.truncate(again);
+        list.truncate(kept);
         // Partly flushed connections queue after those that sent nothing in this turn.
-        list.append(&mut self.put_off);
+        list.append(&mut self.deferred);
     }
 
     fn end<B: Backend>(&mut self, id: ConnId, ended: Ended, backend: &mut B, events: &mut Vec<Event>) {
@@ -597,11 +598,11 @@ impl Sockets {
             let Some(id) = self.leaving.pop() else { break };
             self.close(id, backend, events);
         }
-        self.end_idle(now, backend, events);
+        self.close_idle(now, backend, events);
         self.relieve(now, backend, events);
     }
 
-    fn end_idle<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
+    fn close_idle<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         let Some(idle) = self.limits.idle else { return };
         while let Some(&Reverse((due, id))) = self.idle.peek()
             && due <= now
@@ -652,7 +653,7 @@ fn is_drained(conn: &Conn) -> bool {
 }
 
 /// Schedules a flush for this turn, and pauses reading if the send backlog is too large.
-fn queued(conn: &mut Conn, now: Mono, to_flush: &mut Vec<ConnId>) {
+fn on_queued(conn: &mut Conn, now: Mono, to_flush: &mut Vec<ConnId>) {
     conn.responded_at = now;
     let (unsent, pieces) = conn.backlog();
     let unsent_max = if conn.writable { UNSENT_SIZE_MAX } else { UNSENT_BLOCKED_SIZE_MAX };

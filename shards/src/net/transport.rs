@@ -42,23 +42,23 @@ pub struct Arrived {
 }
 
 impl Transport {
-    /// Appends at most `room` bytes. `None` at the end of the stream.
+    /// Appends at most `size_max` bytes. `None` at the end of the stream.
     pub fn receive<B: Backend>(
         &mut self,
         backend: &mut B,
         bytes: &mut BytesMut,
-        room: usize,
+        size_max: usize,
     ) -> io::Result<Option<Arrived>> {
         let Some(session) = &mut self.tls else {
-            let size = backend.recv(self.socket.as_fd(), bytes, room)?;
+            let size = backend.recv(self.socket.as_fd(), bytes, size_max)?;
             return Ok((size > 0).then_some(Arrived {
                 size,
-                is_full: size == room,
+                is_full: size == size_max,
                 is_pending: false,
                 cost: size,
             }));
         };
-        let (start, end) = (bytes.len(), bytes.len() + room);
+        let (start, end) = (bytes.len(), bytes.len() + size_max);
         let take = |plaintext: &[u8]| {
             let size = plaintext.len().min(end - bytes.len());
             bytes.extend_from_slice(&plaintext[..size]);
@@ -78,7 +78,7 @@ impl Transport {
         if session.is_closed_by_peer() {
             return Ok(None);
         }
-        let wanted = room.max(RECORD_SIZE_MAX);
+        let wanted = size_max.max(RECORD_SIZE_MAX);
         let received = with_scratch(wanted, |ciphertext| {
             let size = backend.recv(self.socket.as_fd(), ciphertext, wanted)?;
             session.decrypt_bounded(ciphertext, take).map(|()| size)

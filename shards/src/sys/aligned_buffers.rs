@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 pub const ALIGNED_BUFFER_SIZE: usize = 264 << 10;
 /// A huge page, and how many buffers there are in it.
 const BLOCK_SIZE: usize = 2 << 20;
-const PLACES: u32 = (BLOCK_SIZE / ALIGNED_BUFFER_SIZE) as u32;
+const BUFFERS_PER_BLOCK: u32 = (BLOCK_SIZE / ALIGNED_BUFFER_SIZE) as u32;
 const LAYOUT: Layout = match Layout::from_size_align(BLOCK_SIZE, BLOCK_SIZE) {
     Ok(layout) => layout,
     Err(_) => panic!("the size is a power of two"),
@@ -39,14 +39,14 @@ impl Block {
         // Without huge pages the buffers still work, only more slowly.
         // SAFETY: the range is ours, and the advice changes nothing in it.
         unsafe { libc::madvise(memory.as_ptr().cast(), BLOCK_SIZE, libc::MADV_HUGEPAGE) };
-        Some(Arc::new(Self { memory, free: AtomicU32::new((1 << PLACES) - 1) }))
+        Some(Arc::new(Self { memory, free: AtomicU32::new((1 << BUFFERS_PER_BLOCK) - 1) }))
     }
 
     fn take(self: &Arc<Self>) -> Option<AlignedBuffer> {
         // Only one thread takes buffers. Others may release buffers concurrently, which only sets bits.
         let free = self.free.load(Ordering::Acquire);
         let number = free.trailing_zeros();
-        if number >= PLACES {
+        if number >= BUFFERS_PER_BLOCK {
             return None;
         }
         self.free.fetch_and(!(1 << number), Ordering::Relaxed);
@@ -73,16 +73,16 @@ const BLOCKS_MAX: usize = 8;
 impl AlignedBuffers {
     /// Returns a free buffer, or `None` if all are in use.
     pub fn take(&mut self) -> Option<AlignedBuffer> {
-        if let Some(place) = self.blocks.iter().find_map(Block::take) {
-            return Some(place);
+        if let Some(buffer) = self.blocks.iter().find_map(Block::take) {
+            return Some(buffer);
         }
         if self.blocks.len() == BLOCKS_MAX {
             return None;
         }
         let block = Block::new()?;
-        let place = block.take();
+        let buffer = block.take();
         self.blocks.push(block);
-        place
+        buffer
     }
 
     /// The allocated memory in bytes.
@@ -92,7 +92,7 @@ impl AlignedBuffers {
 
     /// Frees the blocks that have no buffer in use.
     pub fn clear(&mut self) {
-        self.blocks.retain(|block| block.free.load(Ordering::Acquire) != (1 << PLACES) - 1);
+        self.blocks.retain(|block| block.free.load(Ordering::Acquire) != (1 << BUFFERS_PER_BLOCK) - 1);
     }
 }
 
@@ -106,7 +106,7 @@ pub struct AlignedBuffer {
 impl AlignedBuffer {
     /// The destination of a read: [`ALIGNED_BUFFER_SIZE`] page-aligned bytes.
     pub fn memory(&mut self) -> *mut u8 {
-        // SAFETY: every buffer with a number below `PLACES` is within the block.
+        // SAFETY: every buffer with a number below `BUFFERS_PER_BLOCK` is within the block.
         unsafe { self.block.memory.as_ptr().add(self.number as usize * ALIGNED_BUFFER_SIZE) }
     }
 
@@ -146,40 +146,40 @@ impl Drop for AlignedBuffer {
 mod tests {
     use super::*;
 
-    fn fill(place: &mut AlignedBuffer, byte: u8) {
+    fn fill(buffer: &mut AlignedBuffer, byte: u8) {
         // SAFETY: the buffer has `ALIGNED_BUFFER_SIZE` bytes.
-        unsafe { place.memory().write_bytes(byte, ALIGNED_BUFFER_SIZE) };
+        unsafe { buffer.memory().write_bytes(byte, ALIGNED_BUFFER_SIZE) };
     }
 
     #[test]
-    fn places_lie_apart_and_come_home_from_other_threads() {
-        let mut places = AlignedBuffers::default();
-        let mut all: Vec<AlignedBuffer> = std::iter::from_fn(|| places.take()).collect();
-        assert_eq!(all.len(), BLOCKS_MAX * PLACES as usize);
-        all.iter_mut().zip(0..).for_each(|(place, byte)| fill(place, byte));
+    fn buffers_are_disjoint_and_can_be_released_by_other_threads() {
+        let mut pool = AlignedBuffers::default();
+        let mut all: Vec<AlignedBuffer> = std::iter::from_fn(|| pool.take()).collect();
+        assert_eq!(all.len(), BLOCKS_MAX * BUFFERS_PER_BLOCK as usize);
+        all.iter_mut().zip(0..).for_each(|(buffer, byte)| fill(buffer, byte));
         // SAFETY: the loop above has filled them.
         let read =
-            |place: AlignedBuffer| unsafe { place.filled(ALIGNED_BUFFER_SIZE, 7..ALIGNED_BUFFER_SIZE) };
+            |buffer: AlignedBuffer| unsafe { buffer.filled(ALIGNED_BUFFER_SIZE, 7..ALIGNED_BUFFER_SIZE) };
         let all: Vec<AlignedBuffer> = all.into_iter().map(read).collect();
-        for (place, byte) in all.iter().zip(0..) {
-            assert_eq!(place.as_ref().len(), ALIGNED_BUFFER_SIZE - 7);
-            assert!(place.as_ref().iter().all(|&other| other == byte), "buffer {byte}");
+        for (buffer, byte) in all.iter().zip(0..) {
+            assert_eq!(buffer.as_ref().len(), ALIGNED_BUFFER_SIZE - 7);
+            assert!(buffer.as_ref().iter().all(|&other| other == byte), "buffer {byte}");
         }
         std::thread::spawn(move || drop(all)).join().expect("nothing panics");
-        assert!(places.take().is_some());
-        assert_eq!(places.size(), BLOCKS_MAX * BLOCK_SIZE);
+        assert!(pool.take().is_some());
+        assert_eq!(pool.size(), BLOCKS_MAX * BLOCK_SIZE);
     }
 
     #[test]
-    fn what_is_held_outlives_its_core() {
-        let mut places = AlignedBuffers::default();
-        let mut place = places.take().expect("a buffer is free");
-        fill(&mut place, 9);
+    fn buffer_in_use_outlives_its_pool() {
+        let mut pool = AlignedBuffers::default();
+        let mut buffer = pool.take().expect("a buffer is free");
+        fill(&mut buffer, 9);
         // SAFETY: filled in the line above.
-        let place = unsafe { place.filled(ALIGNED_BUFFER_SIZE, 0..10) };
-        places.clear();
-        assert_eq!(places.size(), BLOCK_SIZE, "a block in use is still counted");
-        drop(places);
-        assert_eq!(place.as_ref(), [9; 10]);
+        let buffer = unsafe { buffer.filled(ALIGNED_BUFFER_SIZE, 0..10) };
+        pool.clear();
+        assert_eq!(pool.size(), BLOCK_SIZE, "a block in use is still counted");
+        drop(pool);
+        assert_eq!(buffer.as_ref(), [9; 10]);
     }
 }

@@ -73,9 +73,9 @@ pub fn page_size() -> u64 {
 }
 
 /// Reads with direct I/O; `position` and `len` must be page-aligned. Does not wait for writers of the file.
-pub fn read_direct(file: i32, place: &mut AlignedBuffer, len: usize, position: u64) -> io::Result<usize> {
-    let slice = libc::iovec { iov_base: place.memory().cast(), iov_len: len.min(ALIGNED_BUFFER_SIZE) };
-    // SAFETY: the slice is within memory that `place` owns and nothing reads meanwhile.
+pub fn read_direct(file: i32, buffer: &mut AlignedBuffer, len: usize, position: u64) -> io::Result<usize> {
+    let slice = libc::iovec { iov_base: buffer.memory().cast(), iov_len: len.min(ALIGNED_BUFFER_SIZE) };
+    // SAFETY: the slice is within memory that `buffer` owns and nothing reads meanwhile.
     check(unsafe { libc::preadv2(file, &raw const slice, 1, position as libc::off_t, libc::RWF_NOWAIT) })
 }
 

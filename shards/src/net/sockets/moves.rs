@@ -61,13 +61,13 @@ impl Sockets {
     pub(super) fn detach<B: Backend>(&mut self, id: ConnId, backend: &mut B) -> Option<Detached> {
         let conn = self.table.get(id)?;
         let listener = conn.listener?;
-        let is_tied = conn.closing
+        let must_stay = conn.closing
             || conn.input.has_overdraft
             || conn.input.is_reserved
             || conn.input.buffered().len() > INPUT_SIZE_MAX
             || conn.output.is_loading()
             || !self.leaving.is_empty();
-        if is_tied || backend.release(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
+        if must_stay || backend.release(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
             return None;
         }
         let mut conn = self.table.remove(id)?;

@@ -25,16 +25,16 @@ use crate::net::conn::Conn;
 use crate::net::input::{FRAME_ALLOCATION_MAX, RECEIVE_SIZE_MIN};
 
 /// How often starved connections are retried.
-const STARVED_LOOK: Duration = Duration::from_millis(10);
+const STARVED_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// How often a core with much memory checks whether other cores need it and whether its buffers have expired.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may keep memory without progress while others wait.
-pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of a connection that waits for memory. Its client may have stalled too, but only the overdraft
 /// reveals that, one connection at a time.
-pub(super) const STARVED_PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const STARVED_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout when the node itself is slow.
-const DISK_PATIENCE: Duration = Duration::from_secs(60);
+const DISK_TIMEOUT: Duration = Duration::from_secs(60);
 /// Receiving this much of a frame counts as progress.
 const PROGRESS_BYTES: usize = 1 << 20;
 /// Above this, the unsent responses of a connection are counted.
@@ -76,7 +76,7 @@ impl Pressure {
             conn.input.shrink_buffer();
         } else if conn.input.memory_wanted() > 0
             && !try_reserve(&mut self.reserved, conn, buffers)
-            && !self.try_pass(conn, buffers, now)
+            && !self.try_overdraft(conn, buffers, now)
         {
             conn.to_read = true;
             self.starved.push(conn.id);
@@ -85,7 +85,7 @@ impl Pressure {
         true
     }
 
-    fn try_pass(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
+    fn try_overdraft(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
         conn.input.has_overdraft = buffers.acquire_overdraft();
         if conn.input.has_overdraft {
             (self.holder, self.held_since, conn.progress_at) = (Some(conn.id), now, now);
@@ -124,7 +124,7 @@ impl Pressure {
 
     pub fn deadline(&self, buffers: &Buffers, now: Mono) -> Mono {
         if !self.starved.is_empty() || self.holder.is_some() {
-            now.after(STARVED_LOOK)
+            now.after(STARVED_RETRY_INTERVAL)
         } else if !self.bulky.is_empty() || buffers.may_expire() || buffers.in_use() > buffers.share() / 2 {
             self.sweep_at
         } else {
@@ -138,15 +138,15 @@ fn try_reserve(reserved: &mut Vec<ConnId>, conn: &mut Conn, buffers: &Buffers) -
     const AWAITED: [ApiKey; 4] =
         [ApiKey::Fetch, ApiKey::AlterPartition, ApiKey::AddPartitionsToTxn, ApiKey::WriteTxnMarkers];
     let is_awaited = AWAITED.iter().any(|key| Some(key.code()) == conn.input.api_key());
-    let has_place = reserved.contains(&conn.id);
+    let has_slot = reserved.contains(&conn.id);
     if !is_awaited
-        || (!has_place && reserved.len() == RESERVED_COUNT_MAX)
+        || (!has_slot && reserved.len() == RESERVED_COUNT_MAX)
         || conn.input.size() + conn.input.memory_wanted() > FRAME_ALLOCATION_MAX
         || has_large_frame(conn.id, buffers)
     {
         return false;
     }
-    if !has_place {
+    if !has_slot {
         reserved.push(conn.id);
     }
     conn.input.is_reserved = true;
@@ -182,7 +182,7 @@ impl Sockets {
         if !is_over {
             to_read.extend(pressure.starved.drain(..));
         } else if let Some(first) = pressure.starved.first().and_then(|&id| table.get(id))
-            && pressure.try_pass(first, buffers, now)
+            && pressure.try_overdraft(first, buffers, now)
         {
             to_read.push_front(pressure.starved.remove(0));
         }
@@ -190,34 +190,34 @@ impl Sockets {
 
     /// Reclaims the overdraft, and memory that other connections need.
     pub(super) fn relieve<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
-        self.watch_pass(now, backend, events);
+        self.check_overdraft(now, backend, events);
         if now >= self.pressure.sweep_at {
             self.pressure.sweep_at = now.after(SWEEP_INTERVAL);
             self.recount_unsent();
             self.buffers.expire();
             if self.buffers.is_waited_for() {
-                self.end_stuck(now, backend, events);
+                self.close_stuck(now, backend, events);
             }
         }
     }
 
-    fn watch_pass<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
+    fn check_overdraft<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         let Some(id) = self.pressure.holder else { return };
         let is_kept = || self.buffers.is_over_budget() && has_large_frame(id, &self.buffers);
         let kept_until = match self.table.get(id) {
             Some(conn) if conn.input.has_overdraft => {
                 // A muted connection is not at fault, and may keep a small buffer.
                 conn.input.has_overdraft = !conn.is_held_up() || conn.input.size() > FRAME_ALLOCATION_MAX;
-                conn.input.has_overdraft.then_some(conn.progress_at.after(PATIENCE))
+                conn.input.has_overdraft.then_some(conn.progress_at.after(STALL_TIMEOUT))
             }
             // The frame is complete. It waits for an earlier request of its client, or for the disk.
             Some(conn) => {
-                let patience = if conn.is_held_up() { PATIENCE } else { DISK_PATIENCE };
-                is_kept().then_some(conn.progress_at.after(patience))
+                let timeout = if conn.is_held_up() { STALL_TIMEOUT } else { DISK_TIMEOUT };
+                is_kept().then_some(conn.progress_at.after(timeout))
             }
             // A Produce request is processed even after its client has disconnected.
             None => {
-                Some(self.pressure.held_since.after(DISK_PATIENCE)).filter(|until| now <= *until && is_kept())
+                Some(self.pressure.held_since.after(DISK_TIMEOUT)).filter(|until| now <= *until && is_kept())
             }
         };
         match kept_until {
@@ -237,7 +237,7 @@ impl Sockets {
     /// A connection is stuck if it stopped in mid-frame, or has frames queued after a delayed request. Frames
     /// that wait for the disk do not count. Unless those fill the budget, a connection that has long been
     /// starved is stuck too.
-    fn end_stuck<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
+    fn close_stuck<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         self.buffers.shrink();
         let waits_for_disk =
             self.buffers.lent().map(|(_, size)| size).sum::<usize>() > self.buffers.share() / 2;
@@ -247,9 +247,10 @@ impl Sockets {
             let is_starved = is_begun
                 && conn.to_read
                 && !conn.input.is_reserved
-                && now.since(conn.active_at) > STARVED_PATIENCE;
+                && now.since(conn.active_at) > STARVED_TIMEOUT;
             conn.listener.is_some()
-                && ((is_waiting && now.since(conn.progress_at) > PATIENCE) || (is_starved && !waits_for_disk))
+                && ((is_waiting && now.since(conn.progress_at) > STALL_TIMEOUT)
+                    || (is_starved && !waits_for_disk))
         };
         let mut sizes: Map<ConnId, usize> =
             self.table.iter().filter(is_stuck).map(|conn| (conn.id, conn.input.size())).collect();
@@ -291,10 +292,10 @@ impl Sockets {
     pub(super) fn end_unread<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         self.pressure.bulky.sort_by_cached_key(|&id| Reverse(self.table.get(id).map(|conn| conn.active_at)));
         while self.recount_unsent()
-            && let [_, .., silent_longest] = self.pressure.bulky[..]
+            && let [_, .., least_active] = self.pressure.bulky[..]
         {
             self.closed_stalled += 1;
-            self.close(silent_longest, backend, events);
+            self.close(least_active, backend, events);
         }
     }
 }

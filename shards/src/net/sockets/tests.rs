@@ -23,7 +23,7 @@ struct Endless {
 }
 
 impl Endless {
-    fn took(&mut self, socket: BorrowedFd<'_>, len: usize) -> io::Result<usize> {
+    fn record_send(&mut self, socket: BorrowedFd<'_>, len: usize) -> io::Result<usize> {
         self.sent.push((std::os::fd::AsRawFd::as_raw_fd(&socket), len));
         Ok(len)
     }
@@ -79,11 +79,11 @@ impl Backend for Endless {
     }
 
     fn send(&mut self, socket: BorrowedFd<'_>, slices: &[IoSlice<'_>], _: bool) -> io::Result<usize> {
-        self.took(socket, slices.iter().map(|slice| slice.len()).sum())
+        self.record_send(socket, slices.iter().map(|slice| slice.len()).sum())
     }
 
     fn sendfile(&mut self, socket: BorrowedFd<'_>, _: i32, _: u64, len: usize) -> io::Result<usize> {
-        self.took(socket, len)
+        self.record_send(socket, len)
     }
 }
 
@@ -122,7 +122,7 @@ fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStr
 }
 
 #[test]
-fn a_small_answer_leaves_at_once_and_large_ones_take_many_turns_side_by_side() {
+fn small_response_is_sent_first_while_large_ones_share_turns() {
     let (mut sockets, mut backend, ids, _others) = connected(4);
     let large = 4 * SENT_PER_TURN_MAX;
     let file = FileHandle::existing("/dev/null".into());
@@ -151,7 +151,7 @@ fn a_small_answer_leaves_at_once_and_large_ones_take_many_turns_side_by_side() {
 fn busy_connections_do_not_starve_others() {
     let (mut sockets, mut backend, ids, _others) = connected(40);
     let readable = Readiness { readable: true, ..Readiness::default() };
-    let (mut events, mut heard) = (Vec::new(), Map::<ConnId, usize>::default());
+    let (mut events, mut delivered) = (Vec::new(), Map::<ConnId, usize>::default());
     for turn in 0..600 {
         // The last connection starts late, when the receive buffers of the others have grown.
         let count = if turn < 300 { 39 } else { 40 };
@@ -162,17 +162,17 @@ fn busy_connections_do_not_starve_others() {
         let mut bytes = 0;
         for event in events.drain(..) {
             let Event::Frame { conn, frame } = event else { panic!("expected a frame") };
-            *heard.entry(conn).or_default() += 1;
+            *delivered.entry(conn).or_default() += 1;
             bytes += frame.len();
         }
         assert!(bytes < 2 * RECEIVED_PER_TURN_MAX, "{bytes} bytes in a turn");
-        assert!(turn != 300 || heard.contains_key(&ids[39].0), "a small read is not deferred");
+        assert!(turn != 300 || delivered.contains_key(&ids[39].0), "a small read is not deferred");
     }
-    assert_eq!(heard.len(), 40);
+    assert_eq!(delivered.len(), 40);
 }
 
 #[test]
-fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
+fn pending_requests_do_not_accumulate_beyond_the_memory_budget() {
     const BUDGET: u64 = 4 << 20;
     let (mut sockets, mut backend, ids, _others) = connected(8);
     sockets.buffers = Buffers::new(Budget::new(BUDGET));
@@ -195,7 +195,7 @@ fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
     events.clear();
     turns(Mono(0), &mut events);
     assert!(!events.is_empty() && events.iter().all(|event| matches!(event, Event::Frame { .. })));
-    let late = Mono(1).after(pressure::PATIENCE);
+    let late = Mono(1).after(pressure::STALL_TIMEOUT);
     let closed =
         |events: &[Event]| events.iter().filter(|event| matches!(event, Event::Closed { .. })).count();
     turns(late, &mut events);
@@ -207,7 +207,7 @@ fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
 
 /// Reads requests of one API from a connection for many turns, and stores the frames in `kept`. Returns
 /// whether a request was delivered.
-fn brings(
+fn read_requests(
     sockets: &mut Sockets,
     backend: &mut Endless,
     conn: ConnId,
@@ -230,45 +230,45 @@ fn large_fetches_are_read_within_a_reserve_while_produces_hold_the_budget() {
     backend.frame_size = 500_000;
     let mut kept = Vec::new();
     for ((conn, _), api_key) in ids.into_iter().zip([ApiKey::Produce, ApiKey::Fetch]) {
-        assert!(brings(&mut sockets, &mut backend, conn, api_key, &mut kept));
+        assert!(read_requests(&mut sockets, &mut backend, conn, api_key, &mut kept));
     }
     assert!(sockets.buffers.held_by_node() < 4 << 20);
 }
 
 #[test]
-fn who_waits_in_the_reserve_for_its_own_fetch_is_not_closed() {
+fn muted_connection_with_a_fetch_in_the_reserve_is_not_closed() {
     let (mut sockets, mut backend, ids, _others) = connected(2);
     sockets.buffers = Buffers::new(Budget::new(8 << 20));
     backend.frame_size = 500_000;
     let mut kept = Vec::new();
     for ((conn, _), api_key) in ids.iter().zip([ApiKey::Produce, ApiKey::Fetch]) {
-        assert!(brings(&mut sockets, &mut backend, *conn, api_key, &mut kept));
+        assert!(read_requests(&mut sockets, &mut backend, *conn, api_key, &mut kept));
     }
     sockets.set_reading(ids[1].0, false);
-    sockets.tick(Mono(1).after(pressure::PATIENCE), &mut backend, &mut kept);
+    sockets.tick(Mono(1).after(pressure::STALL_TIMEOUT), &mut backend, &mut kept);
     assert!(sockets.buffers.is_waited_for());
     assert_eq!(sockets.closed_stalled, 0);
 }
 
 #[test]
-fn frames_of_clients_that_have_left_do_not_pass_the_budget_one_after_the_other() {
+fn requests_of_disconnected_clients_do_not_accumulate_beyond_the_memory_budget() {
     let (mut sockets, mut backend, ids, _others) = connected(8);
     sockets.buffers = Buffers::new(Budget::new(1 << 20));
     backend.frame_size = 1_000_000;
     // A Produce request is processed even after its client has disconnected.
     let mut kept = Vec::new();
     for (conn, _) in &ids[..7] {
-        brings(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut kept);
+        read_requests(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut kept);
         sockets.close(*conn, &mut backend, &mut kept);
     }
     let held = sockets.buffers.held_by_node();
     assert!(held < 3 << 20, "{held}");
     kept.clear();
-    assert!(brings(&mut sockets, &mut backend, ids[7].0, ApiKey::Produce, &mut kept));
+    assert!(read_requests(&mut sockets, &mut backend, ids[7].0, ApiKey::Produce, &mut kept));
 }
 
 #[test]
-fn many_who_wait_for_room_do_not_keep_the_core_busy() {
+fn connections_waiting_for_memory_do_not_keep_the_core_busy() {
     let (mut sockets, mut backend, ids, _others) = connected(READS_PER_TURN_MAX + 8);
     // Another core holds the overdraft, and the budget fits only the start of each frame.
     sockets.buffers = Buffers::new(Budget::new(3 << 19));
@@ -283,7 +283,7 @@ fn many_who_wait_for_room_do_not_keep_the_core_busy() {
 }
 
 #[test]
-fn who_sends_fetch_behind_fetch_keeps_no_place_in_the_reserve() {
+fn pipelined_fetches_do_not_monopolize_the_reserve() {
     let (mut sockets, mut backend, ids, _others) = connected(8);
     sockets.buffers = Buffers::new(Budget::new(0));
     assert!(sockets.buffers.acquire_overdraft());
@@ -291,19 +291,19 @@ fn who_sends_fetch_behind_fetch_keeps_no_place_in_the_reserve() {
     for (conn, _) in &ids {
         sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
     }
-    let (mut events, mut heard) = (Vec::new(), Map::default());
+    let (mut events, mut delivered) = (Vec::new(), Map::default());
     for _ in 0..200 {
         sockets.read(Mono(0), &mut backend, &mut events);
         for event in events.drain(..) {
             let Event::Frame { conn, .. } = event else { panic!("expected a frame") };
-            heard.insert(conn, ());
+            delivered.insert(conn, ());
         }
     }
-    assert_eq!(heard.len(), ids.len());
+    assert_eq!(delivered.len(), ids.len());
 }
 
 #[test]
-fn beginnings_of_large_frames_do_not_keep_the_budget_from_a_smaller_one() {
+fn partial_large_requests_do_not_starve_a_smaller_request() {
     let (mut sockets, mut backend, ids, _others) = connected(71);
     // Another core holds the overdraft, and passes it from one stalled client to the next.
     sockets.buffers = Buffers::new(Budget::new(1 << 20));
@@ -311,13 +311,13 @@ fn beginnings_of_large_frames_do_not_keep_the_budget_from_a_smaller_one() {
     let mut events = Vec::new();
     for (number, (conn, _)) in ids.iter().enumerate() {
         backend.frame_size = if number < 70 { 1 << 20 } else { 100_000 };
-        assert!(!brings(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut events));
+        assert!(!read_requests(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut events));
     }
-    sockets.tick(Mono(1).after(pressure::PATIENCE), &mut backend, &mut events);
+    sockets.tick(Mono(1).after(pressure::STALL_TIMEOUT), &mut backend, &mut events);
     assert_eq!(sockets.closed_stalled, 0);
-    sockets.tick(Mono(1).after(pressure::STARVED_PATIENCE), &mut backend, &mut events);
+    sockets.tick(Mono(1).after(pressure::STARVED_TIMEOUT), &mut backend, &mut events);
     assert_eq!(sockets.closed_stalled, 71 - 32, "stalled connections keep half of the budget");
-    assert!(brings(&mut sockets, &mut backend, ids[70].0, ApiKey::Produce, &mut events));
+    assert!(read_requests(&mut sockets, &mut backend, ids[70].0, ApiKey::Produce, &mut events));
 }
 
 #[test]
