@@ -1,4 +1,4 @@
-//! In steady state a request allocates nothing on its core, and an announced length allocates nothing at all.
+//! In steady state a request causes no allocation on its core, and a size prefix alone never sizes a buffer.
 
 mod support;
 
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use support::*;
 
-/// Counts what threads with the name of a shard allocate.
+/// Counts the allocations of shard threads.
 struct Counting;
 
 static CALLS: AtomicU64 = AtomicU64::new(0);
@@ -24,7 +24,7 @@ fn is_shard() -> bool {
     IS_SHARD.try_with(|is_shard| match is_shard.get() {
         Some(known) => known,
         None => {
-            // Asking for the name may allocate, which must not ask again.
+            // Reading the thread's name may allocate, which must not recurse.
             is_shard.set(Some(false));
             let known = std::thread::current().name().is_some_and(|name| name.starts_with("shard-"));
             is_shard.set(Some(known));
@@ -33,14 +33,14 @@ fn is_shard() -> bool {
     }) == Ok(true)
 }
 
-// SAFETY: everything is passed on to the system's allocator.
+// SAFETY: every call is forwarded to the system allocator.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         if is_shard() {
             CALLS.fetch_add(1, Ordering::Relaxed);
             BYTES.fetch_add(layout.size() as u64, Ordering::Relaxed);
         }
-        // SAFETY: the caller's promises are passed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
 
@@ -62,7 +62,7 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// One test, since the counters belong to the process.
+/// This is a single test, since the counters are process-wide.
 #[test]
 fn requests_and_announcements_allocate_nothing() {
     for runtime in BOTH {
@@ -100,10 +100,10 @@ fn requests_and_announcements_allocate_nothing() {
             liar.socket.write_all(&(100u32 << 20).to_be_bytes()).expect("the node reads");
             liar.socket.write_all(&[0; 996]).expect("the node reads");
         }
-        eventually("all have connected", || node.running.stats()[0].connections == 24);
+        eventually("all clients have connected", || node.running.stats()[0].connections == 24);
         std::thread::sleep(Duration::from_millis(100));
         let bytes = BYTES.load(Ordering::Relaxed) - before;
-        assert!(bytes < 1 << 20, "{runtime:?}: {bytes} bytes for twenty announcements of 100 MB");
+        assert!(bytes < 1 << 20, "{runtime:?}: {bytes} bytes for twenty size prefixes of 100 MB");
         assert_eq!(clients[0].call(b'E', b"unmoved"), b"unmoved");
         drop(liars);
         node.stop();

@@ -1,6 +1,5 @@
-//! Everything at once: clients of every kind on a node with the smallest rings, stalled appends and a small
-//! budget, by seed. A well-behaved client gets every response, in order where the machine keeps order, and
-//! nothing is left behind.
+//! A seeded stress test: valid and faulty clients on a node with minimal rings, stalled appends and a small
+//! memory budget. A valid client gets every response, and no connection or buffer leaks.
 
 mod support;
 
@@ -18,13 +17,13 @@ fn client(address: std::net::SocketAddr, seed: u64) {
     for _ in 0..40 {
         match rng.next_u64() % 12 {
             0 => {
-                // Half a frame, and gone.
+                // Sends half a frame and disconnects.
                 let bytes = frame(b'E', &vec![1; (rng.next_u64() % 100_000) as usize]);
                 let _ = client.socket.write_all(&bytes[..bytes.len() / 2]);
                 client = Client::to(address);
             }
             1 => {
-                // Asks for much and does not wait for it.
+                // Requests large responses and disconnects without reading them.
                 client.send(b'Z', &2_000_000u32.to_be_bytes());
                 client.send(b'M', &[0, 1]);
                 client.send(b'R', &at(0, 100_000));
@@ -41,7 +40,7 @@ fn client(address: std::net::SocketAddr, seed: u64) {
     }
 }
 
-/// Echoes are answered at once, so they come in order among themselves; the others may overtake them.
+/// Sends pipelined requests and checks the responses, which may arrive out of order.
 fn burst(client: &mut Client, rng: &mut Rng) {
     let mut bytes = Vec::new();
     let mut expected: Vec<Vec<u8>> = Vec::new();
@@ -86,7 +85,7 @@ fn burst(client: &mut Client, rng: &mut Rng) {
     let mut answers: Vec<Vec<u8>> =
         (0..expected.len() + appends).map(|_| client.reply().expect("alive")).collect();
     thread.join().expect("written");
-    // Positions of appends are eight bytes long and nothing else is.
+    // Only append responses, which hold a file position, and the controller's echoes are eight bytes long.
     let before = answers.len();
     answers.retain(|answer| answer.len() != 8);
     assert_eq!(before - answers.len(), appends + expected.iter().filter(|e| e.len() == 8).count());
@@ -98,7 +97,7 @@ fn burst(client: &mut Client, rng: &mut Rng) {
 
 #[test]
 fn valid_clients_are_served_among_faulty_ones() {
-    // Another first seed than 1 can be tried with CORELOG_SEED.
+    // `CORELOG_SEED` overrides the first seed.
     let first = std::env::var("CORELOG_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1u64);
     for runtime in ALL {
         let mut node = start(runtime, 3, |setup| {
@@ -113,9 +112,9 @@ fn valid_clients_are_served_among_faulty_ones() {
         for thread in threads {
             thread.join().unwrap_or_else(|_| panic!("not served, from seed {first} on"));
         }
-        eventually("all connections are gone", || node.running.stats().iter().all(|s| s.connections == 0));
-        eventually("all buffers have come home", || {
-            // A core looks after its buffers when it has something to do.
+        eventually("all connections are closed", || node.running.stats().iter().all(|s| s.connections == 0));
+        eventually("all buffers are reclaimed", || {
+            // A core reclaims buffers only during a turn.
             for _ in 0..6 {
                 node.connect().call(b'E', b"x");
             }

@@ -1,5 +1,5 @@
-//! Loops of both backends serving many connections on one to eight shards: echo, appends, messages between
-//! cores, the peer seam, jobs, timers, and the end of it all.
+//! Tests the event loops of all backends with many connections on one to eight shards: echo, appends,
+//! messages between cores, peer requests, jobs, timers and shutdown.
 
 mod support;
 
@@ -50,7 +50,7 @@ fn a_connection_goes_to_the_core_that_has_the_fewest() {
         let mut kept = false;
         clients.retain(|(core, _)| *core != emptied || !std::mem::replace(&mut kept, true));
         assert_eq!(clients.len(), 13);
-        eventually("the node has seen them go", || {
+        eventually("the node has seen the disconnects", || {
             node.running.stats().iter().map(|core| core.connections).sum::<u64>() == 13
         });
         (0..3).for_each(|_| connect(&mut clients));
@@ -98,11 +98,11 @@ fn what_waits_for_a_core_that_does_not_listen_is_bounded() {
         let node = start(runtime, 2, |_| {});
         let mut clients = [node.connect(), node.connect()];
         let cores = clients.each_mut().map(|client| client.call(b'W', b""));
-        assert_ne!(cores[0], cores[1], "each has a core of its own");
+        assert_ne!(cores[0], cores[1], "the clients are on different cores");
         let [mut asking, mut holding] = clients;
         let closed = GATE.close();
         holding.send(b'X', b"");
-        eventually("the core is held up", || GATE.is_waited_at.load(Ordering::Acquire));
+        eventually("the core is blocked", || GATE.is_waited_at.load(Ordering::Acquire));
         let mut socket = asking.socket.try_clone().expect("a descriptor");
         let burst: Vec<u8> = (0..MESSAGES).flat_map(|_| frame(b'M', &cores[1])).collect();
         let writer = std::thread::spawn(move || std::io::Write::write_all(&mut socket, &burst));
@@ -113,9 +113,9 @@ fn what_waits_for_a_core_that_does_not_listen_is_bounded() {
             assert_eq!(asking.reply().expect("alive"), cores[1]);
         }
         assert_eq!(holding.reply().expect("alive"), b"open");
-        writer.join().expect("no panic").expect("all of it was read");
+        writer.join().expect("no panic").expect("the node reads the whole burst");
         let most = node.running.stats()[here].channel_backlog_max;
-        // The bound, and what one turn adds.
+        // The backlog limit, plus the messages that one turn can add.
         assert!((4096..=4096 + 1024).contains(&most), "{most}");
         node.stop();
     }
@@ -137,7 +137,7 @@ fn jobs_and_timers_come_back() {
         let mut client = node.connect();
         client.call(b'A', b"written before ");
         assert_eq!(client.call(b'J', b"the job"), b"written before the job");
-        // More jobs than the queue holds.
+        // Queues many jobs at once.
         for _ in 0..200 {
             client.send(b'J', b"");
         }
@@ -147,13 +147,13 @@ fn jobs_and_timers_come_back() {
         let began = Instant::now();
         assert_eq!(client.call(b'T', &50u32.to_be_bytes()), b"tick");
         let took = began.elapsed();
-        assert!(took >= Duration::from_millis(50), "a timer never rings early: {took:?}");
+        assert!(took >= Duration::from_millis(50), "a timer never fires early: {took:?}");
         assert!(took < Duration::from_secs(5), "{took:?}");
         node.stop();
     }
 }
 
-/// A coordinator's loading goes on beside a compaction.
+/// For example, a coordinator must be able to load during a compaction.
 #[test]
 fn a_long_job_does_not_wait_for_the_end_of_another() {
     for runtime in ALL {
@@ -204,7 +204,9 @@ fn a_second_stop_forces_a_machine_that_does_not_end() {
         let mut client = node.connect();
         let core = u16::from_be_bytes(client.call(b'W', b"").try_into().expect("a core"));
         assert_eq!(client.call(b'H', b""), b"held");
-        let Err(still) = node.running.stop(Duration::from_millis(300)) else { panic!("one core stays") };
+        let Err(still) = node.running.stop(Duration::from_millis(300)) else {
+            panic!("one core keeps running")
+        };
         assert_eq!(still.0, [broker::messages::ids::CoreId(core)]);
         assert_eq!(client.call(b'E', b"served meanwhile"), b"served meanwhile");
         node.running.stop(Duration::from_secs(20)).expect("forced");
@@ -216,7 +218,8 @@ fn a_second_stop_forces_a_machine_that_does_not_end() {
 fn a_node_can_be_started_and_dropped_many_times() {
     let before = descriptors();
     for _ in 0..10 {
-        // An executor of glommio leaves a descriptor behind; a process has one a core, and they end together.
+        // A glommio executor leaks a descriptor. That is harmless in production, where each core has one
+        // executor until the process exits.
         for runtime in BOTH {
             let node = start(runtime, 3, |_| {});
             node.connect().call(b'E', b"x");

@@ -1,5 +1,5 @@
-//! What a turn costs: with a client that writes eight requests at once, one receive and one send per
-//! connection, one write per partition, and one entry into the kernel.
+//! Counts the system calls of a turn. Eight pipelined requests cost one receive and one send per connection,
+//! one write per partition, and one `enter`.
 
 mod support;
 
@@ -10,7 +10,7 @@ use support::*;
 
 const ROUNDS: u64 = 200;
 
-/// Runs rounds of eight requests at once and returns what the only shard counted meanwhile.
+/// Runs rounds of eight pipelined requests, and returns the system calls of the only shard.
 fn count(node: &RunningShards, client: &mut Client, request: &[u8]) -> Calls {
     let burst: Vec<u8> = (0..8).flat_map(|_| request.to_vec()).collect();
     let round = |client: &mut Client| {
@@ -41,8 +41,7 @@ fn count(node: &RunningShards, client: &mut Client, request: &[u8]) -> Calls {
     }
 }
 
-/// A few turns more than rounds are allowed: a burst may arrive in two halves, and a wake-up may find
-/// nothing.
+/// Allows 10% more calls, since a burst may arrive in two parts and a wake-up may be spurious.
 fn assert_about(what: &str, found: u64, wanted: u64) {
     assert!(found <= wanted + wanted / 10, "{what}: {found} calls for {wanted}");
 }

@@ -1,4 +1,5 @@
-//! Threads run where the layout of the CPUs has them. One test, since it looks at all threads of its process.
+//! Tests the CPU affinity of a node's threads. This is a single test, since it inspects all threads of its
+//! process.
 
 mod support;
 
@@ -13,8 +14,8 @@ fn allowed(task: &str) -> Option<Vec<usize>> {
 
 #[test]
 fn a_shard_keeps_to_its_cpu_with_its_jobs_and_the_others_keep_to_theirs() {
-    let usable = allowed("self").expect("the kernel says so");
-    // The same one where there is no other.
+    let usable = allowed("self").expect("the kernel reports the affinity");
+    // The two are equal on a host with one CPU.
     let (one, other) = (usable[0], usable[usable.len() - 1]);
     for runtime in ALL {
         let node = start(runtime, 2, |setup| {
@@ -22,10 +23,10 @@ fn a_shard_keeps_to_its_cpu_with_its_jobs_and_the_others_keep_to_theirs() {
             setup.others = vec![one];
         });
         let threads = || -> Vec<(String, Vec<usize>)> {
-            let tasks = std::fs::read_dir("/proc/self/task").expect("it is there").flatten();
+            let tasks = std::fs::read_dir("/proc/self/task").expect("/proc is mounted").flatten();
             let tasks = tasks.map(|task| format!("self/task/{}", task.file_name().to_string_lossy()));
             let name = |task: &str| std::fs::read_to_string(format!("/proc/{task}/comm")).ok();
-            // One may end meanwhile.
+            // A thread may exit during the scan.
             tasks.filter_map(|task| Some((name(&task)?.trim().to_owned(), allowed(&task)?))).collect()
         };
         let expected = [
@@ -36,7 +37,7 @@ fn a_shard_keeps_to_its_cpu_with_its_jobs_and_the_others_keep_to_theirs() {
             ("quorum", one),
             ("acceptor", one),
         ];
-        // A thread takes its name once it runs.
+        // A thread sets its name only once it runs.
         eventually("all threads have their names and CPUs", || {
             let threads = threads();
             let mut all = vec![one, other];

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use support::*;
 
-/// One test, since the limit belongs to the process. Clients live in it too and use up half of the
-/// descriptors.
+/// This is a single test, since the limit is process-wide. The clients run in the same process and use half
+/// of the descriptors.
 #[test]
 fn descriptor_exhaustion_spares_open_connections() {
     let limit = libc::rlimit { rlim_cur: 160, rlim_max: 160 };
@@ -29,7 +29,7 @@ fn descriptor_exhaustion_spares_open_connections() {
             node.notices.lock().expect("no thread panicked").iter().any(|n| n.contains("accepting pauses"))
         );
         drop(sockets);
-        eventually("their connections end", || node.running.stats()[0].connections == 1);
+        eventually("the extra connections are closed", || node.running.stats()[0].connections == 1);
         // A client that connects while accepting is paused waits briefly.
         assert_eq!(node.connect().call(b'E', b"served again"), b"served again");
         node.stop();

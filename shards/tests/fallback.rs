@@ -1,12 +1,12 @@
-//! Where io_uring is refused the epoll backend runs, and the reason is told.
+//! If io_uring is unavailable, the node falls back to epoll and reports the reason.
 
 mod support;
 
 use shards::{RingUnavailable, Runtime, StartError};
 use support::*;
 
-/// Has the kernel refuse `io_uring_setup` to this thread and the threads it starts, as container engines do.
-/// Rings of at most `allowed` places are let pass.
+/// Installs a seccomp filter that denies `io_uring_setup` to this thread and the threads it starts, as
+/// container engines do. Rings of at most `allowed` entries are permitted.
 fn refuse_io_uring(errno: u32, allowed: u32) {
     const JUMP_IF_GREATER: u16 = (libc::BPF_JMP | libc::BPF_JGT | libc::BPF_K) as u16;
     const LOAD: u16 = (libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16;
@@ -14,7 +14,7 @@ fn refuse_io_uring(errno: u32, allowed: u32) {
     const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
     let step = |code, jt, jf, k| libc::sock_filter { code, jt, jf, k };
     let mut program = [
-        // The number of the call is the first field of what a filter sees.
+        // The system call number is the first field of `seccomp_data`.
         step(LOAD, 0, 0, 0),
         step(JUMP_IF_EQUAL, 0, 3, libc::SYS_io_uring_setup as u32),
         // Its first argument comes after the number, the architecture and the instruction pointer.
@@ -32,13 +32,13 @@ fn refuse_io_uring(errno: u32, allowed: u32) {
     }
 }
 
-/// Runs on a thread of its own, since a filter cannot be taken off again.
+/// Runs the test on its own thread, since a seccomp filter cannot be removed.
 fn filtered(errno: i32, allowed: u32, what: impl FnOnce() + Send + 'static) {
     let thread = std::thread::spawn(move || {
         refuse_io_uring(errno as u32, allowed);
         what();
     });
-    thread.join().expect("what ran behind the filter succeeded");
+    thread.join().expect("the test passes under the filter");
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn asking_for_the_ring_where_it_is_refused_is_an_error_that_says_what_to_change(
         };
         let dir = std::env::temp_dir();
         let Err(error) = shards::run(setup, move |seat| TestMachine::new(seat, &dir)) else {
-            panic!("the ring is refused");
+            panic!("io_uring is denied");
         };
         assert!(matches!(error, StartError::Ring(_, RingUnavailable::ByPolicy(_))));
         assert!(error.to_string().contains("io_uring_setup"), "{error}");

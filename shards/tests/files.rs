@@ -1,5 +1,4 @@
-//! File effects on both backends: appends, reads of cold bytes, ranges sent from the page cache, and what
-//! goes wrong.
+//! Tests file effects on all backends: appends, cold reads, `sendfile` ranges and I/O errors.
 
 mod support;
 
@@ -28,7 +27,7 @@ fn appends_of_many_connections_lie_one_behind_the_other() {
             }
         }
         seen.sort();
-        let written = std::fs::read(node.dir.join("core-0.log")).expect("the file is there");
+        let written = std::fs::read(node.dir.join("core-0.log")).expect("the file exists");
         let expected: Vec<u8> = seen.iter().flat_map(|(_, bytes)| bytes.clone()).collect();
         assert!(written == expected);
         node.stop();
@@ -54,7 +53,7 @@ fn more_slices_than_one_call_takes_are_all_written() {
             for i in 0..500u64 {
                 assert_eq!(client.reply().expect("alive"), (i * 4).to_be_bytes());
             }
-            let written = std::fs::read(node.dir.join("core-0.log")).expect("the file is there");
+            let written = std::fs::read(node.dir.join("core-0.log")).expect("the file exists");
             let expected: Vec<u8> = (0..500u32).flat_map(u32::to_be_bytes).collect();
             assert!(written == expected);
             node.stop();
@@ -71,7 +70,7 @@ fn appends_of_a_stalled_file_take_the_detour_in_order() {
         for i in 0..200u64 {
             assert_eq!(client.call(b'A', &bytes), (i * 2000).to_be_bytes());
         }
-        // Several turns' worth in flight at once.
+        // Pipelines enough appends for several turns.
         for _ in 0..200 {
             client.send(b'A', &bytes);
         }
@@ -80,7 +79,7 @@ fn appends_of_a_stalled_file_take_the_detour_in_order() {
         }
         let stats = node.running.stats()[0];
         assert!(stats.calls.file_ops >= 200 && stats.calls.pwritev >= 1, "{:?}", stats.calls);
-        assert_eq!(std::fs::metadata(node.dir.join("core-0.log")).expect("there").len(), 800_000);
+        assert_eq!(std::fs::metadata(node.dir.join("core-0.log")).expect("the file exists").len(), 800_000);
         node.stop();
     }
 }
@@ -90,16 +89,16 @@ fn a_core_writes_no_file_itself_while_space_is_kept_for_it() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
-        // Space and an append, and in the same turn another append.
+        // A preallocation and an append, followed by another append in the same turn.
         assert_eq!(client.call(b'G', b"twice"), 0u64.to_be_bytes());
         assert_eq!(client.reply().expect("alive"), 5u64.to_be_bytes());
         let calls = || node.running.stats()[0].calls;
-        eventually("the open, the space and the second append are the backend's", || calls().file_ops == 3);
+        eventually("the backend runs the open, fallocate and second append", || calls().file_ops == 3);
         assert_eq!(calls().pwritev, 1);
         eventually("the detour ends", || node.running.stats()[0].detours == 0);
         assert_eq!(client.call(b'A', b"more"), 10u64.to_be_bytes());
-        eventually("the core writes again", || calls().pwritev == 2);
-        assert_eq!(std::fs::read(node.dir.join("core-0.log")).expect("it is there"), b"twicetwicemore");
+        eventually("appends are inline again", || calls().pwritev == 2);
+        assert_eq!(std::fs::read(node.dir.join("core-0.log")).expect("the file exists"), b"twicetwicemore");
         node.stop();
     }
 }
@@ -114,9 +113,9 @@ fn cold_reads_bring_what_is_there_and_sync_comes_back() {
         assert_eq!(client.call(b'S', b""), b"synced");
         assert!(client.call(b'R', &at(0, 700_000)) == bytes);
         assert_eq!(client.call(b'R', &at(1000, 10)), bytes[1000..1010]);
-        assert!(client.call(b'R', &at(699_000, 5000)) == bytes[699_000..], "fewer at the end");
-        assert_eq!(client.call(b'R', &at(800_000, 10)), b"", "nothing behind it");
-        // More than may be in flight at once.
+        assert!(client.call(b'R', &at(699_000, 5000)) == bytes[699_000..], "a short read at EOF");
+        assert_eq!(client.call(b'R', &at(800_000, 10)), b"", "an empty read after EOF");
+        // Queues more reads than may be in flight.
         for i in 0..300u64 {
             client.send(b'R', &at(i * 7, 100));
         }
@@ -129,9 +128,9 @@ fn cold_reads_bring_what_is_there_and_sync_comes_back() {
     }
 }
 
-/// Takes a file out of the page cache; whether it can be read past that here.
+/// Evicts a file from the page cache. Returns whether this host supports direct reads of it.
 fn evict(path: &Path) -> bool {
-    let file = std::fs::File::open(path).expect("it is there");
+    let file = std::fs::File::open(path).expect("the file exists");
     let (range, mut pages) = ([0_u64; 2], [0_u64; 5]);
     // SAFETY: the second call (cachestat) reads and writes two arrays of the size it expects.
     let can_tell = unsafe {
@@ -150,15 +149,15 @@ fn what_lies_on_the_disk_alone_comes_past_the_page_cache() {
         client.call(b'A', &bytes);
         assert_eq!(client.call(b'S', b""), b"synced");
         let can_be = evict(&node.dir.join("core-0.log"));
-        // Whole pages, a begin and an end within pages, the file's end, and more than one read past the page
-        // cache takes.
+        // Covers an aligned range, unaligned ranges, the end of the file, and a range too large for a direct
+        // read.
         for (begin, end) in [(0, 131_072), (1, 200_000), (4095, 260_000), (700_000, 900_001), (0, 900_001)] {
             let read = client.call(b'R', &at(begin as u64, (end - begin) as u32));
             assert!(read == bytes[begin..end], "{begin}..{end}");
         }
-        assert!(client.call(b'R', &at(850_000, 200_000)) == bytes[850_000..], "fewer at the end");
+        assert!(client.call(b'R', &at(850_000, 200_000)) == bytes[850_000..], "a short read at EOF");
         match can_be {
-            true => eventually("it goes past", || node.running.stats()[0].direct_reads > 0),
+            true => eventually("a read uses direct I/O", || node.running.stats()[0].direct_reads > 0),
             false => {
                 println!("nothing goes past the page cache: the kernel or the filesystem does not let it")
             }
@@ -197,7 +196,7 @@ fn a_range_that_comes_up_short_closes_its_connection_only() {
         client.send(b'F', &at(5, 6));
         assert!(client.is_closed());
         assert_eq!(other.call(b'F', &at(5, 5)), b"ytes.");
-        eventually("it is counted", || node.running.stats()[0].closed_short_file == 1);
+        eventually("the close is counted", || node.running.stats()[0].closed_short_file == 1);
         node.stop();
     }
 }
@@ -219,7 +218,7 @@ fn a_full_disk_and_a_missing_file_are_told_apart() {
             }
             node.stop();
             let node = start(runtime, 1, slow);
-            std::fs::remove_dir_all(&node.dir).expect("it was made");
+            std::fs::remove_dir_all(&node.dir).expect("the directory exists");
             assert_eq!(node.connect().call(b'A', b"nowhere"), b"NotFound");
             node.stop();
         }
@@ -235,7 +234,7 @@ fn an_append_larger_than_the_receive_buffer_is_written_whole() {
         assert_eq!(client.call(b'A', &bytes), (i * 3_000_000).to_be_bytes());
     }
     let core = u16::from_be_bytes(client.call(b'W', b"").try_into().expect("a core"));
-    let written = std::fs::read(node.dir.join(format!("core-{core}.log"))).expect("the file is there");
+    let written = std::fs::read(node.dir.join(format!("core-{core}.log"))).expect("the file exists");
     assert!(written.chunks(3_000_000).all(|chunk| chunk == bytes));
     node.stop();
 }

@@ -1,4 +1,4 @@
-//! Connections on both backends: frames however they arrive, slow and silent clients, and who may connect.
+//! Tests connections on all backends: framing, slow and idle clients, and connection quotas.
 
 mod support;
 
@@ -60,7 +60,7 @@ fn more_connections_than_the_ring_has_places_are_all_served() {
             }
         }
         drop(clients);
-        eventually("all are gone", || node.running.stats()[0].connections == 0);
+        eventually("all connections are closed", || node.running.stats()[0].connections == 0);
         node.stop();
     }
 }
@@ -76,7 +76,7 @@ fn an_invalid_frame_length_closes_the_connection() {
         }
         let mut client = node.connect();
         assert_eq!(client.call(b'E', &[1; 999]), [1; 999], "1000 bytes are allowed");
-        eventually("they are counted", || node.running.stats()[0].closed_bad_length == 7);
+        eventually("the closes are counted", || node.running.stats()[0].closed_bad_length == 7);
         node.stop();
     }
 }
@@ -102,7 +102,7 @@ fn a_client_that_does_not_read_is_not_read_from_and_loses_nothing() {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
         let ask = frame(b'Z', &1_000_000u32.to_be_bytes());
-        // What the node has not read stays in the socket, and what it has not answered is not made.
+        // Unread requests stay in the socket, so their responses are not allocated yet.
         for _ in 0..60 {
             client.socket.write_all(&ask).expect("small enough for the socket's buffer");
         }
@@ -152,7 +152,7 @@ fn a_client_that_has_finished_sending_still_gets_its_answers() {
         client.socket.shutdown(Shutdown::Write).expect("open");
         assert_eq!(client.reply().expect("alive"), b"the last one");
         assert!(client.is_closed());
-        eventually("it is gone", || node.running.stats()[0].connections == 0);
+        eventually("the connection is closed", || node.running.stats()[0].connections == 0);
         node.stop();
     }
 }
@@ -173,7 +173,7 @@ fn idle_connections_end_and_busy_ones_do_not() {
         assert_eq!(waiting.reply().expect("alive"), b"tick");
         assert_eq!(busy.call(b'E', b"x"), b"x");
         assert!(busy.is_closed() && waiting.is_closed());
-        eventually("they are counted", || node.running.stats()[0].closed_idle == 3);
+        eventually("the closes are counted", || node.running.stats()[0].closed_idle == 3);
         node.stop();
     }
 }
@@ -190,13 +190,13 @@ fn a_listener_pauses_at_max_connections() {
         assert!(third.hears_nothing_for(Duration::from_millis(150)), "not accepted yet");
         drop(first);
         assert_eq!(third.reply().expect("served now"), b"waits");
-        // A higher limit takes hold at once.
+        // A higher limit applies immediately.
         let mut fourth = node.connect();
         node.running.set_connection_limits(ConnectionLimits { connections_max: 3, ..Default::default() });
         assert_eq!(fourth.call(b'E', b"x"), b"x");
         // A lower limit evicts the excess connections.
         node.running.set_connection_limits(ConnectionLimits { connections_max: 1, ..Default::default() });
-        eventually("one is left", || {
+        eventually("one connection is left", || {
             node.running.stats().iter().map(|core| core.connections).sum::<u64>() == 1
         });
         node.stop();
@@ -210,8 +210,8 @@ fn the_machine_hears_when_what_it_has_queued_is_sent() {
         let mut client = node.connect();
         client.send(b'D', &[]);
         let mut all = vec![0; DRAINED_SIZE];
-        client.socket.read_exact(&mut all).expect("it is sent");
-        assert_eq!(client.reply().expect("said behind it"), b"drained");
+        client.socket.read_exact(&mut all).expect("the payload is sent");
+        assert_eq!(client.reply().expect("a response follows the payload"), b"drained");
         node.stop();
     }
 }
@@ -235,7 +235,7 @@ fn a_listener_has_a_limit_of_its_own_and_an_address_too() {
         for client in &mut others {
             assert_eq!(client.call(b'E', b"x"), b"x");
         }
-        assert!(node.connect().is_closed(), "accepted and closed: three of this address are there");
+        assert!(node.connect().is_closed(), "max.connections.per.ip is reached");
         drop(one);
         assert_eq!(two.reply().expect("served now"), b"x");
         node.stop();
@@ -274,11 +274,11 @@ fn listeners_are_opened_and_closed_while_the_node_runs() {
         };
         let mut stays = node.connect();
         for name in ["SECOND", "SECOND", "THIRD"] {
-            let free = TcpListener::bind("127.0.0.1:0").expect("there are ports");
-            let address = free.local_addr().expect("it is bound");
+            let free = TcpListener::bind("127.0.0.1:0").expect("a free port");
+            let address = free.local_addr().expect("the socket is bound");
             drop(free);
             follow(vec![listener("PLAINTEXT"), ListenerSetup { port: address.port(), ..listener(name) }]);
-            eventually("it listens", || TcpStream::connect(address).is_ok());
+            eventually("the listener is open", || TcpStream::connect(address).is_ok());
             let mut client = Client::to(address);
             assert_eq!(client.call(b'E', b"x"), b"x");
             let mut second = Client::to(address);
@@ -337,7 +337,7 @@ fn over_its_budget_the_node_serves_everybody_one_after_the_other() {
                     let mut client = Client::to(address);
                     let bytes = vec![number; 1_500_000];
                     for _ in 0..3 {
-                        // Acknowledged without being sent back, so that this thread need not read meanwhile.
+                        // An append has a small response, so this thread need not read while it writes.
                         assert_eq!(client.call(b'A', &bytes).len(), 8);
                     }
                 })
@@ -364,7 +364,7 @@ fn clients_that_stall_in_the_middle_of_frames_do_not_stop_the_others() {
         for client in &mut stalled {
             let bytes = frame(b'E', &[0; 2_000_000]);
             client.socket.set_write_timeout(Some(Duration::from_millis(200))).expect("a TCP socket");
-            // What the node does not read stays with the client.
+            // The write times out if the node stops reading.
             let _ = client.socket.write_all(&bytes[..600_000]);
         }
         let mut client = node.connect();
@@ -374,7 +374,7 @@ fn clients_that_stall_in_the_middle_of_frames_do_not_stop_the_others() {
         }
         assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
         drop(stalled);
-        eventually("their memory is back", || node.running.stats()[0].buffer_bytes < 1 << 20);
+        eventually("the buffers are released", || node.running.stats()[0].buffer_bytes < 1 << 20);
         assert_eq!(client.call(b'E', b"as before"), b"as before");
         node.stop();
     }
@@ -390,7 +390,7 @@ fn many_small_requests_with_large_answers_hold_a_bounded_number_of_answers() {
         client.socket.write_all(&burst).expect("small enough for the socket's buffer");
         std::thread::sleep(Duration::from_millis(100));
         let grown = resident_bytes().saturating_sub(before);
-        assert!(grown < 100 << 20, "{runtime:?}: {grown} bytes more, the answers together are 180 MB");
+        assert!(grown < 100 << 20, "{runtime:?}: grew by {grown} bytes for 180 MB of responses");
         for _ in 0..600 {
             assert_eq!(client.reply().expect("alive").len(), 300_000);
         }

@@ -1,8 +1,7 @@
-//! A machine for tests of the loop: it answers small commands with everything a machine may ask of the I/O
-//! layer.
+//! A state machine for tests of the event loop. Small commands make it emit the effects of the I/O layer.
 //!
-//! A frame's first byte says what to do, the rest is its argument; every answer is a frame. Appends of a turn
-//! go out together when the turn ends, as the broker's do.
+//! A frame's first byte is the command and the rest is its argument; every response is a frame. As in the
+//! broker, the appends of a turn are written together at its end.
 
 #![allow(dead_code)]
 
@@ -28,17 +27,17 @@ use shards::{CoreContext, ListenerSetup, Notice, RealDisk, Running, Runtime, Set
 use storage::{FileHandle, FileRef};
 
 pub const BOTH: [Runtime; 2] = [Runtime::Ring, Runtime::Epoll];
-/// Every runtime: what a node does is the same on each.
+/// All runtimes. A node must behave the same on each.
 pub const ALL: [Runtime; 3] = [Runtime::Ring, Runtime::Epoll, Runtime::Glommio];
 
-/// What waits for a completion.
+/// A response that waits for a completion.
 enum Waiting {
     /// Pending append responses: the connection and the file position.
     Appends(Vec<(ConnId, u64)>),
     Reply(ConnId),
 }
 
-/// The machine. `quorum` answers what is asked over the peer seam with the same bytes.
+/// The test state machine. On the quorum's core it echoes peer requests.
 pub struct TestMachine {
     seat: CoreContext,
     file: FileRef,
@@ -46,13 +45,13 @@ pub struct TestMachine {
     planned: Vec<Bytes>,
     planned_at: u64,
     planned_by: Vec<(ConnId, u64)>,
-    /// Appended when the append before has ended.
+    /// An append that is queued once the previous append has completed.
     once_more: Option<(ConnId, BytesMut)>,
     spare: Vec<Vec<Bytes>>,
     spare_by: Vec<Vec<(ConnId, u64)>>,
     waiting: HashMap<Token, Waiting>,
     next_token: u64,
-    /// What jobs have read.
+    /// The outputs of completed jobs.
     read: Arc<Mutex<VecDeque<Vec<u8>>>>,
     mesh_asked: HashMap<u32, ConnId>,
     timers: Vec<(Mono, ConnId)>,
@@ -62,14 +61,14 @@ pub struct TestMachine {
     now: Mono,
 }
 
-/// Where `X` holds up its core.
+/// Command `X` blocks its core until this gate opens.
 pub struct Gate {
     pub is_open: AtomicBool,
     pub is_waited_at: AtomicBool,
 }
 
 impl Gate {
-    /// Opens it when dropped, so that a test that fails ends.
+    /// Closes the gate. The guard reopens it when dropped, so that a failing test does not hang.
     pub fn close(&'static self) -> OpenAtEnd {
         self.is_open.store(false, Ordering::Release);
         self.is_waited_at.store(false, Ordering::Release);
@@ -87,11 +86,11 @@ impl Drop for OpenAtEnd {
 
 pub static GATE: Gate = Gate { is_open: AtomicBool::new(false), is_waited_at: AtomicBool::new(false) };
 
-/// How many jobs of `L` have begun: each waits for the other one of its pair.
+/// The number of `L` jobs that have started. They run in pairs, and each waits for its partner.
 static LONG_JOBS: AtomicU32 = AtomicU32::new(0);
 
 const MESH_ANSWER: u32 = 1 << 31;
-/// How much `D` sends, without a length, before it says that it was sent.
+/// The bytes that command `D` sends, without a size prefix, before its `drained` response.
 pub const DRAINED_SIZE: usize = 8 << 20;
 
 impl TestMachine {
@@ -270,7 +269,9 @@ impl Machine for TestMachine {
             Event::Drained { conn } => reply(effects, conn, b"drained"),
             Event::Appended { token, result, buffers } => {
                 self.spare.push(buffers);
-                let Some(Waiting::Appends(mut by)) = self.waiting.remove(&token) else { panic!("not asked") };
+                let Some(Waiting::Appends(mut by)) = self.waiting.remove(&token) else {
+                    panic!("unknown token")
+                };
                 for (conn, position) in by.drain(..) {
                     match result {
                         Ok(()) => reply(effects, conn, &position.to_be_bytes()),
@@ -283,16 +284,16 @@ impl Machine for TestMachine {
                 }
             }
             Event::Read { token, result } => {
-                let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("not asked") };
+                let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("unknown token") };
                 reply(effects, conn, &result.expect("the file can be read"));
             }
             Event::Synced { token, result } => {
-                let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("not asked") };
+                let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("unknown token") };
                 result.expect("the file can be synced");
                 reply(effects, conn, b"synced");
             }
             Event::PeerResponse { token, result } => {
-                let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("not asked") };
+                let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("unknown token") };
                 match result {
                     Ok(body) => reply(effects, conn, &body),
                     Err(PeerError::Unreachable) => reply(effects, conn, b"unreachable"),
@@ -307,14 +308,14 @@ impl Machine for TestMachine {
                 effects.push(Effect::PeerResponse { to: from, token, result: Ok(request.body) });
             }
             Event::Job(done) => {
-                let JobResult::FileWork(token, Ok(())) = done else { panic!("no such job is given") };
-                let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("not asked") };
-                let bytes = self.read.lock().expect("no job has panicked").pop_front().expect("it was read");
+                let JobResult::FileWork(token, Ok(())) = done else { panic!("unexpected job result") };
+                let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("unknown token") };
+                let bytes = self.read.lock().expect("no job has panicked").pop_front().expect("a job output");
                 reply(effects, conn, &bytes);
             }
             Event::Mesh { from, message: Mesh::LogsOpened(number) } => {
                 if number & MESH_ANSWER != 0 {
-                    let conn = self.mesh_asked.remove(&(number & !MESH_ANSWER)).expect("asked");
+                    let conn = self.mesh_asked.remove(&(number & !MESH_ANSWER)).expect("a pending request");
                     reply(effects, conn, &from.0.to_be_bytes());
                 } else {
                     effects.push(Effect::Mesh { to: from, message: Mesh::LogsOpened(number | MESH_ANSWER) });
@@ -376,7 +377,7 @@ pub fn start(runtime: Runtime, shards: u16, change: impl FnOnce(&mut Setup)) -> 
     static NUMBER: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
     let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     let dir = std::env::temp_dir().join(format!("corelog-edge-{}-{number}", std::process::id()));
-    std::fs::create_dir_all(&dir).expect("the directory can be made");
+    std::fs::create_dir_all(&dir).expect("the directory can be created");
     let notices: Arc<Mutex<Vec<String>>> = Arc::default();
     let sink = notices.clone();
     let notify = Arc::new(move |core: CoreId, notice: Notice| {
@@ -388,7 +389,7 @@ pub fn start(runtime: Runtime, shards: u16, change: impl FnOnce(&mut Setup)) -> 
     setup.quorum = true;
     setup.listeners = vec![listener("PLAINTEXT")];
     setup.tuning.ring = shards::RingSize { submissions: 64, completions: 256 };
-    // A busy test machine stalls any write; what a detour does has a test of its own.
+    // A busy host can stall any write, so stall detection is off except in the tests for it.
     setup.tuning.slowness.write_ns_max = u64::MAX;
     change(&mut setup);
     let files = dir.clone();
@@ -422,7 +423,7 @@ impl RunningShards {
     }
 }
 
-/// A client with frames.
+/// A client that sends and receives size-prefixed frames.
 pub struct Client {
     pub socket: TcpStream,
     received: VecDeque<u8>,
@@ -442,7 +443,7 @@ impl Client {
 
     pub fn call(&mut self, command: u8, rest: &[u8]) -> Vec<u8> {
         self.send(command, rest);
-        self.reply().expect("the node answers")
+        self.reply().expect("the node responds")
     }
 
     /// Whether the node ends the connection without another response.
@@ -450,7 +451,7 @@ impl Client {
         self.reply().is_none()
     }
 
-    /// Whether nothing comes for so long.
+    /// Whether no bytes arrive within `time`.
     pub fn hears_nothing_for(&mut self, time: Duration) -> bool {
         let end = std::time::Instant::now() + time;
         loop {
@@ -462,7 +463,7 @@ impl Client {
             self.socket.set_read_timeout(Some(left)).expect("a TCP socket");
             match self.socket.peek(&mut [0; 1]) {
                 Ok(_) => return false,
-                // A thread that has closed a ring may be interrupted once by what the kernel does afterwards.
+                // The kernel's teardown of a ring may interrupt the thread that closed it once.
                 Err(error) => assert!(
                     matches!(error.kind(), std::io::ErrorKind::WouldBlock | std::io::ErrorKind::Interrupted),
                     "{error}"
@@ -498,7 +499,7 @@ impl Client {
     }
 }
 
-/// A frame with its length.
+/// Builds a frame with its size prefix.
 pub fn frame(command: u8, rest: &[u8]) -> Vec<u8> {
     let mut bytes = ((rest.len() + 1) as u32).to_be_bytes().to_vec();
     bytes.push(command);
@@ -521,5 +522,5 @@ pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
         }
         std::thread::sleep(Duration::from_millis(10));
     }
-    panic!("never came true: {what}");
+    panic!("timed out waiting until {what}");
 }
