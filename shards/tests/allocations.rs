@@ -64,7 +64,7 @@ static ALLOCATOR: Counting = Counting;
 
 /// This is a single test, since the counters are process-wide.
 #[test]
-fn requests_and_announcements_allocate_nothing() {
+fn steady_state_requests_and_size_prefixes_do_not_allocate() {
     for runtime in BOTH {
         let node = start(runtime, 1, |_| {});
         let mut clients: Vec<Client> = (0..4).map(|_| node.connect()).collect();
@@ -84,8 +84,8 @@ fn requests_and_announcements_allocate_nothing() {
         rounds(100);
         let before = CALLS.load(Ordering::Relaxed);
         rounds(300);
-        let made = CALLS.load(Ordering::Relaxed) - before;
-        assert!(made <= 96, "{runtime:?}: {made} allocations for 9,600 requests");
+        let allocations = CALLS.load(Ordering::Relaxed) - before;
+        assert!(allocations <= 96, "{runtime:?}: {allocations} allocations for 9,600 requests");
 
         const LARGE: usize = 32 << 20;
         let before = BYTES.load(Ordering::Relaxed);
@@ -95,17 +95,17 @@ fn requests_and_announcements_allocate_nothing() {
         assert!(bytes < 4 * LARGE as u64, "{runtime:?}: {bytes} bytes for a frame of {LARGE}");
 
         let before = BYTES.load(Ordering::Relaxed);
-        let mut liars: Vec<Client> = (0..20).map(|_| node.connect()).collect();
-        for liar in &mut liars {
-            liar.socket.write_all(&(100u32 << 20).to_be_bytes()).expect("the node reads");
-            liar.socket.write_all(&[0; 996]).expect("the node reads");
+        let mut stalled_clients: Vec<Client> = (0..20).map(|_| node.connect()).collect();
+        for stalled in &mut stalled_clients {
+            stalled.socket.write_all(&(100u32 << 20).to_be_bytes()).expect("the node reads");
+            stalled.socket.write_all(&[0; 996]).expect("the node reads");
         }
         eventually("all clients have connected", || node.running.stats()[0].connections == 24);
         std::thread::sleep(Duration::from_millis(100));
         let bytes = BYTES.load(Ordering::Relaxed) - before;
         assert!(bytes < 1 << 20, "{runtime:?}: {bytes} bytes for twenty size prefixes of 100 MB");
         assert_eq!(clients[0].call(b'E', b"unmoved"), b"unmoved");
-        drop(liars);
+        drop(stalled_clients);
         node.stop();
     }
 }

@@ -82,17 +82,17 @@ fn burst(client: &mut Client, rng: &mut Rng) {
             writer.write_all(piece).expect("the node reads");
         }
     });
-    let mut answers: Vec<Vec<u8>> =
+    let mut responses: Vec<Vec<u8>> =
         (0..expected.len() + appends).map(|_| client.reply().expect("alive")).collect();
     thread.join().expect("written");
     // Only append responses, which hold a file position, and the controller's echoes are eight bytes long.
-    let before = answers.len();
-    answers.retain(|answer| answer.len() != 8);
-    assert_eq!(before - answers.len(), appends + expected.iter().filter(|e| e.len() == 8).count());
-    expected.retain(|answer| answer.len() != 8);
-    answers.sort();
+    let before = responses.len();
+    responses.retain(|response| response.len() != 8);
+    assert_eq!(before - responses.len(), appends + expected.iter().filter(|e| e.len() == 8).count());
+    expected.retain(|response| response.len() != 8);
+    responses.sort();
     expected.sort();
-    assert!(answers == expected);
+    assert!(responses == expected);
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn every_shard_count_echoes_on_both_backends() {
 }
 
 #[test]
-fn a_connection_goes_to_the_core_that_has_the_fewest() {
+fn new_connection_goes_to_the_core_with_the_fewest_connections() {
     for runtime in ALL {
         let node = start(runtime, 4, |_| {});
         let mut clients: Vec<(Vec<u8>, Client)> = Vec::new();
@@ -76,7 +76,7 @@ fn cores_reach_one_another_and_the_quorum() {
 }
 
 #[test]
-fn more_messages_than_a_lane_holds_arrive_in_order() {
+fn messages_beyond_the_channel_capacity_are_all_delivered() {
     for runtime in ALL {
         let node = start(runtime, 2, |_| {});
         let mut client = node.connect();
@@ -92,27 +92,27 @@ fn more_messages_than_a_lane_holds_arrive_in_order() {
 }
 
 #[test]
-fn what_waits_for_a_core_that_does_not_listen_is_bounded() {
+fn channel_backlog_to_a_blocked_core_is_bounded() {
     const MESSAGES: usize = 60_000;
     for runtime in ALL {
         let node = start(runtime, 2, |_| {});
         let mut clients = [node.connect(), node.connect()];
         let cores = clients.each_mut().map(|client| client.call(b'W', b""));
         assert_ne!(cores[0], cores[1], "the clients are on different cores");
-        let [mut asking, mut holding] = clients;
+        let [mut requester, mut blocker] = clients;
         let closed = GATE.close();
-        holding.send(b'X', b"");
+        blocker.send(b'X', b"");
         eventually("the core is blocked", || GATE.is_waited_at.load(Ordering::Acquire));
-        let mut socket = asking.socket.try_clone().expect("a descriptor");
+        let mut socket = requester.socket.try_clone().expect("a descriptor");
         let burst: Vec<u8> = (0..MESSAGES).flat_map(|_| frame(b'M', &cores[1])).collect();
         let writer = std::thread::spawn(move || std::io::Write::write_all(&mut socket, &burst));
         let here = usize::from(u16::from_be_bytes([cores[0][0], cores[0][1]]));
         eventually("reading pauses", || node.running.stats()[here].channel_pauses > 0);
         drop(closed);
         for _ in 0..MESSAGES {
-            assert_eq!(asking.reply().expect("alive"), cores[1]);
+            assert_eq!(requester.reply().expect("alive"), cores[1]);
         }
-        assert_eq!(holding.reply().expect("alive"), b"open");
+        assert_eq!(blocker.reply().expect("alive"), b"open");
         writer.join().expect("no panic").expect("the node reads the whole burst");
         let most = node.running.stats()[here].channel_backlog_max;
         // The backlog limit, plus the messages that one turn can add.
@@ -131,7 +131,7 @@ fn a_node_without_a_quorum_reaches_no_controller() {
 }
 
 #[test]
-fn jobs_and_timers_come_back() {
+fn jobs_complete_and_timers_fire() {
     for runtime in ALL {
         let node = start(runtime, 2, |_| {});
         let mut client = node.connect();
@@ -155,7 +155,7 @@ fn jobs_and_timers_come_back() {
 
 /// For example, a coordinator must be able to load during a compaction.
 #[test]
-fn a_long_job_does_not_wait_for_the_end_of_another() {
+fn long_jobs_run_concurrently() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -185,7 +185,7 @@ fn a_panic_in_a_job_ends_the_process() {
 }
 
 #[test]
-fn a_stop_is_answered_by_all_cores_and_closes_connections_after_their_last_bytes() {
+fn shutdown_stops_all_cores_and_closes_connections() {
     for runtime in ALL {
         let mut node = start(runtime, 2, |_| {});
         let mut client = node.connect();
@@ -198,7 +198,7 @@ fn a_stop_is_answered_by_all_cores_and_closes_connections_after_their_last_bytes
 }
 
 #[test]
-fn a_second_stop_forces_a_machine_that_does_not_end() {
+fn second_stop_request_forces_a_stuck_shutdown() {
     for runtime in ALL {
         let mut node = start(runtime, 2, |_| {});
         let mut client = node.connect();
@@ -234,7 +234,7 @@ fn descriptors() -> usize {
 }
 
 #[test]
-fn the_backend_asked_for_is_the_one_that_runs() {
+fn configured_runtime_is_used() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         assert_eq!(node.running.runtime(), runtime);

@@ -42,12 +42,12 @@ fn count(node: &RunningShards, client: &mut Client, request: &[u8]) -> Calls {
 }
 
 /// Allows 10% more calls, since a burst may arrive in two parts and a wake-up may be spurious.
-fn assert_about(what: &str, found: u64, wanted: u64) {
-    assert!(found <= wanted + wanted / 10, "{what}: {found} calls for {wanted}");
+fn assert_about(name: &str, found: u64, wanted: u64) {
+    assert!(found <= wanted + wanted / 10, "{name}: {found} calls for {wanted}");
 }
 
 #[test]
-fn eight_appends_at_once_cost_four_calls() {
+fn eight_pipelined_appends_cost_four_system_calls() {
     for runtime in BOTH {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -79,7 +79,7 @@ fn a_fetch_costs_a_send_and_a_sendfile() {
 }
 
 #[test]
-fn an_idle_node_makes_no_calls() {
+fn idle_node_makes_no_system_calls() {
     for runtime in BOTH {
         let node = start(runtime, 2, |_| {});
         let mut clients: Vec<Client> = (0..4).map(|_| node.connect()).collect();

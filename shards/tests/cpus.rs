@@ -13,7 +13,7 @@ fn allowed(task: &str) -> Option<Vec<usize>> {
 }
 
 #[test]
-fn a_shard_keeps_to_its_cpu_with_its_jobs_and_the_others_keep_to_theirs() {
+fn thread_affinity_matches_the_cpu_layout() {
     let usable = allowed("self").expect("the kernel reports the affinity");
     // The two are equal on a host with one CPU.
     let (one, other) = (usable[0], usable[usable.len() - 1]);

@@ -7,7 +7,7 @@ use support::*;
 
 /// Installs a seccomp filter that denies `io_uring_setup` to this thread and the threads it starts, as
 /// container engines do. Rings of at most `allowed` entries are permitted.
-fn refuse_io_uring(errno: u32, allowed: u32) {
+fn deny_io_uring(errno: u32, allowed: u32) {
     const JUMP_IF_GREATER: u16 = (libc::BPF_JMP | libc::BPF_JGT | libc::BPF_K) as u16;
     const LOAD: u16 = (libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16;
     const JUMP_IF_EQUAL: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
@@ -33,16 +33,16 @@ fn refuse_io_uring(errno: u32, allowed: u32) {
 }
 
 /// Runs the test on its own thread, since a seccomp filter cannot be removed.
-fn filtered(errno: i32, allowed: u32, what: impl FnOnce() + Send + 'static) {
+fn filtered(errno: i32, allowed: u32, body: impl FnOnce() + Send + 'static) {
     let thread = std::thread::spawn(move || {
-        refuse_io_uring(errno as u32, allowed);
-        what();
+        deny_io_uring(errno as u32, allowed);
+        body();
     });
     thread.join().expect("the test passes under the filter");
 }
 
 #[test]
-fn a_seccomp_profile_leads_to_epoll_with_the_reason() {
+fn seccomp_denial_falls_back_to_epoll_with_the_reason() {
     for (errno, why) in [
         (libc::EPERM, RingUnavailable::ByPolicy(libc::EPERM)),
         (libc::ENOSYS, RingUnavailable::NotInKernel),
@@ -62,7 +62,7 @@ fn a_seccomp_profile_leads_to_epoll_with_the_reason() {
 }
 
 #[test]
-fn a_limit_that_allows_the_trial_but_not_all_rings_leads_to_epoll_too() {
+fn memlock_limit_that_fits_only_the_probe_falls_back_to_epoll() {
     filtered(libc::ENOMEM, 8, || {
         let node = start(Runtime::Epoll, 3, |setup| setup.runtime = None);
         assert_eq!(node.running.runtime(), Runtime::Epoll);
@@ -83,7 +83,7 @@ fn smaller_rings_are_tried_before_epoll() {
 }
 
 #[test]
-fn asking_for_the_ring_where_it_is_refused_is_an_error_that_says_what_to_change() {
+fn configured_ring_runtime_fails_with_advice_if_io_uring_is_denied() {
     filtered(libc::EPERM, 0, || {
         let setup = shards::Setup {
             runtime: Some(Runtime::Ring),
@@ -93,7 +93,7 @@ fn asking_for_the_ring_where_it_is_refused_is_an_error_that_says_what_to_change(
             )
         };
         let dir = std::env::temp_dir();
-        let Err(error) = shards::run(setup, move |seat| TestMachine::new(seat, &dir)) else {
+        let Err(error) = shards::run(setup, move |context| TestMachine::new(context, &dir)) else {
             panic!("io_uring is denied");
         };
         assert!(matches!(error, StartError::Ring(_, RingUnavailable::ByPolicy(_))));

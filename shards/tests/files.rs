@@ -11,7 +11,7 @@ use shards::Runtime;
 use support::*;
 
 #[test]
-fn appends_of_many_connections_lie_one_behind_the_other() {
+fn appends_of_many_connections_are_contiguous() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut clients: Vec<Client> = (0..8).map(|_| node.connect()).collect();
@@ -39,7 +39,7 @@ fn block(number: u32, round: u32) -> Vec<u8> {
 }
 
 #[test]
-fn more_slices_than_one_call_takes_are_all_written() {
+fn appends_beyond_the_pwritev_slice_limit_are_all_written() {
     for runtime in ALL {
         for through_backend in [false, true] {
             let node = start(runtime, 1, |setup| {
@@ -85,7 +85,7 @@ fn appends_of_a_stalled_file_take_the_detour_in_order() {
 }
 
 #[test]
-fn a_core_writes_no_file_itself_while_space_is_kept_for_it() {
+fn append_is_not_inline_while_fallocate_is_in_flight() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -104,7 +104,7 @@ fn a_core_writes_no_file_itself_while_space_is_kept_for_it() {
 }
 
 #[test]
-fn cold_reads_bring_what_is_there_and_sync_comes_back() {
+fn reads_after_a_sync_return_the_bytes_up_to_the_end_of_the_file() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -119,11 +119,11 @@ fn cold_reads_bring_what_is_there_and_sync_comes_back() {
         for i in 0..300u64 {
             client.send(b'R', &at(i * 7, 100));
         }
-        let mut answers: Vec<Vec<u8>> = (0..300).map(|_| client.reply().expect("alive")).collect();
+        let mut responses: Vec<Vec<u8>> = (0..300).map(|_| client.reply().expect("alive")).collect();
         let mut expected: Vec<Vec<u8>> = (0..300).map(|i| bytes[i * 7..i * 7 + 100].to_vec()).collect();
-        answers.sort();
+        responses.sort();
         expected.sort();
-        assert!(answers == expected);
+        assert!(responses == expected);
         node.stop();
     }
 }
@@ -133,22 +133,22 @@ fn evict(path: &Path) -> bool {
     let file = std::fs::File::open(path).expect("the file exists");
     let (range, mut pages) = ([0_u64; 2], [0_u64; 5]);
     // SAFETY: the second call (cachestat) reads and writes two arrays of the size it expects.
-    let can_tell = unsafe {
+    let has_cachestat = unsafe {
         libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED);
         libc::syscall(451, file.as_raw_fd(), range.as_ptr(), pages.as_mut_ptr(), 0) == 0
     };
-    can_tell && std::fs::OpenOptions::new().read(true).custom_flags(libc::O_DIRECT).open(path).is_ok()
+    has_cachestat && std::fs::OpenOptions::new().read(true).custom_flags(libc::O_DIRECT).open(path).is_ok()
 }
 
 #[test]
-fn what_lies_on_the_disk_alone_comes_past_the_page_cache() {
+fn uncached_ranges_are_read_with_direct_io() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
         let bytes: Vec<u8> = (0..900_001_u32).map(|i| (i % 251) as u8).collect();
         client.call(b'A', &bytes);
         assert_eq!(client.call(b'S', b""), b"synced");
-        let can_be = evict(&node.dir.join("core-0.log"));
+        let supports_direct = evict(&node.dir.join("core-0.log"));
         // Covers an aligned range, unaligned ranges, the end of the file, and a range too large for a direct
         // read.
         for (begin, end) in [(0, 131_072), (1, 200_000), (4095, 260_000), (700_000, 900_001), (0, 900_001)] {
@@ -156,7 +156,7 @@ fn what_lies_on_the_disk_alone_comes_past_the_page_cache() {
             assert!(read == bytes[begin..end], "{begin}..{end}");
         }
         assert!(client.call(b'R', &at(850_000, 200_000)) == bytes[850_000..], "a short read at EOF");
-        match can_be {
+        match supports_direct {
             true => eventually("a read uses direct I/O", || node.running.stats()[0].direct_reads > 0),
             false => {
                 println!("nothing goes past the page cache: the kernel or the filesystem does not let it")
@@ -167,7 +167,7 @@ fn what_lies_on_the_disk_alone_comes_past_the_page_cache() {
 }
 
 #[test]
-fn ranges_come_from_the_file_in_order_with_what_stands_between_them() {
+fn sendfile_ranges_and_other_responses_keep_their_order() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -188,7 +188,7 @@ fn ranges_come_from_the_file_in_order_with_what_stands_between_them() {
 }
 
 #[test]
-fn a_range_that_comes_up_short_closes_its_connection_only() {
+fn short_sendfile_closes_only_its_connection() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let (mut client, mut other) = (node.connect(), node.connect());
@@ -202,7 +202,7 @@ fn a_range_that_comes_up_short_closes_its_connection_only() {
 }
 
 #[test]
-fn a_full_disk_and_a_missing_file_are_told_apart() {
+fn full_disk_and_missing_file_return_different_errors() {
     for runtime in ALL {
         for through_backend in [false, true] {
             let slow = |setup: &mut shards::Setup| {

@@ -11,7 +11,7 @@ use shards::{Configured, ConnectionLimits, ListenerLimits, ListenerSetup};
 use support::*;
 
 #[test]
-fn frames_are_found_however_they_are_cut() {
+fn frames_are_reassembled_from_any_fragmentation() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -47,7 +47,7 @@ fn whole_frames(mut bytes: &[u8]) -> usize {
 }
 
 #[test]
-fn more_connections_than_the_ring_has_places_are_all_served() {
+fn more_connections_than_ring_entries_are_all_served() {
     for runtime in ALL {
         let node = start(runtime, 1, |setup| setup.backlog = 1024);
         let mut clients: Vec<Client> = (0..500).map(|_| node.connect()).collect();
@@ -82,7 +82,7 @@ fn an_invalid_frame_length_closes_the_connection() {
 }
 
 #[test]
-fn large_frames_pass_both_ways() {
+fn large_frames_are_received_and_sent() {
     for runtime in ALL {
         let node = start(runtime, 2, |_| {});
         let mut client = node.connect();
@@ -97,14 +97,14 @@ fn large_frames_pass_both_ways() {
 }
 
 #[test]
-fn a_client_that_does_not_read_is_not_read_from_and_loses_nothing() {
+fn backpressured_client_loses_no_responses() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
-        let ask = frame(b'Z', &1_000_000u32.to_be_bytes());
+        let request = frame(b'Z', &1_000_000u32.to_be_bytes());
         // Unread requests stay in the socket, so their responses are not allocated yet.
         for _ in 0..60 {
-            client.socket.write_all(&ask).expect("small enough for the socket's buffer");
+            client.socket.write_all(&request).expect("small enough for the socket's buffer");
         }
         let mut other = node.connect();
         assert_eq!(other.call(b'E', b"never notices"), b"never notices");
@@ -117,7 +117,7 @@ fn a_client_that_does_not_read_is_not_read_from_and_loses_nothing() {
 }
 
 #[test]
-fn reading_pauses_when_the_machine_says_so() {
+fn muted_connection_is_not_read() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -130,7 +130,7 @@ fn reading_pauses_when_the_machine_says_so() {
 }
 
 #[test]
-fn a_connection_is_closed_after_its_last_bytes() {
+fn close_flushes_pending_responses_first() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -144,7 +144,7 @@ fn a_connection_is_closed_after_its_last_bytes() {
 }
 
 #[test]
-fn a_client_that_has_finished_sending_still_gets_its_answers() {
+fn half_closed_client_still_gets_its_responses() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -158,7 +158,7 @@ fn a_client_that_has_finished_sending_still_gets_its_answers() {
 }
 
 #[test]
-fn idle_connections_end_and_busy_ones_do_not() {
+fn connections_max_idle_ms_closes_only_idle_connections() {
     for runtime in ALL {
         let node = start(runtime, 1, |setup| setup.idle = Some(Duration::from_millis(1200)));
         let (mut idle, mut waiting, mut busy) = (node.connect(), node.connect(), node.connect());
@@ -204,7 +204,7 @@ fn a_listener_pauses_at_max_connections() {
 }
 
 #[test]
-fn the_machine_hears_when_what_it_has_queued_is_sent() {
+fn drained_event_follows_the_queued_output() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();
@@ -217,7 +217,7 @@ fn the_machine_hears_when_what_it_has_queued_is_sent() {
 }
 
 #[test]
-fn a_listener_has_a_limit_of_its_own_and_an_address_too() {
+fn max_connections_applies_per_listener_and_per_ip() {
     for runtime in ALL {
         let node = start(runtime, 1, |setup| {
             setup.listeners.push(listener("SECOND"));
@@ -243,7 +243,7 @@ fn a_listener_has_a_limit_of_its_own_and_an_address_too() {
 }
 
 #[test]
-fn brokers_get_in_where_clients_fill_the_node_and_the_longest_idle_client_goes() {
+fn inter_broker_connection_at_max_connections_evicts_the_longest_idle_client() {
     for runtime in ALL {
         let node = start(runtime, 1, |setup| {
             setup.listeners.push(listener("BROKERS"));
@@ -266,7 +266,7 @@ fn brokers_get_in_where_clients_fill_the_node_and_the_longest_idle_client_goes()
 fn listeners_are_opened_and_closed_while_the_node_runs() {
     for runtime in ALL {
         let node = start(runtime, 2, |_| {});
-        let follow = |listeners: Vec<ListenerSetup>| {
+        let reconfigure = |listeners: Vec<ListenerSetup>| {
             let alone = ListenerLimits { connections_max: 1, ..Default::default() };
             let limits =
                 ConnectionLimits { listeners: vec![ListenerLimits::default(), alone], ..Default::default() };
@@ -277,14 +277,17 @@ fn listeners_are_opened_and_closed_while_the_node_runs() {
             let free = TcpListener::bind("127.0.0.1:0").expect("a free port");
             let address = free.local_addr().expect("the socket is bound");
             drop(free);
-            follow(vec![listener("PLAINTEXT"), ListenerSetup { port: address.port(), ..listener(name) }]);
+            reconfigure(vec![
+                listener("PLAINTEXT"),
+                ListenerSetup { port: address.port(), ..listener(name) },
+            ]);
             eventually("the listener is open", || TcpStream::connect(address).is_ok());
             let mut client = Client::to(address);
             assert_eq!(client.call(b'E', b"x"), b"x");
             let mut second = Client::to(address);
             second.send(b'E', b"x");
             assert!(second.hears_nothing_for(Duration::from_millis(50)), "the limit is this listener's");
-            follow(vec![listener("PLAINTEXT")]);
+            reconfigure(vec![listener("PLAINTEXT")]);
             assert!(client.is_closed());
             eventually("listener closed", || TcpStream::connect(address).is_err());
             assert_eq!(stays.call(b'E', b"x"), b"x");
@@ -294,7 +297,7 @@ fn listeners_are_opened_and_closed_while_the_node_runs() {
 }
 
 #[test]
-fn above_the_creation_rate_connections_wait() {
+fn max_connection_creation_rate_delays_connections() {
     for runtime in ALL {
         let node = start(runtime, 1, |setup| setup.connections.creation_rate_max = 20);
         let began = Instant::now();
@@ -327,7 +330,7 @@ fn controller_connections_go_to_the_quorum_and_clients_wait_until_the_node_is_re
 }
 
 #[test]
-fn over_its_budget_the_node_serves_everybody_one_after_the_other() {
+fn all_clients_are_served_above_queued_max_request_bytes() {
     for runtime in ALL {
         let node = start(runtime, 2, |setup| setup.queued_request_bytes_max = Some(2 << 20));
         let address = node.address();
@@ -381,7 +384,7 @@ fn clients_that_stall_in_the_middle_of_frames_do_not_stop_the_others() {
 }
 
 #[test]
-fn many_small_requests_with_large_answers_hold_a_bounded_number_of_answers() {
+fn pipelined_requests_with_large_responses_use_bounded_memory() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});
         let mut client = node.connect();

@@ -39,21 +39,21 @@ enum Waiting {
 
 /// The test state machine. On the quorum's core it echoes peer requests.
 pub struct TestMachine {
-    seat: CoreContext,
+    context: CoreContext,
     file: FileRef,
     end: u64,
     planned: Vec<Bytes>,
     planned_at: u64,
     planned_by: Vec<(ConnId, u64)>,
     /// An append that is queued once the previous append has completed.
-    once_more: Option<(ConnId, BytesMut)>,
+    next_append: Option<(ConnId, BytesMut)>,
     spare: Vec<Vec<Bytes>>,
     spare_by: Vec<Vec<(ConnId, u64)>>,
     waiting: HashMap<Token, Waiting>,
     next_token: u64,
     /// The outputs of completed jobs.
     read: Arc<Mutex<VecDeque<Vec<u8>>>>,
-    mesh_asked: HashMap<u32, ConnId>,
+    mesh_pending: HashMap<u32, ConnId>,
     timers: Vec<(Mono, ConnId)>,
     paused: Vec<(Mono, ConnId)>,
     open: HashSet<ConnId>,
@@ -89,26 +89,26 @@ pub static GATE: Gate = Gate { is_open: AtomicBool::new(false), is_waited_at: At
 /// The number of `L` jobs that have started. They run in pairs, and each waits for its partner.
 static LONG_JOBS: AtomicU32 = AtomicU32::new(0);
 
-const MESH_ANSWER: u32 = 1 << 31;
+const MESH_RESPONSE: u32 = 1 << 31;
 /// The bytes that command `D` sends, without a size prefix, before its `drained` response.
 pub const DRAINED_SIZE: usize = 8 << 20;
 
 impl TestMachine {
-    pub fn new(seat: CoreContext, dir: &Path) -> Self {
-        let file = FileHandle::new(dir.join(format!("core-{}.log", seat.core.0)));
+    pub fn new(context: CoreContext, dir: &Path) -> Self {
+        let file = FileHandle::new(dir.join(format!("core-{}.log", context.core.0)));
         Self {
-            seat,
+            context,
             file,
             end: 0,
             planned: Vec::new(),
             planned_at: 0,
             planned_by: Vec::new(),
-            once_more: None,
+            next_append: None,
             spare: Vec::new(),
             spare_by: Vec::new(),
             waiting: HashMap::new(),
             next_token: 1,
-            mesh_asked: HashMap::new(),
+            mesh_pending: HashMap::new(),
             read: Arc::default(),
             timers: Vec::new(),
             paused: Vec::new(),
@@ -140,7 +140,7 @@ impl TestMachine {
             b'A' => self.plan(conn, rest),
             b'G' => {
                 effects.push(Effect::Allocate { file: self.file.clone(), from: self.end, len: 1 << 20 });
-                self.once_more = Some((conn, rest.clone()));
+                self.next_append = Some((conn, rest.clone()));
                 self.plan(conn, rest);
             }
             b'R' => {
@@ -164,7 +164,7 @@ impl TestMachine {
                 let to = CoreId(u16::from_be_bytes([rest[0], rest[1]]));
                 let number = self.next_token as u32;
                 self.next_token += 1;
-                self.mesh_asked.insert(number, conn);
+                self.mesh_pending.insert(number, conn);
                 effects.push(Effect::Mesh { to, message: Mesh::LogsOpened(number) });
             }
             b'Q' | b'B' => {
@@ -190,12 +190,12 @@ impl TestMachine {
                 effects.job(JobQueue::Long, move |_| {
                     let pair = LONG_JOBS.fetch_add(1, Ordering::AcqRel) / 2;
                     let begin = Instant::now();
-                    let has_company = || LONG_JOBS.load(Ordering::Acquire) >= pair * 2 + 2;
-                    while !has_company() && begin.elapsed() < Duration::from_secs(5) {
+                    let has_partner = || LONG_JOBS.load(Ordering::Acquire) >= pair * 2 + 2;
+                    while !has_partner() && begin.elapsed() < Duration::from_secs(5) {
                         std::thread::sleep(Duration::from_millis(1));
                     }
-                    let said: &[u8] = if has_company() { b"together" } else { b"alone" };
-                    read.lock().expect("no job has panicked").push_back(said.to_vec());
+                    let outcome: &[u8] = if has_partner() { b"together" } else { b"alone" };
+                    read.lock().expect("no job has panicked").push_back(outcome.to_vec());
                     JobResult::FileWork(token, Ok(()))
                 });
             }
@@ -231,7 +231,7 @@ impl TestMachine {
                 }
                 reply(effects, conn, b"open");
             }
-            b'W' => reply(effects, conn, &self.seat.core.0.to_be_bytes()),
+            b'W' => reply(effects, conn, &self.context.core.0.to_be_bytes()),
             b'Y' => {
                 effects.push(Effect::Ready);
                 reply(effects, conn, b"ready");
@@ -279,7 +279,7 @@ impl Machine for TestMachine {
                     }
                 }
                 self.spare_by.push(by);
-                if let Some((conn, bytes)) = self.once_more.take() {
+                if let Some((conn, bytes)) = self.next_append.take() {
                     self.plan(conn, bytes);
                 }
             }
@@ -304,7 +304,7 @@ impl Machine for TestMachine {
             Event::Dialed { .. } => panic!("unexpected dial"),
             Event::CacheChecked { .. } => panic!("unexpected cache check"),
             Event::PeerRequest { from, token, request } => {
-                assert_eq!(Some(self.seat.core), self.seat.quorum);
+                assert_eq!(Some(self.context.core), self.context.quorum);
                 effects.push(Effect::PeerResponse { to: from, token, result: Ok(request.body) });
             }
             Event::Job(done) => {
@@ -314,11 +314,13 @@ impl Machine for TestMachine {
                 reply(effects, conn, &bytes);
             }
             Event::Mesh { from, message: Mesh::LogsOpened(number) } => {
-                if number & MESH_ANSWER != 0 {
-                    let conn = self.mesh_asked.remove(&(number & !MESH_ANSWER)).expect("a pending request");
+                if number & MESH_RESPONSE != 0 {
+                    let conn =
+                        self.mesh_pending.remove(&(number & !MESH_RESPONSE)).expect("a pending request");
                     reply(effects, conn, &from.0.to_be_bytes());
                 } else {
-                    effects.push(Effect::Mesh { to: from, message: Mesh::LogsOpened(number | MESH_ANSWER) });
+                    effects
+                        .push(Effect::Mesh { to: from, message: Mesh::LogsOpened(number | MESH_RESPONSE) });
                 }
             }
             Event::Mesh { .. } => panic!("unexpected mesh message"),
@@ -393,7 +395,7 @@ pub fn start(runtime: Runtime, shards: u16, change: impl FnOnce(&mut Setup)) -> 
     setup.tuning.slowness.write_ns_max = u64::MAX;
     change(&mut setup);
     let files = dir.clone();
-    let running = run(setup, move |seat| TestMachine::new(seat, &files)).expect("the node starts");
+    let running = run(setup, move |context| TestMachine::new(context, &files)).expect("the node starts");
     RunningShards { running, dir, notices }
 }
 
@@ -515,12 +517,12 @@ pub fn at(position: u64, len: u32) -> Vec<u8> {
 }
 
 /// Waits until `condition` holds.
-pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
+pub fn eventually(description: &str, mut condition: impl FnMut() -> bool) {
     for _ in 0..1000 {
         if condition() {
             return;
         }
         std::thread::sleep(Duration::from_millis(10));
     }
-    panic!("timed out waiting until {what}");
+    panic!("timed out waiting until {description}");
 }
