@@ -1,4 +1,4 @@
-//! The only map from what went wrong inside to Kafka's error codes and sentences.
+//! The only mapping from internal errors to Kafka's error codes and messages.
 
 use protocol::ErrorCode;
 use protocol::client::produce::BatchIndexAndErrorMessage;
@@ -7,7 +7,7 @@ use storage::AppendError;
 
 use crate::messages::partition::ErrorDetails;
 
-/// What a log's refusal of a batch is called.
+/// The error code for a batch that the log has rejected.
 #[must_use]
 pub fn of_append(error: &AppendError) -> (ErrorCode, Option<Box<ErrorDetails>>) {
     let code = match error {
@@ -22,8 +22,9 @@ pub fn of_append(error: &AppendError) -> (ErrorCode, Option<Box<ErrorDetails>>) 
     (code, None)
 }
 
-/// What a Produce of this version is told where the coordinator of its transaction has not let a partition in. Clients before version 11 do not know
-/// TRANSACTION_ABORTABLE, and those before 12 would not try again after what passes with time: they do after NOT_ENOUGH_REPLICAS.
+/// The Produce error for a failed transaction verification. Clients before version 11 do not know
+/// TRANSACTION_ABORTABLE. Those before 12 would not retry transient coordinator errors, but do retry
+/// NOT_ENOUGH_REPLICAS.
 #[must_use]
 pub fn of_admission(code: ErrorCode, version: i16) -> (ErrorCode, Option<Box<ErrorDetails>>) {
     let code = match code {
@@ -50,8 +51,8 @@ pub fn of_admission(code: ErrorCode, version: i16) -> (ErrorCode, Option<Box<Err
     (code, Some(Box::new(ErrorDetails { message: Some(message), records: Vec::new() })))
 }
 
-/// What a share consumer is told when the share coordinator has failed a read or a write, and whether the leader's copy of the state
-/// is void.
+/// Maps a share coordinator's read or write error to the consumer's error, and to whether the leader's cached
+/// state is invalid.
 #[must_use]
 pub fn of_share_state(code: ErrorCode) -> (ErrorCode, bool) {
     match code {
@@ -64,7 +65,7 @@ pub fn of_share_state(code: ErrorCode) -> (ErrorCode, bool) {
     }
 }
 
-/// What validation's refusal of a batch is called. Kafka has words of its own only where it names records.
+/// The error for a batch that has failed validation. Kafka has a specific message only for record errors.
 #[must_use]
 pub fn of_reject(reject: &Reject) -> (ErrorCode, Option<Box<ErrorDetails>>) {
     match reject {
@@ -87,7 +88,7 @@ pub fn of_reject(reject: &Reject) -> (ErrorCode, Option<Box<ErrorDetails>>) {
     }
 }
 
-/// Whether Kafka meets the fault only after it has looked the log up, so that its answer says where the log starts.
+/// Whether Kafka detects this error after looking up the log, so that its response has the log start offset.
 #[must_use]
 pub fn names_log_start(reject: &Reject, version: i16) -> bool {
     match reject {
@@ -95,7 +96,7 @@ pub fn names_log_start(reject: &Reject, version: i16) -> bool {
         Reject::Invalid(invalid) => {
             !matches!(invalid, Invalid::NoBatch | Invalid::OldFormat | Invalid::SeveralBatches)
         }
-        // Codecs beyond zstd are met with zstd's own check below version 7.
+        // Below version 7, Kafka's zstd check also rejects higher codec ids.
         Reject::Unknown(Unknown::Codec(_)) => version >= 7,
         Reject::Records(_) | Reject::Unknown(_) => true,
     }

@@ -1,8 +1,9 @@
-//! Everything a broker decides: the turn, connections and their requests, partitions, coordinators, the node's life,
-//! the quorum's core; one file per API.
+//! The broker's logic: connections, request handlers, partitions, coordinators, the broker lifecycle and the
+//! quorum's core.
 //!
-//! Pure: no clock, no I/O, no randomness but the generator each machine is given. Whoever runs a core owns its
-//! [`Machine`], hands it events and performs its effects (see [`turn`]).
+//! The crate is pure: it has no clock, no I/O, and no randomness beyond each machine's seeded generator. The
+//! event loop or the simulator owns a core's [`Machine`], feeds it events and performs its effects (see
+//! [`turn`]).
 
 #![forbid(unsafe_code)]
 

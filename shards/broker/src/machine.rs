@@ -1,4 +1,4 @@
-//! What the loop runs: one synchronous, total state machine per core.
+//! The interface to the event loop: one synchronous, total state machine per core.
 //!
 //! The shards and the quorum are both machines; the loop and the simulator know nothing else of them.
 
@@ -10,29 +10,29 @@ use crate::messages::effect::Effects;
 use crate::messages::event::Event;
 use crate::report::{Report, ReportRequest};
 
-/// A core's deciding part. The loop is the only owner of the `&mut`.
+/// A core's state machine. Only the event loop has mutable access to it.
 pub trait Machine {
-    /// Takes one event in and adds what follows from it to the effects.
+    /// Handles one event and appends the resulting effects.
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects);
 
-    /// Runs what is due. Called when `deadline` has passed, and may be called at any time.
+    /// Runs expired timers. Called when `deadline` has passed, and may be called at any time.
     fn tick(&mut self, now: Now, effects: &mut Effects);
 
-    /// Ends a pass: emits what was collected over its events (one append per partition).
+    /// Ends a pass and emits its batched work, such as one append per partition.
     fn finish(&mut self, now: Now, effects: &mut Effects);
 
-    /// Whether it wants to know how long its passes take.
+    /// Whether the event loop should measure passes and call `on_pass_timed`.
     fn is_timed(&self) -> bool {
         false
     }
 
-    /// The last pass took so long.
+    /// Reports the duration of the last pass.
     fn on_pass_timed(&mut self, _now: Now, _time: Duration) {}
 
     /// The loop begins a turn at this time, or, with [`Mono::NEVER`], goes to sleep.
     fn on_turn(&mut self, _began: Mono) {}
 
-    /// Answers whoever looks at the node, if it has something to tell.
+    /// Builds a report for the admin server; `None` if the request does not apply to this core.
     fn report(&self, _question: &ReportRequest) -> Option<Report> {
         None
     }

@@ -1,11 +1,11 @@
-//! What a core counts of its own work.
+//! The metrics of one core.
 //!
-//! Plain integers that the core alone touches. Under which names they are shown stands in one table, `src/admin/table.rs`; whoever
-//! looks is told by a [`report`](crate::report).
+//! They are plain integers that only their core touches. The admin server reads them through a
+//! [`report`](crate::report), and `src/admin/table.rs` has their exported names.
 //!
 //! Invariants:
-//! - no count falls while the node runs: what was counted of a topic that is deleted stays in the total;
-//! - counting allocates nothing, but for the first request of an API.
+//! - no counter decreases while the node runs: a deleted topic's counts stay in the total;
+//! - counting does not allocate, except for the first request of an API.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use storage::jobs::open::OpenReport;
 
 use crate::messages::request_head::RequestHead;
 
-/// The unit of times, in nanoseconds: it costs less to reckon in than a microsecond.
+/// The unit of request times, in nanoseconds. A shift is cheaper than a division into microseconds.
 pub const TIME_NS: u64 = 1 << TIME_SHIFT;
 const TIME_SHIFT: u32 = 10;
 
@@ -32,36 +32,32 @@ const _: () = {
     }
 };
 
-/// What a core counts. See the module's comment.
+/// A core's counters and histograms.
 #[derive(Default)]
 pub struct Metrics {
     /// By listener.
     pub authentications: Vec<AuthenticationCounts>,
-    /// By the place of the API; none before its first request.
+    /// Indexed by API; `None` before its first request.
     apis: Vec<Option<Box<ApiCounts>>>,
-    /// Whose request was taken up or answered last.
+    /// The API of the request that last started or completed.
     last: Option<ApiKey>,
-    /// By topic.
     pub topics: Topics,
-    /// Rows that answers to fetches had, whatever they said.
+    /// Partitions in Fetch responses, with or without an error.
     pub fetch_rows: u64,
-    /// Rows of produces without an error.
+    /// Partitions produced to without an error.
     pub produce_rows: u64,
     /// How long syncs of logs took, in microseconds.
     pub syncs: Histogram,
-    /// Fetches that were answered with less than they waited for, since their time was up.
+    /// Fetches that timed out before reaching `min_bytes`.
     pub fetches_expired: u64,
-    /// Produces that their replicas have not got in time.
+    /// Produces that timed out waiting for the ISR.
     pub produces_expired: u64,
-    /// Connections that were closed since a request had no answer: one that cannot be read, or is not served.
+    /// Connections closed in place of a response, as for a malformed or unsupported request.
     pub closed_without_response: u64,
-    /// Of leaders and followers.
     pub replication: ReplicationCounts,
-    /// Those of all fetches that were a follower's.
+    /// The followers' share of the Fetch counts.
     pub follower_fetches: Box<ApiCounts>,
-    /// Of bad batches, logs and disks.
     pub faults: FaultCounts,
-    /// Of queues that were full.
     pub rejected: RejectedCounts,
     pub deferred: DeferredCounts,
     pub share: ShareCounts,
@@ -69,7 +65,7 @@ pub struct Metrics {
     pub share_loads: Histogram,
     /// By `CoordinatorKind`.
     pub loads: [LoadTimes; 3],
-    /// Of WriteShareGroupState, per partition, from its arrival at the coordinator to its response.
+    /// WriteShareGroupState latency per partition, from its arrival at the coordinator to its response.
     pub share_writes: LoadTimes,
     pub rebalances: RebalanceCounts,
     pub moves: MoveCounts,
@@ -82,7 +78,7 @@ pub struct MoveCounts {
     pub for_load: u64,
 }
 
-/// Of share sessions and of the share-partitions that a shard leads.
+/// The metrics of share sessions and of the share-partitions that a shard leads.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct ShareCounts {
     /// Offsets, by acknowledge type.
@@ -115,20 +111,20 @@ pub struct AuthorizerCounts {
     pub denied: u64,
 }
 
-/// What is counted where something has gone wrong.
+/// Counters of invalid batches, log repairs, resource shortages and elections outside the ISR.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct FaultCounts {
     /// Bytes of batches that were too large.
     pub bytes_rejected: u64,
     /// Batches with a wrong checksum.
     pub invalid_checksums: u64,
-    /// Batches with offsets or a sequence that cannot be.
+    /// Batches with invalid offsets or an invalid sequence number.
     pub invalid_offsets: u64,
     /// Records without a key for a compacted topic, as far as responses name them.
     pub missing_keys: u64,
-    /// Logs whose end was cut off when they were opened.
+    /// Logs whose tail was truncated during recovery.
     pub torn_tails: u64,
-    /// Logs in which more was found than a kill leaves.
+    /// Logs with corruption that a killed process does not explain.
     pub repairs: u64,
     /// File operations that lacked space, descriptors or memory.
     pub without_room: u64,
@@ -138,7 +134,7 @@ pub struct FaultCounts {
     pub elr_elections: u64,
 }
 
-/// What has found its queue full. Whoever has asked gets an error that it may retry.
+/// Work rejected because its queue was full. The requester gets a retriable error.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct RejectedCounts {
     /// Requests to another node.
@@ -151,24 +147,25 @@ pub struct RejectedCounts {
     pub transaction_requests: u64,
     /// Requests to share coordinators.
     pub share_state_requests: u64,
-    /// Questions of ListGroups and ListTransactions, one for each coordinator.
+    /// ListGroups and ListTransactions queries, one per coordinator.
     pub listings: u64,
-    /// Topics that were to be created for who asked for them.
+    /// Automatic topic creations.
     pub topic_creations: u64,
-    /// Fetches that were answered at once, though they wanted to wait.
+    /// Fetches that completed early because there was no memory budget to wait.
     pub fetch_waits: u64,
 }
 
-/// How often the coordinators' work was too much for one turn. The simulator checks that it reaches each of these paths.
+/// How often the coordinators' work was too much for one turn. The simulator checks that it reaches each of
+/// these paths.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct DeferredCounts {
     /// Target assignments that a job computed.
     pub assignments: u64,
     pub load_slices: u64,
-    /// Of timers, and of walks over all groups.
+    /// Slices of timer expiry and of scans over all groups.
     pub maintenance_slices: u64,
     pub list_slices: u64,
-    /// Of requests that name many groups.
+    /// Slices of requests that name many groups.
     pub request_slices: u64,
     /// Responses that a job encoded.
     pub responses: u64,
@@ -185,73 +182,73 @@ impl std::ops::AddAssign for DeferredCounts {
     }
 }
 
-/// How long coordinators took to read their partitions.
+/// How long coordinators took to load their partitions.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct LoadTimes {
-    /// Partitions read.
+    /// The count of loaded partitions.
     pub count: u64,
-    /// All together.
+    /// The total load time.
     pub ms_sum: u64,
-    /// The slowest.
+    /// The longest load time.
     pub ms_max: u64,
 }
 
-/// What is counted of replication.
+/// The replication counters of leaders and followers.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct ReplicationCounts {
     /// Bytes of batches from leaders.
     pub bytes_in: u64,
-    /// Bytes of batches given to followers.
+    /// Bytes of batches sent to followers.
     pub bytes_out: u64,
-    /// Those of the first that were for replicas which a reassignment adds.
+    /// The part of `bytes_in` for replicas that a reassignment adds.
     pub reassignment_bytes_in: u64,
-    /// Likewise of the second.
+    /// The part of `bytes_out` for replicas that a reassignment adds.
     pub reassignment_bytes_out: u64,
-    /// Larger ISRs that were proposed here and committed.
+    /// ISR expansions that this broker proposed and the controller committed.
     pub isr_expands: u64,
-    /// Smaller ones.
+    /// ISR shrinks that this broker proposed and the controller committed.
     pub isr_shrinks: u64,
-    /// Proposals that the controller has refused.
+    /// ISR changes that the controller rejected.
     pub failed_isr_updates: u64,
-    /// Fetches of followers whose time was up.
+    /// Follower fetches that timed out.
     pub fetches_expired: u64,
 }
 
-/// What is counted of one API.
+/// The request metrics of one API.
 #[derive(Clone)]
 pub struct ApiCounts {
-    /// Requests that were taken up, by version.
+    /// Started requests, by version.
     pub requests: [u64; VERSIONS_COUNT],
-    /// Their sizes in bytes.
+    /// Request sizes in bytes.
     pub sizes: Histogram,
-    /// Those that were not answered at once, which is within the pass that took them up.
+    /// Requests that did not complete in the pass that started them.
     pub waits: u64,
-    /// How long the answers to those took, in [`TIME_NS`].
+    /// The latency of the requests in `waits`, in [`TIME_NS`].
     pub times: Histogram,
-    /// How long clients were asked to wait for what they had used, in milliseconds, where they were.
+    /// Nonzero throttle times, in milliseconds.
     pub throttles: Histogram,
-    /// How often an answer has said that there is no error: of itself, and for each of its rows.
+    /// How often responses had the error code NONE, at the top level or in an entry.
     pub successes: u64,
-    /// The same for each error that was there.
+    /// The count of each other error code that has occurred.
     pub errors: Vec<(ErrorCode, u64)>,
 }
 
-/// What is counted of one topic, or of all.
+/// The counters of one topic, or their total.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct TopicCounts {
-    /// Offsets that were given to records, and written.
+    /// Records appended, counted by offsets.
     pub messages_in: u64,
     /// Bytes of batches written.
     pub bytes_in: u64,
-    /// Bytes of batches given to who fetches.
+    /// Bytes of batches sent to consumers.
     pub bytes_out: u64,
-    /// Batches that were to be produced.
+    /// Batches received in Produce requests.
     pub produces: u64,
-    /// Looks for something to be fetched.
+    /// Partition reads for Fetch requests.
     pub fetches: u64,
-    /// Batches that were refused, but for reasons that are to be expected.
+    /// Rejected batches, excluding expected errors.
     pub failed_produces: u64,
-    /// Looks that failed, but for such reasons.
+    /// Failed partition reads, excluding expected errors.
     pub failed_fetches: u64,
     /// Bytes of segments whose copy to remote storage has finished.
     pub remote_copy_bytes: u64,
@@ -274,13 +271,13 @@ pub struct TopicCounts {
     pub failed_remote_rebuilds: u64,
 }
 
-/// The place of a topic among a core's counts, for as long as the topic is there.
+/// A topic's index in a core's counters. It is valid until the topic is deleted.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct TopicSlot(u32);
 
 /// The counts of all topics.
 pub struct Topics {
-    /// The first place is that of no topic: what is deleted, or was never there.
+    /// Slot 0 holds the counts of deleted and unknown topics.
     counts: Vec<TopicCounts>,
     names: Vec<Option<Arc<str>>>,
     free: Vec<TopicSlot>,
@@ -308,7 +305,7 @@ impl Metrics {
         &mut self.authentications[index]
     }
 
-    /// What is counted of an API.
+    /// Returns an API's metrics, and allocates them on first use.
     #[inline]
     pub fn api(&mut self, key: ApiKey) -> &mut ApiCounts {
         let place = key.place();
@@ -324,21 +321,21 @@ impl Metrics {
         self.apis[place] = Some(Box::default());
     }
 
-    /// A request of so many bytes was taken up. Whether it `waits` is known when it was.
+    /// Counts a started request of `size` bytes. `waits` is true if it is still pending.
     #[inline]
     pub fn request(&mut self, head: RequestHead, size: usize, waits: bool) {
         self.last = Some(head.key);
         self.api(head.key).request(head, size, waits);
     }
 
-    /// A request that has waited is answered.
+    /// Records the latency of a request that was pending.
     #[inline]
     pub fn record_response(&mut self, key: ApiKey, since: Mono, now: Mono) {
         self.last = Some(key);
         self.api(key).record_response(since, now);
     }
 
-    /// Whoever has asked last is to wait for what it has used.
+    /// Records a throttle time for the API of the most recent request.
     #[cold]
     pub fn throttled(&mut self, wait_ms: u64) {
         if let Some(key) = self.last {
@@ -346,7 +343,7 @@ impl Metrics {
         }
     }
 
-    /// The counts of an API, with what was counted elsewhere so that it costs less.
+    /// An API's complete metrics, including the counts that the hot paths keep separately.
     #[must_use]
     pub fn whole(&self, key: ApiKey, api: &ApiCounts) -> ApiCounts {
         let mut whole = api.clone();
@@ -357,26 +354,26 @@ impl Metrics {
             whole.successes += self.produce_rows;
         }
         if key == ApiKey::Fetch {
-            // Every answer says of itself that there is no error, or it was counted with one.
+            // Every top-level or partition code that was not counted as an error is a success.
             let errors: u64 = api.errors.iter().map(|(_, count)| count).sum();
             whole.successes += (requests - waiting + self.fetch_rows).saturating_sub(errors);
         }
         whole
     }
 
-    /// A batch was not produced.
+    /// Counts a partition error in a Produce response.
     pub fn produce_failed(&mut self, place: TopicSlot, code: ErrorCode) {
         self.api(ApiKey::Produce).record_error(code);
         self.topics.of(place).failed_produces += u64::from(!is_expected(code));
     }
 
-    /// Something could not be fetched.
+    /// Counts a partition error in a Fetch response.
     pub fn fetch_failed(&mut self, place: TopicSlot, code: ErrorCode) {
         self.api(ApiKey::Fetch).record_error(code);
         self.topics.of(place).failed_fetches += u64::from(!is_expected(code));
     }
 
-    /// The APIs that were asked for.
+    /// The APIs that have received a request.
     pub fn apis(&self) -> impl Iterator<Item = (ApiKey, &ApiCounts)> {
         let keys = ApiKey::all().iter().map(|info| info.key);
         keys.zip(&self.apis).filter_map(|(key, api)| Some((key, api.as_deref()?)))
@@ -384,7 +381,7 @@ impl Metrics {
 }
 
 impl FaultCounts {
-    /// A producer's batch is refused.
+    /// Counts a batch that has failed validation.
     #[cold]
     pub fn rejected(&mut self, reject: &Reject) {
         match reject {
@@ -406,13 +403,13 @@ impl FaultCounts {
         }
     }
 
-    /// A log that was there before is open.
+    /// Counts the repairs made while opening an existing log.
     pub fn opened(&mut self, report: &OpenReport) {
         self.torn_tails += u64::from(report.cut.is_some());
         self.repairs += u64::from(!report.is_harmless());
     }
 
-    /// Counts the leaders that a change of the metadata has taken from outside the ISR.
+    /// Counts the leaders in the delta that were elected from outside the ISR.
     pub fn elected(&mut self, delta: &Delta) {
         for change in delta.topics.iter().flat_map(|topic| &topic.partitions) {
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
@@ -429,7 +426,7 @@ impl FaultCounts {
 }
 
 impl LoadTimes {
-    /// One more partition is read.
+    /// Records one duration.
     pub fn record(&mut self, ms: u64) {
         *self = Self { count: self.count + 1, ms_sum: self.ms_sum + ms, ms_max: self.ms_max.max(ms) };
     }
@@ -466,7 +463,7 @@ impl ApiCounts {
         self.times.record(now.0.saturating_sub(since.0) >> TIME_SHIFT);
     }
 
-    /// Requests, sizes and times without some that are among them.
+    /// Subtracts the requests, sizes and times of a subset.
     #[must_use]
     pub fn without(&self, some: &Self) -> Self {
         let requests = std::array::from_fn(|version| self.requests[version] - some.requests[version]);
@@ -478,7 +475,6 @@ impl ApiCounts {
         }
     }
 
-    /// Adds others to them.
     pub fn add(&mut self, other: &Self) {
         self.requests.iter_mut().zip(other.requests).for_each(|(count, other)| *count += other);
         self.waits += other.waits;
@@ -494,25 +490,26 @@ impl ApiCounts {
         }
     }
 
-    /// The same of a code as it stands on the wire.
+    /// Like [`Self::record_error`], for a numeric error code.
     pub fn record_error_code(&mut self, code: i16) {
         self.record_error(ErrorCode::try_from(code).unwrap_or(ErrorCode::UnknownServerError));
     }
 
-    /// An answer, or a row of one, says this.
+    /// Counts an error code of a response or of one of its entries.
     pub fn record_error(&mut self, code: ErrorCode) {
         if code == ErrorCode::None {
             self.successes += 1;
         } else if let Some((_, count)) = self.errors.iter_mut().find(|(other, _)| *other == code) {
             *count += 1;
         } else {
-            // There are no more of them than Kafka has errors.
+            // The list is bounded by the number of Kafka's error codes.
             self.errors.push((code, 1));
         }
     }
 }
 
-/// Errors that are no failure of the broker, as Kafka counts them: clients meet them as leaders move, or cause them themselves.
+/// Errors that Kafka does not count as failed requests: they result from leader changes or from the client's
+/// mistakes.
 fn is_expected(code: ErrorCode) -> bool {
     matches!(
         code,
@@ -539,7 +536,7 @@ impl Default for Topics {
 }
 
 impl Topics {
-    /// A topic is there.
+    /// Allocates a slot for a new topic.
     pub fn enter(&mut self, name: &Arc<str>) -> TopicSlot {
         let place = self.free.pop().unwrap_or_else(|| {
             self.counts.push(TopicCounts::default());
@@ -550,7 +547,7 @@ impl Topics {
         place
     }
 
-    /// A topic is no more.
+    /// Frees a deleted topic's slot and moves its counts to slot 0.
     pub fn leave(&mut self, place: TopicSlot) {
         let counts = std::mem::take(&mut self.counts[place.0 as usize]);
         self.counts[0].add(&counts);
@@ -563,13 +560,13 @@ impl Topics {
         &mut self.counts[place.0 as usize]
     }
 
-    /// So many from a place on, with their names; the first is that of no topic.
+    /// The names and counts of up to `count` slots from the given one on. Slot 0 has no name.
     pub fn from(&self, place: usize, count: usize) -> impl Iterator<Item = (Option<&Arc<str>>, TopicCounts)> {
         let names = self.names.iter().map(Option::as_ref);
         names.zip(self.counts.iter().copied()).skip(place).take(count)
     }
 
-    /// How many places there are.
+    /// Includes free slots.
     #[must_use]
     pub fn slots_count(&self) -> usize {
         self.counts.len()
@@ -577,7 +574,6 @@ impl Topics {
 }
 
 impl TopicCounts {
-    /// Adds others to them.
     pub fn add(&mut self, other: &Self) {
         self.messages_in += other.messages_in;
         self.bytes_in += other.bytes_in;
@@ -603,7 +599,7 @@ impl TopicCounts {
     }
 }
 
-/// How many values were about so large: four buckets to each power of two.
+/// A histogram with four buckets per power of two.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Histogram([u64; BUCKETS_COUNT]);
 
@@ -617,28 +613,25 @@ impl Default for Histogram {
 }
 
 impl Histogram {
-    /// Counts a value.
     pub fn record(&mut self, value: u64) {
         self.0[bucket_of(value)] += 1;
     }
 
-    /// Counts so many zeros.
     pub fn record_zeros(&mut self, count: u64) {
         self.0[0] += count;
     }
 
-    /// How many values there were.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.0.iter().sum()
     }
 
-    /// Adds the values of another one.
+    /// Merges another histogram into this one.
     pub fn add(&mut self, other: &Self) {
         self.0.iter_mut().zip(other.0).for_each(|(count, other)| *count += other);
     }
 
-    /// The values that came since it was like `earlier`.
+    /// The values recorded since the snapshot `earlier`.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let mut new = self.clone();
@@ -646,7 +639,7 @@ impl Histogram {
         new
     }
 
-    /// The value that this part of all values does not pass, as well as a bucket says it; 0 where there are none.
+    /// The quantile `part`, at bucket precision; 0 if the histogram is empty.
     #[must_use]
     pub fn quantile(&self, part: f64) -> f64 {
         let rank = (part * self.count() as f64).ceil() as u64;
@@ -658,7 +651,7 @@ impl Histogram {
         reached.map_or(0.0, |(start, end, _)| middle(start, end))
     }
 
-    /// The mean of all values, in the same way, and how far they lie from it.
+    /// The mean and the standard deviation, at bucket precision.
     #[must_use]
     pub fn mean_and_deviation(&self) -> (f64, f64) {
         let count = self.count().max(1) as f64;
@@ -669,14 +662,14 @@ impl Histogram {
         (mean, (sum(&|value| (value - mean).powi(2)) / count).sqrt())
     }
 
-    /// The buckets that have some: the smallest value that is in one, the first that is not, and how many there are.
+    /// The start, exclusive end and count of each nonempty bucket.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> {
         let some = self.0.iter().enumerate().filter(|(_, count)| **count > 0);
         some.map(|(bucket, count)| (start_of(bucket), start_of(bucket + 1), *count))
     }
 }
 
-/// Stands for the values from `start` up to `end`.
+/// The midpoint that represents a bucket's values.
 fn middle(start: u64, end: u64) -> f64 {
     (start + end - 1) as f64 / 2.0
 }

@@ -1,7 +1,7 @@
-//! What a core tells whoever looks at the node: the admin plane, on a thread of its own.
+//! The reports that a core sends to the admin server, which runs on its own thread.
 //!
-//! A [`ReportRequest`] is answered at once and changes nothing. What there may be much of is told in slices, each of which says where the
-//! next one begins; so no look holds a core up, however many partitions, topics and groups it has.
+//! A [`ReportRequest`] is read-only and completes at once. Large results come in slices with a cursor, so no
+//! report stalls a core, however many partitions, topics and groups it has.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,23 +22,23 @@ use crate::metrics::{
 pub use crate::node::group_events::GroupEvent;
 use crate::node::{Identity, Node};
 
-/// Rows that are told at once at most.
+/// The most entries in one slice.
 pub const SLICE_COUNT: usize = 256;
 
-/// What a core can be asked.
+/// A query from the admin server to a core.
 #[derive(Clone, Debug)]
 pub enum ReportRequest {
-    /// Whether it takes its turns.
+    /// A liveness check of the event loop.
     Alive,
-    /// Its counts, and how it stands.
+    /// The core's metrics and state.
     Core,
-    /// What it has counted of topics, from this place on.
+    /// Topic metrics, starting at this slot.
     Topics(usize),
-    /// How these partitions of its stand, of which [`SLICE_COUNT`] are looked at.
+    /// The state of these partitions, at most [`SLICE_COUNT`] of them.
     Partitions(Vec<PartitionKey>),
-    /// How many groups there are in which state.
+    /// Group counts by type and state.
     Groups(GroupsFrom),
-    /// What clients have told of themselves, behind that connection.
+    /// Client telemetry, starting after this connection.
     Clients(Option<ConnId>),
     /// The recent log events of this group.
     GroupEvents(Arc<str>),
@@ -48,31 +48,28 @@ pub enum ReportRequest {
     Brokers,
 }
 
-/// The partition of `__consumer_offsets` at which a slice starts, and the place in it.
+/// The partition of `__consumer_offsets` at which a slice starts, and the cursor in it.
 pub type PositionsFrom = Option<(PartitionKey, positions::Cursor)>;
 
-/// Behind which group the next are counted: the partition of `__consumer_offsets`, and its name.
+/// The cursor for counting groups: a partition of `__consumer_offsets` and the last counted group id.
 pub type GroupsFrom = Option<(PartitionKey, Option<Arc<str>>)>;
 
-/// The answer.
+/// Each variant responds to the [`ReportRequest`] of the same name.
 pub enum Report {
-    /// To `Alive`.
     Alive,
-    /// To `Core`.
     Core(Box<CoreReport>),
-    /// To `Topics`. The row without a name has what belongs to no topic that is there.
+    /// The entry without a name has the counts of deleted and unknown topics.
     Topics { rows: Vec<(Option<Arc<str>>, TopicCounts)>, next: Option<usize> },
-    /// To `Partitions`: of those that are open, or cannot be.
+    /// Includes only open and offline partitions.
     Partitions(Vec<PartitionReport>),
-    /// To `Groups`; without `next` there are no more.
+    /// `next` is `None` in the last slice.
     Groups { rows: Vec<GroupCount>, offsets: u64, next: GroupsFrom },
-    /// To `Clients`; without `next` there are no more.
+    /// `next` is `None` in the last slice.
     Clients { rows: Vec<ClientReport>, next: Option<ConnId> },
-    /// To `GroupEvents`, from the oldest on.
+    /// Oldest first.
     GroupEvents(Vec<GroupEvent>),
-    /// To `Positions`; without `next` there are no more.
+    /// `next` is `None` in the last slice.
     Positions { slice: positions::Positions, next: PositionsFrom },
-    /// To `Brokers`.
     Brokers(Box<BrokersReport>),
 }
 
@@ -85,11 +82,11 @@ pub struct BrokersReport {
     pub login: Option<(Method, Mechanisms)>,
 }
 
-/// A core's counts, and how it stands.
+/// A core's metrics and state.
 pub struct CoreReport {
     /// By listener.
     pub authentications: Vec<crate::metrics::AuthenticationCounts>,
-    /// Of the APIs that were asked for.
+    /// Only the APIs that have received a request.
     pub apis: Vec<(ApiKey, ApiCounts)>,
     /// How long syncs of logs took, in microseconds.
     pub syncs: Histogram,
@@ -99,7 +96,6 @@ pub struct CoreReport {
     pub fetches_expired: u64,
     /// See [`Metrics`].
     pub produces_expired: u64,
-    /// Of leaders and followers.
     pub replication: ReplicationCounts,
     /// See [`Metrics`].
     pub follower_fetches: ApiCounts,
@@ -111,49 +107,46 @@ pub struct CoreReport {
     pub faults: FaultCounts,
     /// See [`Metrics`].
     pub rejected: RejectedCounts,
-    /// The log dirs that are out of service, by their places in `log.dirs`.
+    /// The offline log dirs, as indexes into `log.dirs`.
     pub failed_dirs: Vec<u16>,
-    /// Those in which nothing new is to lie.
+    /// The cordoned log dirs, as indexes into `log.dirs`.
     pub cordoned_dirs: Vec<u16>,
-    /// The metadata that it has.
+    /// The core's current metadata.
     pub image: Arc<Image>,
-    /// What only a shard has.
     pub shard: Option<ShardReport>,
-    /// What only the quorum's core has.
     pub quorum: Option<QuorumReport>,
 }
 
-/// What only a shard has.
+/// The metrics that only shards have.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct ShardReport {
     pub moves: crate::metrics::MoveCounts,
     /// Fetch sessions (KIP-227).
     pub fetch_sessions: u64,
-    /// Partitions in them.
+    /// Partitions cached in fetch sessions.
     pub fetch_session_partitions: u64,
-    /// Sessions that gave way to others.
+    /// Fetch sessions evicted from the cache.
     pub fetch_session_evictions: u64,
-    /// Clients that tell of themselves.
+    /// Client instances with a telemetry subscription (KIP-714).
     pub telemetry_instances: u64,
-    /// Messages of such clients for other subscriptions than those that hold.
+    /// Pushes rejected with UNKNOWN_SUBSCRIPTION_ID.
     pub telemetry_unknown_subscriptions: u64,
-    /// Series of theirs that are not shown: too many of one client, or nothing that can be shown.
+    /// Series dropped because one client had too many, or because they cannot be exported.
     pub telemetry_left_out: u64,
-    /// Others that were not kept, for want of room.
+    /// Series dropped because the memory budget was exhausted.
     pub telemetry_over_capacity: u64,
-    /// Uses of a quota that were not counted, for want of room.
+    /// How often quota usage went untracked because the meter limit was reached.
     pub quotas_uncounted: u64,
-    /// What it has compacted.
     pub cleaner: CleanerReport,
     pub remote_reads: RemoteReadsReport,
     /// See [`Metrics`].
     pub loads: [LoadTimes; 3],
     pub share_writes: LoadTimes,
-    /// Of consumer, share and streams groups.
+    /// The rebalance counts of consumer, share and streams groups.
     pub rebalances: [u64; 3],
     /// Share coordinators that are loading, and that are active.
     pub share_coordinators: [u64; 2],
-    /// Of share sessions and share-partitions.
+    /// The metrics of share sessions and share-partitions.
     pub share: ShareCounts,
     /// Bytes of throttled replicas: sent, received, and copied between log dirs.
     pub throttled_bytes: [u64; 3],
@@ -161,78 +154,73 @@ pub struct ShardReport {
     pub transaction_timeout_ms_max: u64,
 }
 
-/// What a core has compacted.
+/// A shard's log cleaner metrics.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct CleanerReport {
-    /// When it last began to look for something to be compacted.
+    /// When the cleaner last began to search for a log to compact.
     pub looked_at: Option<Timestamp>,
-    /// What part of the dirtiest log it found then had not been compacted, of what may be.
+    /// The highest dirty ratio that this search found.
     pub dirtiest_ratio: f64,
-    /// Bytes that it has read and written for that, ever.
+    /// The total bytes that the cleaner has read and written.
     pub moved_bytes: u64,
-    /// Of the last log that was compacted: bytes of what was copied, and of the copies.
+    /// The input size of the last compaction, in bytes.
     pub last_before: u64,
-    /// See above.
+    /// The output size of the last compaction, in bytes.
     pub last_after: u64,
-    /// How long it took, in milliseconds, with the rests for what may be moved in a second.
+    /// The duration of the last compaction, including throttling.
     pub last_ms: u64,
-    /// How full its keys have made the memory for them, in per cent.
+    /// The offset map utilization of the last compaction.
     pub last_key_percent: u64,
 }
 
-/// What a client has told of itself.
+/// A client's latest telemetry.
 pub struct ClientReport {
-    /// Who it is.
     pub traits: Arc<ClientAttributes>,
-    /// What it measures.
     pub series: Arc<Series>,
-    /// When it has told that.
+    /// The time of the last PushTelemetry.
     pub pushed_at: Mono,
 }
 
-/// How the node stands in the quorum.
+/// This node's view of the metadata quorum.
 #[derive(Clone, Debug)]
 pub struct QuorumReport {
     /// As `quorum-state` and DescribeQuorum have it.
     pub leader: Option<BrokerId>,
     /// The newest epoch.
     pub epoch: LeaderEpoch,
-    /// Kafka's word for what this node is in it.
+    /// The node's Raft role, as Kafka's metrics name it.
     pub state: &'static str,
-    /// What is committed.
+    /// The exclusive end of the committed records.
     pub high_watermark: Offset,
     /// Exclusive.
     pub log_end: Offset,
-    /// Of the last batch.
+    /// The leader epoch of the last batch.
     pub log_end_epoch: LeaderEpoch,
-    /// Those that may vote.
+    /// The count of voters.
     pub voters: u64,
-    /// Whom it has voted for in this epoch: itself where it leads.
+    /// The candidate that this node voted for in this epoch. A leader has voted for itself.
     pub vote: Option<BrokerId>,
-    /// Whether the voters have changed, and that is not committed.
+    /// Whether a voter change is uncommitted.
     pub has_uncommitted_voters: bool,
     /// The last snapshot that this run has written: when, and how many bytes.
     pub snapshot: Option<(Timestamp, u64)>,
     /// Snapshots that this run has read.
     pub snapshots_read: u64,
-    /// How often the quorum has got a leader in this run, as far as this node has seen.
+    /// The count of new leaders observed in this run.
     pub leaders_seen: u64,
-    /// Requests that the controller has refused since too much was uncommitted.
+    /// Requests that the controller has rejected because of its backlog of uncommitted records.
     pub backlog_refusals: u64,
-    /// Whether the controller leads here.
+    /// Whether this node is the active controller.
     pub is_active: bool,
 }
 
-/// How a partition stands.
+/// The state of one replica.
 #[derive(Clone, Default, Debug)]
 pub struct PartitionReport {
-    /// Its topic's name.
     pub topic: Arc<str>,
-    /// Its number.
     pub partition: i32,
-    /// Its log dir, by its place in `log.dirs`.
+    /// An index into `log.dirs`.
     pub dir: u16,
-    /// Where its log begins.
     pub log_start: Offset,
     /// Exclusive.
     pub log_end: Offset,
@@ -243,33 +231,33 @@ pub struct PartitionReport {
     pub oldest_transaction: Option<Timestamp>,
     /// Bytes of records.
     pub size_bytes: u64,
-    /// Files of records.
+    /// The count of log segments.
     pub segments: u64,
     /// `retention.bytes`
     pub retention_bytes: i64,
-    /// Whether this broker leads it.
+    /// Whether this broker is the leader.
     pub is_led: bool,
-    /// Whether its log dir is out of service. Of a log that could not even be opened nothing else is known.
+    /// Whether the log dir is offline. If the log could not be opened, nothing else is known about it.
     pub is_offline: bool,
-    /// How many replicas there are to be, without those that a reassignment is adding.
+    /// The replica count, without those that a reassignment is adding.
     pub replicas: i32,
-    /// How many are in sync.
+    /// The size of the ISR.
     pub isr: i32,
-    /// How many have to be, as far as there are so many.
+    /// `min.insync.replicas`, capped at the replica count.
     pub min_isr: i32,
     /// Whether replicas are being added or removed.
     pub is_reassigned: bool,
-    /// Of a follower: its leader, and how far its log ends before that one's high watermark.
+    /// For a follower: the leader's id, and the lag behind the leader's high watermark.
     pub lag: Option<(i32, i64)>,
-    /// Producers that are remembered.
+    /// The count of producer state entries.
     pub producers: u64,
-    /// Producers that were forgotten for want of room.
+    /// Producer state entries evicted at `corelog.producers.max`.
     pub producers_dropped: u64,
-    /// Ranges of its log that cannot be read.
+    /// The count of corrupt ranges in the log.
     pub holes: u64,
-    /// Bytes that were to be compacted, of a log that cannot be.
+    /// The dirty bytes, if the log is uncleanable.
     pub uncleanable_bytes: Option<u64>,
-    /// Of a tiered partition that this broker leads.
+    /// Set for a tiered partition that this broker leads.
     pub remote: Option<RemoteReport>,
 }
 
@@ -278,12 +266,12 @@ pub struct PartitionReport {
 pub struct RemoteReport {
     /// Whether its metadata has been read to the end.
     pub is_loaded: bool,
-    /// Those whose copy has finished.
+    /// The segments whose copy has finished.
     pub segments: u64,
     pub size_bytes: u64,
     pub copy_lag: Backlog,
     pub delete_lag: Backlog,
-    /// Of the local segments after the last copied offset, the active one included.
+    /// The size of the local segments after the last copied offset, including the active one.
     pub uncopied_bytes: u64,
     /// Negative for no limit.
     pub local_retention_bytes: i64,
@@ -313,19 +301,17 @@ impl FromIterator<u32> for Backlog {
     }
 }
 
-/// How many groups of a kind are in a state; both as ListGroups names them.
+/// The count of groups with one type and state, both named as in ListGroups.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct GroupCount {
     /// `classic` or `consumer`.
     pub kind: &'static str,
-    /// The state.
     pub state: &'static str,
-    /// How many.
     pub count: u64,
 }
 
 impl CoreReport {
-    /// What every core has.
+    /// Fills in the fields that all cores have.
     #[must_use]
     pub fn of(node: &Node) -> Box<Self> {
         let Metrics { syncs, fetches_expired, produces_expired, closed_without_response, .. } = &node.metrics;
@@ -353,7 +339,7 @@ impl CoreReport {
 }
 
 impl Report {
-    /// What is counted of topics, from a place on.
+    /// One slice of topic metrics, starting at slot `from`.
     #[must_use]
     pub fn topics(node: &Node, from: usize) -> Self {
         let topics = &node.metrics.topics;
@@ -370,7 +356,7 @@ pub fn log_dir_name(path: &Path) -> String {
     path.components().as_path().display().to_string()
 }
 
-/// The questions after all partitions of a broker, each for the core that owns them and with no more than a slice of them.
+/// Builds the report requests for all replicas of this broker, grouped by owning shard and split into slices.
 #[must_use]
 pub fn partition_report_requests(image: &Image, identity: &Identity) -> Vec<(CoreId, ReportRequest)> {
     let mut slices: Vec<Vec<PartitionKey>> = vec![Vec::new(); usize::from(identity.shards)];
@@ -378,7 +364,8 @@ pub fn partition_report_requests(image: &Image, identity: &Identity) -> Vec<(Cor
     let own = image.partitions().filter(|(_, _, partition)| partition.replicas.contains(&identity.id));
     for (topic, partition, _) in own {
         let key = PartitionKey { topic: topic.id, partition };
-        // The quorum's image may have replicas that are not placed yet. No shard has them, and a lookup would place them by the hash.
+        // The quorum's image may have replicas that are not placed yet. No shard has them, and a lookup would
+        // place them by the hash.
         let Some(core) = identity.owners.assigned(key) else { continue };
         let slice = &mut slices[usize::from(core.0)];
         slice.push(key);

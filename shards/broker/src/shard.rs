@@ -1,7 +1,8 @@
-//! One core's deciding part: requests in front, partitions behind, the mesh between them.
+//! A shard's state machine: its client requests, its partitions, and the messages between them.
 //!
-//! Hands each event to whoever it is for; everything that follows from it on this core is done before `handle` returns (`delivery`),
-//! without going through the loop again. What is due to other cores, files and connections comes out as effects.
+//! The shard routes each event to its module. All local consequences are processed before `handle` returns
+//! (`delivery`), without another trip through the event loop. Work for other cores, files and connections is
+//! returned as effects.
 
 mod delivery;
 mod report;
@@ -39,7 +40,7 @@ use crate::share::Shares;
 use crate::tiered::Tiered;
 use crate::turn::Turn;
 
-/// See the module's comment.
+/// The modules of one shard.
 pub struct Shard {
     node: Node,
     requests: Requests,
@@ -91,7 +92,7 @@ impl Shard {
         self
     }
 
-    /// Panics where something does not hold that must between two turns. The simulator looks after every one.
+    /// Asserts the invariants that hold between turns. The simulator calls it after every turn.
     pub fn check(&self) {
         self.partitions.check();
         self.coordinators.check();
@@ -102,7 +103,7 @@ impl Shard {
         self.requests.check(self.node.core, &self.partitions);
     }
 
-    /// For the simulator, which holds the replicas of several nodes against one another.
+    /// For the simulator, which compares replicas across nodes.
     #[must_use]
     pub fn partitions(&self) -> &Partitions {
         &self.partitions
@@ -114,13 +115,13 @@ impl Shard {
         self.node.metrics.deferred
     }
 
-    /// The requests, and all that they reach beside themselves.
+    /// Borrows the requests separately from the rest of the shard.
     fn requests<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Requests, Turn<'a>) {
         let Self { node, partitions, producer_ids, .. } = self;
         (&mut self.requests, Turn { now, node, partitions, producer_ids, effects })
     }
 
-    /// The coordinators, and all that they reach beside themselves.
+    /// Borrows the coordinators separately from the rest of the shard.
     fn coordinators<'a>(
         &'a mut self,
         now: Now,
@@ -130,13 +131,13 @@ impl Shard {
         (&mut self.coordinators, Turn { now, node, partitions, producer_ids, effects })
     }
 
-    /// The fetchers, and all that they reach beside themselves.
+    /// Borrows the replica fetchers separately from the rest of the shard.
     fn replicas<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Replicas, Turn<'a>) {
         let Self { node, partitions, producer_ids, .. } = self;
         (&mut self.replicas, Turn { now, node, partitions, producer_ids, effects })
     }
 
-    /// The share-partitions, and the rest of the shard.
+    /// Borrows the share-partitions separately from the rest of the shard.
     fn shares<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Shares, Turn<'a>) {
         let Self { node, partitions, producer_ids, .. } = self;
         (&mut self.shares, Turn { now, node, partitions, producer_ids, effects })
@@ -156,7 +157,7 @@ impl Shard {
         }
     }
 
-    /// Something that a client's request waits for has happened.
+    /// Delivers an event to a pending client request.
     fn wake(&mut self, now: Now, request: RequestRef, wake: Wake, effects: &mut Effects) {
         let (requests, mut turn) = self.requests(now, effects);
         requests.wake(&mut turn, request, wake);
@@ -421,7 +422,7 @@ impl Machine for Shard {
             self.partitions.begin_truncations(now, &mut self.node, effects);
             self.deliver(now, effects);
         }
-        // Whoever is refused may ask again at once.
+        // This loops because a rejected requester may retry at once.
         while self.coordinators.has_writes()
             || self.partitions.verifications.has_unsent()
             || self.shares.has_writes()

@@ -1,9 +1,9 @@
-//! A pass: in which order a core's events are handled and its effects come out.
+//! A pass: the order in which a core handles events and emits effects.
 //!
-//! Pure; run by the loop and by the simulator alike. A pass is: all events at hand, then what is due by the clock, then
-//! the machine's own closing of the pass. Its effects are performed together; completions that are there at once (an
-//! inline append) make another pass before the loop sends, and sleeps. The loop calls its passes together a turn; a
-//! machine knows passes only, and says turn for either.
+//! The event loop and the simulator both run this pure code. A pass handles all available events, then
+//! expired timers, then calls the machine's `finish`. Its effects are performed together. Immediate
+//! completions, such as an inline append, cause another pass before the loop sends and sleeps. Those passes
+//! together form a turn; a machine sees only passes and uses both words for them.
 
 use protocol::Now;
 
@@ -14,21 +14,17 @@ use crate::messages::event::Event;
 use crate::node::Node;
 use crate::partitions::Partitions;
 
-/// The rest of the core, for as long as an event is handled.
+/// The parts of a shard that a module may use while it handles an event.
 pub struct Turn<'a> {
-    /// The turn's time.
     pub now: Now,
-    /// This node and the metadata.
     pub node: &'a mut Node,
-    /// The partitions of this core.
     pub partitions: &'a mut Partitions,
-    /// The producer ids of this core.
     pub producer_ids: &'a mut ProducerIds,
-    /// Where effects and the bytes of answers go.
+    /// Collects the effects and the response bytes.
     pub effects: &'a mut Effects,
 }
 
-/// Runs one pass: drains `events` in order and leaves the effects in `effects`, which must come in empty.
+/// Runs one pass: drains `events` in order and collects the effects in `effects`, which must be empty.
 pub fn run<M: Machine>(machine: &mut M, now: Now, events: &mut Vec<Event>, effects: &mut Effects) {
     debug_assert!(
         effects.list.is_empty() && effects.bytes.is_empty(),

@@ -1,13 +1,13 @@
-//! IncrementalAlterConfigs, versions 0 and 1, and AlterConfigs, versions 0 to 2, as a broker answers them.
+//! IncrementalAlterConfigs, versions 0 and 1, and AlterConfigs, versions 0 to 2, on a broker.
 //!
-//! A broker looks first: at resources that are named twice, at nulls and repeated keys, at its own config, which no
-//! other node knows, and at its loggers, whose levels it sets itself. What passes goes to the controller; the answer has
-//! all resources in the order of the request. Another broker's config is refused. AlterConfigs knows no loggers.
-//! A change of its TLS or SASL settings or listeners is authorized, then validated by a job that loads the stores, and only then
-//! forwarded.
+//! The broker rejects duplicate resources, null values and duplicate keys. It validates its own config, which
+//! no other node knows, and sets its own log levels. It forwards the remaining resources to the controller,
+//! and the response lists all resources in request order. Another broker's config is rejected. AlterConfigs
+//! does not support loggers. A change of TLS, SASL or listener settings is authorized, then validated by a
+//! job that loads the stores, and only then forwarded.
 //!
-//! Versions: IncrementalAlterConfigs 0 (KIP-339), 1 flexible; AlterConfigs 1 throttling, 2 flexible.
-//! Whether a resource may be altered is the controller's affair, but for brokers and loggers.
+//! Versions: IncrementalAlterConfigs 0 (KIP-339), 1 flexible; AlterConfigs 1 throttling, 2 flexible. The
+//! controller authorizes all resources except brokers and loggers.
 
 use std::borrow::Cow;
 
@@ -29,7 +29,7 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::security::{SecurityChange, SecurityVerdicts};
 use crate::node::{Node, loggers};
 
-/// A resource of a request, with what the broker has to say of it; `None` leaves it to the controller.
+/// A resource of the request and the broker's verdict on it. `None` leaves the decision to the controller.
 pub struct Row {
     kind: i8,
     name: String,
@@ -49,7 +49,6 @@ struct Verdict {
 
 type Refused = (ErrorCode, String);
 
-/// Starts an IncrementalAlterConfigs.
 pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = incremental::IncrementalAlterConfigsRequest::decode(&mut Reader::new(&body), version)
@@ -79,8 +78,8 @@ pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     validate_security(cx, Alteration { rows, body: body.freeze() }, security)
 }
 
-/// On a controller's listener: the answer to an IncrementalAlterConfigs that is about loggers alone. They are each node's own, so it
-/// need not be the active controller.
+/// Handles an IncrementalAlterConfigs for loggers alone on a controller listener. Loggers are local to a
+/// node, so this need not be the active controller.
 pub fn of_controller_loggers<'a>(
     node: &mut Node,
     client: &Client,
@@ -122,7 +121,6 @@ fn changes_of<'a>(resource: &'a incremental::AlterConfigsResource<'_>) -> Vec<Ch
         .collect()
 }
 
-/// Starts an AlterConfigs.
 pub fn start_whole(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = whole::AlterConfigsRequest::decode(&mut Reader::new(&body), version) else {
@@ -194,7 +192,7 @@ fn forward_accepted(cx: &mut Cx<'_>, Alteration { rows, body }: Alteration) -> O
     }
 }
 
-/// The resources of a request; those that are named twice are refused.
+/// Lists the resources of a request and rejects duplicates.
 fn rows<'a>(resources: impl Iterator<Item = (i8, &'a str)>) -> Vec<Row> {
     let mut seen: Map<(i8, &str), usize> = Map::default();
     let mut rows: Vec<Row> = Vec::new();
@@ -222,7 +220,8 @@ fn check(
     validate_only: bool,
 ) -> Result<Option<SecurityChange>, Refused> {
     let (kind, name) = (ResourceKind(row.kind), row.name.as_str());
-    // Validation reveals the broker's config and may open files, so it is not left to the controller to authorize this.
+    // Validation reveals the broker's config and may open files, so it is not left to the controller to
+    // authorize this.
     if kind == ResourceKind::BROKER && !client.allows_cluster(node, AclOperation::AlterConfigs) {
         return Err((ErrorCode::ClusterAuthorizationFailed, String::new()));
     }
@@ -234,7 +233,8 @@ fn check(
             if scope == Scope::Broker {
                 let here = node.identity.id.0;
                 match name.parse::<i32>() {
-                    // Written in one way only, or each way would be looked at as a change of its own.
+                    // Only the canonical spelling is accepted, or each spelling would be validated
+                    // separately.
                     Ok(_) if name == here.to_string() => {}
                     Ok(_) => {
                         return Err((
@@ -280,7 +280,7 @@ fn refusal(error: metadata::config::error::ConfigError) -> Refused {
     (code, error.message)
 }
 
-/// Sets levels of loggers, all or none.
+/// Sets all the log levels or none.
 fn alter_loggers(
     node: &mut Node,
     name: &str,
@@ -291,7 +291,8 @@ fn alter_loggers(
     Changes::Incremental(changes).check_form().map_err(refusal)?;
     let here = node.identity.id.0;
     match name.parse::<i32>() {
-        // Written in one way only, or a request could say the same to all cores over and over.
+        // Only the canonical spelling is accepted, or one request could send the same change to all cores
+        // many times.
         Ok(_) if name == here.to_string() => {}
         Ok(_) => {
             let message = format!("Unexpected node id. Expected {here}, but received {name}");
@@ -367,7 +368,7 @@ impl From<Refused> for Verdict {
 /// Code and message by resource.
 type Results = Map<(i8, String), (i16, Option<String>)>;
 
-/// Puts the answer together from what the broker had to say and the controller's answer.
+/// Merges the broker's verdicts with the controller's response.
 pub fn finish(cx: &mut Cx<'_>, rows: Vec<Row>, body: &[u8]) -> Outcome {
     let (mut reader, version) = (Reader::new(body), cx.head.version);
     let results = if cx.head.key == ApiKey::IncrementalAlterConfigs {

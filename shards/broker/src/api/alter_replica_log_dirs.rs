@@ -1,7 +1,8 @@
 //! AlterReplicaLogDirs, versions 1 and 2 (KIP-113).
 //!
-//! Moves partitions to other log dirs of this node. Each is asked of its owner, who answers once a restart would go on with the move;
-//! that it has ended shows in DescribeLogDirs. For a partition that is not here yet, the log dir is remembered until it comes.
+//! Moves partitions to other log dirs of this node. The owning shard responds once the move would survive a
+//! restart; DescribeLogDirs shows when it is complete. For a replica that does not exist here yet, the broker
+//! remembers the preferred log dir.
 //!
 //! Versions: 2 flexible.
 
@@ -28,12 +29,11 @@ use crate::node::Node;
 use crate::partitions::maintenance::moves::PREFERRED_MAX;
 use crate::report::log_dir_name;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = AlterReplicaLogDirsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
     };
-    // Each once: what is named last counts.
+    // If a partition is repeated, its last entry wins.
     let mut wanted: BTreeMap<&str, BTreeMap<i32, &str>> = BTreeMap::new();
     for dir in &request.dirs {
         for topic in dir.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
@@ -44,7 +44,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let is_allowed = cx.client.allows_cluster(cx.node, AclOperation::Alter);
     let mut gather = cx.waiting.gather(cx.head, finish);
     let mut preferred = Vec::new();
-    // Clients name them as DescribeLogDirs does, to the letter.
+    // A path must match the one in the DescribeLogDirs response exactly.
     let dirs: Vec<String> = cx.node.identity.dirs.iter().map(|dir| log_dir_name(&dir.path)).collect();
     for (name, partitions) in wanted {
         gather.topic(name, Uuid::ZERO);
@@ -80,7 +80,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         }
     }
     if !preferred.is_empty() {
-        // Which core will own them is not known before they have a topic id.
+        // The owning shard is unknown until the topic has an id.
         let preferred: Arc<[_]> = preferred.into();
         for core in (0..cx.node.identity.shards).map(CoreId) {
             cx.node.send(core, Mesh::PreferLogDirs(Arc::clone(&preferred)));
@@ -89,7 +89,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait_for(gather)
 }
 
-/// The log dir of that path, if a partition may be moved there.
+/// Returns the index of the log dir at `path`, if the partition may move there.
 fn check(node: &Node, dirs: &[String], topic: &str, partition: i32, path: &str) -> Result<u16, ErrorCode> {
     let name = || DirName::marked(topic, PartitionIndex(partition), 0, DirKind::Future);
     if topic.len() > 255 || name().len() > 255 {
@@ -104,7 +104,6 @@ fn check(node: &Node, dirs: &[String], topic: &str, partition: i32, path: &str) 
     }
 }
 
-/// Puts the answer together once every row is filled.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let results = gather.topics().map(|(name, _, rows)| AlterReplicaLogDirTopicResult {
         topic_name: Cow::Borrowed(name),

@@ -1,10 +1,11 @@
 //! ApiVersions, versions 0 to 5.
 //!
-//! Lists what is built of what Kafka lists on the listener asked: Produce from 0 though it is served from 3; unstable
-//! latest versions where `unstable.api.versions.enable` is set. A version that is not known is answered in version 0 with error 35 and one key.
+//! Lists the implemented APIs among those that Kafka lists on this kind of listener. Produce is advertised
+//! from version 0 although it is supported from 3. Unstable versions need `unstable.api.versions.enable`. An
+//! unknown version gets a version 0 response with UNSUPPORTED_VERSION and one API key.
 //!
-//! Versions: 3 flexible, client's name and version (KIP-511), features (KIP-584); 4 features from level 0 on; 5 cluster id
-//! and node id checked (KIP-1242). The response has header 0 in all of them.
+//! Versions: 3 flexible, client's name and version (KIP-511), features (KIP-584); 4 features from level 0 on;
+//! 5 cluster id and node id checked (KIP-1242). The response has header 0 in all of them.
 
 use std::borrow::Cow;
 
@@ -21,8 +22,8 @@ use super::{NodeCx, Outcome, table};
 use crate::messages::request_head::RequestHead;
 use crate::node::{ListenerKind, Node};
 
-/// The features that can be finalised. Kafka walks a hash map of those that are; two that share a bucket come in this
-/// order.
+/// The features that can be finalized. Kafka iterates over a hash map; features that share a bucket come in
+/// this order.
 const FINALIZED: [&str; 7] = [
     "group.version",
     "kraft.version",
@@ -33,7 +34,6 @@ const FINALIZED: [&str; 7] = [
     "eligible.leader.replicas.version",
 ];
 
-/// Answers a request.
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let (node, head) = (&*cx.node, cx.head);
     let kind = node.listener(cx.client.listener).kind;
@@ -73,7 +73,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     cx.respond(response)
 }
 
-/// Answers a version that is not known, in version 0.
+/// Responds to an unsupported version, in version 0.
 pub fn reject_version(kind: ListenerKind, head: RequestHead, out: &mut Vec<u8>) -> Outcome {
     let served = super::range(ApiKey::ApiVersions, kind, false).into_iter();
     let api_keys = served.map(|(min_version, max_version)| ApiVersion {
@@ -110,7 +110,7 @@ fn check(node: &Node, kind: ListenerKind, version: i16, request: &ApiVersionsReq
     }
 }
 
-/// Whether the client tells of its software, in the form that Kafka asks for.
+/// Whether the client's software name and version are valid (KIP-511).
 fn are_software_names(request: &ApiVersionsRequest<'_>) -> bool {
     is_software_name(&request.client_software_name) && is_software_name(&request.client_software_version)
 }
@@ -139,8 +139,8 @@ fn keys(node: &Node, kind: ListenerKind) -> Vec<ApiVersion> {
         .collect()
 }
 
-/// On a broker listener it is the offset of the shard's image, which lags by NoOp records except on shard 0. On the controller's
-/// it stays at the last change of a feature.
+/// On a broker listener it is the offset of the shard's image, which lags by NoOp records except on shard 0.
+/// On the controller's it stays at the last change of a feature.
 fn epoch(node: &Node, kind: ListenerKind) -> i64 {
     match kind {
         ListenerKind::Broker => node.metadata_offset.0,

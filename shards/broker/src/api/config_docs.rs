@@ -1,7 +1,7 @@
-//! What is said of a config key where DescribeConfigs is asked for documentation.
+//! The documentation of config keys in DescribeConfigs responses.
 //!
-//! Made from the key's own declaration, so that it cannot go stale: type, default, which values are valid, when it may
-//! change, and what it does here. Knows no key by name.
+//! The text is generated from the key's declaration, so it cannot go stale: type, default, valid values,
+//! update mode and effect on this broker. No key is special-cased by name.
 
 use std::fmt::Write;
 
@@ -9,12 +9,12 @@ use metadata::config::key::{Class, Key, Preset, Rule, Update};
 use metadata::config::keys;
 use metadata::records::ResourceKind;
 
-/// The text for a key of a kind of resource; none for what is no key.
+/// Returns `None` for an unknown key.
 #[must_use]
 pub fn of(kind: ResourceKind, name: &str) -> Option<String> {
     let key = match kind {
         ResourceKind::TOPIC => keys::TOPIC.get(name),
-        // Kafka has none for these.
+        // Kafka has no documentation for these keys.
         ResourceKind::BROKER if keys::DYNAMIC_ONLY.get(name).is_some() => None,
         ResourceKind::BROKER => keys::broker_key(name),
         ResourceKind::GROUP => keys::GROUP.get(name),

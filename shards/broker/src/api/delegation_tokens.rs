@@ -1,7 +1,8 @@
-//! CreateDelegationToken and DescribeDelegationToken, versions 1 to 3, RenewDelegationToken and ExpireDelegationToken, versions 1
-//! and 2 (KIP-48). Version 3 adds tokens for other users (KIP-373).
+//! CreateDelegationToken and DescribeDelegationToken, versions 1 to 3, RenewDelegationToken and
+//! ExpireDelegationToken, versions 1 and 2 (KIP-48). Version 3 adds tokens for other users (KIP-373).
 //!
-//! A broker describes tokens from its image and forwards the rest, unless the client may not request tokens at all.
+//! A broker describes tokens from its image and forwards the rest, unless the client may not request tokens
+//! at all.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

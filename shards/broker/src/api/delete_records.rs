@@ -1,9 +1,10 @@
 //! DeleteRecords, versions 0 to 2.
 //!
-//! Moves the log start of partitions up. Each is asked of its owner, who answers once the new start is durable: what was deleted
-//! does not come back. A partition that is named twice is asked once, for the last offset given.
+//! Advances the log start offset of partitions. The owning shard responds once the new offset is durable, so
+//! deleted records never reappear. If a partition is repeated, its last offset wins.
 //!
-//! The timeout is for followers: the answer waits until all that are alive have moved their log starts too. Versions: 2 flexible.
+//! Until the timeout, the response waits for all live followers to advance their log start offsets too.
+//! Versions: 2 flexible.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -23,13 +24,12 @@ use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::partitions::partition::delete_records_error;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DeleteRecordsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
     };
     let mut wanted: BTreeMap<&str, BTreeMap<i32, i64>> = BTreeMap::new();
-    // A topic without partitions is not in the answer.
+    // The response omits topics without partitions.
     for topic in request.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
         let partitions = topic.partitions.iter().map(|row| (row.partition_index, row.offset));
         wanted.entry(&topic.name).or_default().extend(partitions);
@@ -66,7 +66,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait_for(gather)
 }
 
-/// Puts the answer together once every row is filled.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let topics = gather.topics().map(|(name, _, rows)| DeleteRecordsTopicResult {
         name: Cow::Borrowed(name),

@@ -1,7 +1,7 @@
 //! DescribeAcls, versions 1 to 3, on both kinds of listeners.
 //!
-//! Without an authorizer the ACLs in the metadata are not shown. A filter for what is unknown by its number
-//! closes the connection, as with Kafka. A job scans the ACLs if there are many.
+//! Without an authorizer, the ACLs in the metadata are not returned. A filter with an unknown enum value
+//! closes the connection, as in Kafka. A job scans the ACLs if there are many.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::messages::client::Client;
 use crate::messages::job::JobQueue;
 use crate::node::Node;
 
-/// So many ACLs are scanned, sorted and encoded within a turn.
+/// The most ACLs that are scanned, sorted and encoded without a job.
 const INLINE_COUNT_MAX: usize = 512;
 
 /// Starts a request on a shard.
@@ -49,7 +49,6 @@ pub fn job(
     })
 }
 
-/// Answers a request.
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let Some(request) = decode(body, cx.head.version) else { return Outcome::Close };
     let (code, message) = match cx.client.allows_cluster(cx.node, AclOperation::Describe) {

@@ -1,7 +1,7 @@
 //! DescribeClientQuotas, versions 0 and 1 (KIP-546).
 //!
-//! The quotas that are set, by a filter over users, client ids and addresses: for one name, for the default, or for whoever has any.
-//! A strict filter leaves out entities that have more than what it names.
+//! Returns the quotas that match a filter on users, client ids and IP addresses. A component matches an exact
+//! name, the default, or any name. A strict filter excludes entities with further components.
 //!
 //! Versions: 1 flexible.
 
@@ -22,7 +22,6 @@ use protocol::wire::Reader;
 use super::{Cx, Outcome};
 use crate::messages::job::JobQueue;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeClientQuotasRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -41,7 +40,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         Err((code, message)) => return refuse(cx, code, message),
     };
     let (image, throttle_time_ms) = (Arc::clone(&cx.node.image), cx.client.throttle_ms());
-    // All of them are looked at, and there may be one for each of thousands of users.
+    // The scan runs in a job because thousands of users may each have a quota.
     cx.respond_from_job(JobQueue::Compute, move |_, out, version| {
         let found = image.quotas.iter().filter(|(entity, _)| filter.matches(entity));
         let entries = found.map(|(entity, quotas)| EntryData {
@@ -70,7 +69,7 @@ fn refuse(cx: &mut Cx<'_>, code: ErrorCode, message: String) -> Outcome {
     })
 }
 
-/// What an entity must have under a type.
+/// How a filter component matches an entity's name.
 enum Wanted {
     /// This name, or the default for `None`.
     Exactly(Option<String>),

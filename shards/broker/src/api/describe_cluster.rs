@@ -1,10 +1,11 @@
 //! DescribeCluster, versions 0 to 2, on both kinds of listeners.
 //!
-//! A broker's listener tells of brokers, a controller's of controllers, each with their address on the listener asked;
-//! asked for the other kind they refuse. The controller that a broker shows is any broker that is alive.
+//! A broker listener returns brokers and a controller listener returns controllers, each with its endpoint on
+//! that listener. A request for the other endpoint type is rejected. A broker reports a random live broker as
+//! the controller.
 //!
-//! Versions: 1 endpoint type (KIP-919); 2 fenced brokers (KIP-1073).
-//! On a controller's listener it takes the right to alter the cluster, as with Kafka.
+//! Versions: 1 endpoint type (KIP-919); 2 fenced brokers (KIP-1073). A controller listener requires Alter on
+//! the cluster, as in Kafka.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -20,11 +21,10 @@ use super::metadata::any_alive_broker;
 use super::{NodeCx, Outcome};
 use crate::node::ListenerKind;
 
-/// The number of a kind of listener on the wire, and Kafka's name for it.
+/// An endpoint type's id on the wire, and its name in Kafka.
 const BROKERS: (i8, &str) = (1, "BROKER");
 const CONTROLLERS: (i8, &str) = (2, "CONTROLLER");
 
-/// Answers a request.
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = DescribeClusterRequest::decode(&mut Reader::new(body), version) else {
@@ -92,7 +92,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     cx.respond(answer)
 }
 
-/// Whether this is the kind of listener that was meant.
+/// Checks that the requested endpoint type matches the listener.
 fn check(here: (i8, &str), version: i16, asked: i8) -> Result<(), DescribeClusterResponse<'static>> {
     let (code, message) = match [BROKERS, CONTROLLERS].into_iter().find(|kind| kind.0 == asked) {
         Some(kind) if kind == here => return Ok(()),

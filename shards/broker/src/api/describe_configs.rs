@@ -1,11 +1,11 @@
 //! DescribeConfigs, versions 1 to 4, on both kinds of listeners.
 //!
-//! Topics, this node (by its id), the default of all brokers (by the empty name), loggers of this node, groups and client
-//! metrics. Another broker's configs are refused: only that broker knows its file. A resource type that does not exist
-//! refuses the request as a whole.
+//! Describes topics, this node (by id), the cluster-wide broker defaults (by the empty name), this node's
+//! loggers, groups and client metrics. Another broker's configs are rejected, because only that broker knows
+//! its file. An unknown resource type fails the whole request.
 //!
-//! What resources have in common is described once. Everything that exists is answered for however large the answer
-//! becomes; one that repeats itself, or names groups nobody knows, beyond 16 MiB closes the connection.
+//! Configs that resources share are encoded once. Existing resources are described however large the response
+//! gets. A request that repeats resources or names unknown groups closes the connection beyond 16 MiB.
 //!
 //! Versions: 2 no change; 3 types and documentation (KIP-569); 4 flexible.
 //! Documentation is our own.
@@ -28,17 +28,16 @@ use protocol::{EncodeError, ErrorCode, Map, Set};
 use super::{NodeCx, Outcome, config_docs, encode};
 use crate::node::Node;
 
-/// How large an answer may be in which a resource stands twice, or one that has nothing of its own.
+/// The size limit of a response with repeated resources, or with groups or subscriptions without overrides.
 const SURPLUS_SIZE_MAX: usize = 16 << 20;
-/// How many bytes of configs are kept while an answer is written.
+/// The most bytes of encoded configs that are cached while a response is written.
 const KEPT_SIZE_MAX: usize = 4 << 20;
 
-/// Answers a request.
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let Ok(request) = DescribeConfigsRequest::decode(&mut Reader::new(body), cx.head.version) else {
         return Outcome::Close;
     };
-    // Who may not ask for a resource is told so behind all others.
+    // Unauthorized resources come last in the response.
     let mut resources: Vec<_> =
         request.resources.iter().map(|resource| (resource, denial(cx, resource))).collect();
     resources.sort_by_key(|(_, denial)| denial.is_some());
@@ -46,7 +45,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     encode(cx.out, cx.head, |out, version| write(node, &request, &resources, throttle_ms, version, out))
 }
 
-/// A resource, and why the client may not see it, if it may not.
+/// A resource and its authorization error, if any.
 type Row<'r, 'a> = (&'r DescribeConfigsResource<'a>, Option<(ErrorCode, &'static str)>);
 
 fn write(
@@ -80,7 +79,7 @@ fn write(
         let subject = match subject {
             Ok(subject) => subject,
             Err((code, message)) => {
-                // A name may be so long that there is no room for what is to be said of it.
+                // A long resource name can make the message too long to encode.
                 let message = message.filter(|message| message.len() <= i16::MAX as usize);
                 let error = (code.code(), Some(message.as_deref().unwrap_or_default()));
                 writer.result(out, error, name, 0, |_| ())?;
@@ -89,7 +88,7 @@ fn write(
         };
         let is_surplus = !seen.insert(name) || subject.is_unset();
         if is_surplus && let Subject::Own(_, own) = subject {
-            // They are hashed and compared for each row, however little of them is asked for.
+            // The overrides are hashed and compared for every entry, however few keys it requests.
             reread_size += own.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
         }
         if is_surplus && (out.len() - from).max(reread_size) > SURPLUS_SIZE_MAX {
@@ -123,32 +122,32 @@ fn write(
     Ok(())
 }
 
-/// What the configs of a resource follow from: those of which it is the same are described alike.
+/// Determines a resource's configs. Resources with equal subjects share one encoding.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Subject<'a> {
     Broker,
     AllBrokers,
     Loggers,
-    /// What is set on a topic, a group or a subscription itself.
+    /// The overrides of a topic, group or client metrics subscription.
     Own(i8, &'a Props),
 }
 
 impl Subject<'_> {
-    /// Whether whoever thinks of a name gets it, as with groups that nothing is set on.
+    /// Whether any made-up name yields this subject, as for a group without overrides.
     fn is_unset(self) -> bool {
         matches!(self, Self::Own(kind, own) if ResourceKind(kind) != ResourceKind::TOPIC && own.is_empty())
     }
 }
 
-/// Configs as they stand in the answer.
+/// Configs, encoded for the response.
 struct Entries {
     bytes: Vec<u8>,
-    /// Where each ends.
+    /// The end position of each config in `bytes`.
     ends: Vec<usize>,
     by_name: Rc<Map<String, usize>>,
 }
 
-/// What decides how configs stand in the answer.
+/// The inputs for encoding configs.
 struct Describe<'a> {
     node: &'a Node,
     request: &'a DescribeConfigsRequest<'a>,
@@ -156,8 +155,8 @@ struct Describe<'a> {
 }
 
 impl Describe<'_> {
-    /// A topic's configs, made of those that all topics have in common: a request may name thousands of topics that each have
-    /// a setting of their own.
+    /// Patches a topic's overrides into the encoded defaults, since a request may name thousands of topics
+    /// that each have an override.
     fn topic(&self, own: &Props, plain: &mut Option<Entries>) -> Result<Entries, EncodeError> {
         let (file, layers) = (&self.node.identity.config, &*self.node.layers);
         let kind = ResourceKind::TOPIC;
@@ -212,7 +211,7 @@ impl Describe<'_> {
     fn encode(&self, kind: ResourceKind, entry: Described, out: &mut Vec<u8>) -> Result<(), EncodeError> {
         let with_documentation = self.request.include_documentation;
         let documentation = match kind {
-            // Kafka has none for these, and says so unasked.
+            // Kafka returns empty documentation for loggers, even if none was requested.
             ResourceKind::BROKER_LOGGER => Some(String::new()),
             _ => with_documentation.then(|| config_docs::of(kind, &entry.name)).flatten(),
         };
@@ -226,7 +225,7 @@ impl Entries {
         &self.bytes[from..self.ends[place]]
     }
 
-    /// Those with these names, in their own order; `None` for all, which no name asks for.
+    /// The sorted indexes of the named configs. An empty list selects all configs and returns `None`.
     fn places(&self, names: &[Cow<'_, str>]) -> Option<Vec<usize>> {
         if names.is_empty() {
             return None;
@@ -245,7 +244,7 @@ fn refused<T>(code: ErrorCode, message: String) -> Result<T, Refused> {
     Err((code, Some(message)))
 }
 
-/// Why the client may not see these configs, if it may not.
+/// Returns the authorization error for the resource, if any.
 fn denial(cx: &NodeCx<'_>, resource: &DescribeConfigsResource<'_>) -> Option<(ErrorCode, &'static str)> {
     let (kind, code, message) = match ResourceKind(resource.resource_type) {
         ResourceKind::TOPIC => {
@@ -264,7 +263,7 @@ fn denial(cx: &NodeCx<'_>, resource: &DescribeConfigsResource<'_>) -> Option<(Er
     (!may).then_some((code, message))
 }
 
-/// Nothing is set on it.
+/// The overrides of a resource that has none.
 static NOTHING: Props = Props::new();
 
 fn subject<'a>(node: &'a Node, resource: &DescribeConfigsResource<'_>) -> Result<Subject<'a>, Refused> {

@@ -1,10 +1,10 @@
 //! DescribeLogDirs, versions 1 to 5.
 //!
-//! What each partition takes in which log dir, and how much room there is. Every core says what its logs take; a job then asks the
-//! filesystems and writes the answer, which may be about thousands of partitions. A dir that is out of service is an error and
-//! nothing more.
+//! Reports the size of each partition and the free space of each log dir. Every shard returns its log sizes.
+//! A job then queries the filesystems and encodes the response, which may list thousands of partitions. An
+//! offline log dir has only an error code.
 //!
-//! Versions: 2 flexible; 3 an error for the whole request; 4 room of the filesystem (KIP-827); 5 cordoned dirs (KIP-1066).
+//! Versions: 2 flexible; 3 top-level error; 4 total and usable bytes (KIP-827); 5 cordoned dirs (KIP-1066).
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -27,7 +27,6 @@ use crate::messages::job::JobQueue;
 use crate::messages::partition::{LogSize, ShardResponse};
 use crate::report::log_dir_name;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeLogDirsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -36,7 +35,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         return cx.respond(DescribeLogDirsResponse { error_code, ..Default::default() });
     }
-    // Each once, however often it is named.
+    // The set removes duplicate partitions.
     let wanted = request.topics.as_ref().map(|topics| {
         let known = topics.iter().filter_map(|topic| Some((cx.node.topic_named(&topic.topic)?, topic)));
         let keys = known.flat_map(|(entry, topic)| {
@@ -59,14 +58,14 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait_for(gather)
 }
 
-/// A log dir, as the answer shows it.
+/// A log dir in the response.
 struct Dir {
     path: PathBuf,
     is_online: bool,
     is_cordoned: bool,
 }
 
-/// Has the answer written once every core has said what its logs take.
+/// Starts the job that encodes the response, once every shard has returned its log sizes.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut logs = Vec::new();
     for answer in gather.take_results() {

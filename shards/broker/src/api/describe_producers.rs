@@ -1,7 +1,8 @@
 //! DescribeProducers, version 0.
 //!
-//! Each partition is asked of its owner, who tells of every producer that it remembers. The offset of an open transaction's first record shows which
-//! producer holds committed readers up. Rows come in the order of the request, as often as it names them.
+//! The owning shard returns the producer state of each partition. The first offset of an open transaction
+//! shows which producer blocks `read_committed` consumers. The response keeps the request's order and its
+//! duplicates.
 
 use std::borrow::Cow;
 
@@ -21,7 +22,6 @@ use crate::api::groups::{REPEATS_COUNT_MAX, repeated_partitions_count};
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeProducersRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -58,7 +58,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait_for(gather)
 }
 
-/// The id of a topic and how many partitions it has, or why nothing is told of it.
+/// Returns the topic's id and partition count, or the error for its partitions.
 fn find(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), Refusal> {
     if let Some(why) = topics::name_error(name) {
         return Err(Refusal::new(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {why}")));
@@ -73,7 +73,6 @@ fn find(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), Refusal> {
     Ok((topic.id, topic.partitions))
 }
 
-/// Puts the answer together once every row is filled.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let topics = gather.topics().map(|(name, _, rows)| TopicResponse {
         name: Cow::Borrowed(name),

@@ -1,9 +1,10 @@
 //! DescribeTopicPartitions, version 0 (KIP-966).
 //!
-//! Topics in the order of their names, page by page: an answer holds as many partitions as client and broker allow, and a
-//! cursor where it had to stop. No topic named means all. The operations allowed on a topic are always told.
+//! Returns topics sorted by name, in pages. A response has as many partitions as the client's and the
+//! broker's limits allow, and a cursor for the next page. An empty list means all topics. Authorized
+//! operations are always included.
 //!
-//! Whoever may not describe a topic is not told whether it is there.
+//! A client without Describe on a topic does not learn whether the topic exists.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -22,7 +23,6 @@ use protocol::{BrokerId, ErrorCode, PartitionIndex};
 use super::metadata::{absent, leader, offline_replicas};
 use super::{Cx, Outcome};
 
-/// Answers a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeTopicPartitionsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -44,7 +44,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.respond(answer)
 }
 
-/// The answer to a request that makes no sense.
+/// The error response to an invalid request.
 fn refusal<'a>(
     request: &'a DescribeTopicPartitionsRequest<'_>,
     code: ErrorCode,
@@ -57,7 +57,7 @@ fn refusal<'a>(
     DescribeTopicPartitionsResponse { topics: topics.collect(), ..Default::default() }
 }
 
-/// What one answer is made from.
+/// The inputs for one page of the response.
 struct Page<'a> {
     image: &'a Image,
     listener: &'a str,
@@ -65,7 +65,7 @@ struct Page<'a> {
 }
 
 impl<'a> Page<'a> {
-    /// `operations` says what the client may do to a topic, if it may describe it.
+    /// `operations` returns a topic's authorized operations, or `None` if the client lacks Describe.
     fn turn(
         &self,
         request: &'a DescribeTopicPartitionsRequest<'_>,
@@ -90,7 +90,7 @@ impl<'a> Page<'a> {
             return Err(ErrorCode::InvalidRequest);
         }
         if cursor.is_none() && names.first() == Some(&"") {
-            // Kafka looks for the cursor of the topic without a name, and falls over when there is none.
+            // For the empty topic name, Kafka reads the cursor and throws if there is none.
             return Err(ErrorCode::UnknownServerError);
         }
         let mut answer = DescribeTopicPartitionsResponse::default();
@@ -119,7 +119,7 @@ impl<'a> Page<'a> {
             };
             let start = cursor.filter(|cursor| cursor.topic_name == name).map_or(0, |c| c.partition_index);
             let count = topic.partitions.len() as i32;
-            // Wraps where Kafka's does; what wraps gives no partition.
+            // The sum overflows as in Kafka, and then selects no partition.
             let end = count.min(start.wrapping_add(left));
             let described = self.topic(topic, start, end, operations);
             left -= described.partitions.len() as i32;

@@ -1,7 +1,7 @@
 //! DescribeUserScramCredentials, version 0 (KIP-554).
 //!
-//! The mechanisms and iterations that are set for users: nothing that lets anybody in. Nobody logs in with them yet. Kafka lists it on
-//! the controller's listener too, and knows no answer there.
+//! Returns each user's mechanisms and iteration counts, never a secret. Kafka lists the API on the controller
+//! listener too, but has no handler there.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -22,7 +22,6 @@ use super::{NodeCx, Outcome};
 /// SCRAM-SHA-256 and SCRAM-SHA-512.
 const MECHANISMS: [i8; 2] = [1, 2];
 
-/// Answers a request.
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let Ok(request) = DescribeUserScramCredentialsRequest::decode(&mut Reader::new(body), cx.head.version)
     else {
@@ -41,7 +40,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         });
     }
     let image = Arc::clone(&cx.node.image);
-    // Each user with how often it was asked for; without any, all that there are.
+    // Counts how often the request names each user. An empty list means all users.
     let mut users: BTreeMap<&str, usize> = BTreeMap::new();
     for user in request.users.iter().flatten() {
         *users.entry(&user.name).or_default() += 1;
@@ -53,7 +52,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     cx.respond(DescribeUserScramCredentialsResponse { results, ..Default::default() })
 }
 
-/// Answers a request to the controller.
+/// Rejects a request on the controller listener.
 pub fn refuse(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let Ok(request) = DescribeUserScramCredentialsRequest::decode(&mut Reader::new(body), cx.head.version)
     else {

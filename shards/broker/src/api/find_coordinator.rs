@@ -1,11 +1,11 @@
 //! FindCoordinator, versions 0 to 6.
 //!
-//! The coordinator of a group is on the broker that leads the group's partition of `__consumer_offsets`, that of a transactional id on the one
-//! that leads its partition of `__transaction_state`, and that of a share-partition likewise in `__share_group_state`. The first
-//! request makes the topic; until it is there the answer is COORDINATOR_NOT_AVAILABLE.
+//! The coordinator is the leader of the key's partition: in `__consumer_offsets` for a group, in
+//! `__transaction_state` for a transactional id, and in `__share_group_state` for a share-partition. The
+//! first request creates the topic. Until it exists, the response is COORDINATOR_NOT_AVAILABLE.
 //!
-//! Versions: 1 key types (KIP-98); 3 flexible; 4 several keys (KIP-699); 5 transactions of version 2 (KIP-890); 6 share
-//! groups (KIP-932).
+//! Versions: 1 key types (KIP-98); 3 flexible; 4 several keys (KIP-699); 5 transactions of version 2
+//! (KIP-890); 6 share groups (KIP-932).
 
 use std::borrow::Cow;
 
@@ -30,7 +30,6 @@ mod kind {
 /// Where a coordinator is.
 type Place = (BrokerId, Endpoint);
 
-/// Answers a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = FindCoordinatorRequest::decode(&mut Reader::new(&body), version) else {
@@ -73,7 +72,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             node_id: -1,
             port: -1,
             error_code: code.code(),
-            // Kafka says something only where it refuses the request as a whole.
+            // Kafka sets a message only when it rejects the whole request.
             error_message: Some(Cow::Borrowed(if is_whole(code) { text } else { "" })),
             ..Default::default()
         },
@@ -112,7 +111,7 @@ fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Place, (ErrorCode, &'sta
 const NOT_AVAILABLE: (ErrorCode, &str) =
     (ErrorCode::CoordinatorNotAvailable, "The coordinator is not available.");
 
-/// The leader of the partition that a group or a transactional id belongs to. Where there is no such topic yet, it is made.
+/// Returns the leader of the key's partition in `topic`. Requests the topic's creation if it does not exist.
 fn place(cx: &mut Cx<'_>, topic: &str, name: &str) -> Option<Place> {
     let Some(key) = coordinators::coordinator_partition(cx.node, topic, name) else {
         cx.auto_create.request(cx.node, None, &mut [topic], cx.effects);

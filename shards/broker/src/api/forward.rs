@@ -1,9 +1,9 @@
-//! Requests that the controller carries out: the broker passes them on, and its answer back as it comes.
+//! Forwards requests to the controller and relays its responses.
 //!
-//! What the client's frame holds goes on unchanged, once it was seen to be whole. While no controller answers, the
-//! request is sent again and again, also after a break that leaves open whether it was carried out, as Kafka does. After a
-//! minute without an answer everything in it is answered with REQUEST_TIMED_OUT. A controller that does not know the
-//! version closes the connection, so that the client looks again at what is served.
+//! The request body is checked to be decodable and forwarded unchanged. As in Kafka, it is retried while no
+//! controller responds, even after a disconnect that leaves its outcome unknown. After a minute, all its
+//! entries fail with REQUEST_TIMED_OUT. If the controller does not support the version, the connection is
+//! closed so that the client repeats ApiVersions.
 
 use bytes::{Bytes, BytesMut};
 use metadata::controller;
@@ -19,27 +19,26 @@ use crate::messages::peer::{Peer, PeerError, PeerRequest};
 use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
 
-/// How long a request is tried.
+/// How long a request is retried.
 const TRY_MS: i64 = 60_000;
-/// How long to wait before it is sent again.
+/// The back-off between retries.
 const RETRY_MS: i64 = 100;
 
-/// A request that was passed on.
+/// A forwarded request.
 pub struct Forward {
-    /// What the answer repeats.
     pub head: RequestHead,
     request: PeerRequest,
-    /// When trying began.
+    /// The time of the first attempt.
     pub since: Mono,
-    /// When it ends.
+    /// When the request times out.
     until: Mono,
-    /// When it is sent again; none while an answer is waited for.
+    /// The time of the next retry; `None` while the request is in flight.
     pub retry_at: Option<Mono>,
-    /// What the broker has decided itself, of a request that goes on only in part.
+    /// The broker's own verdicts, if only some resources are forwarded.
     rows: Option<Vec<Row>>,
 }
 
-/// Passes a request on as it is.
+/// Forwards a request unchanged.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if !is_whole(cx.head.key, cx.head.version, &body) {
         return Outcome::Close;
@@ -47,7 +46,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     forward_body(cx, body.freeze(), None)
 }
 
-/// Passes a body on for the client. With `rows` the answer is put together from them and the controller's.
+/// Forwards `body` on the client's behalf. The verdicts in `rows` are merged into the controller's response.
 pub fn forward_body(cx: &mut Cx<'_>, body: Bytes, rows: Option<Vec<Row>>) -> Outcome {
     let head = cx.head;
     let client = Some(Box::new(cx.client.clone()));
@@ -67,7 +66,7 @@ pub fn send(cx: &mut Cx<'_>, mut forward: Box<Forward>) -> Outcome {
     cx.wait(Wait::Forward(forward))
 }
 
-/// The controller answered, or nobody did.
+/// Relays the controller's response, or schedules a retry.
 pub fn on_response(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<Bytes, PeerError>) -> Outcome {
     let body = match result {
         Ok(body) => body,
@@ -87,7 +86,7 @@ pub fn on_response(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<By
     if matches!(forward.head.key, ApiKey::CreateTopics | ApiKey::DeleteTopics | ApiKey::CreatePartitions)
         && let Some(wait_ms) = body.first_chunk::<4>()
     {
-        // The answer begins with how long the controller has the client wait for what it changes.
+        // The response starts with the throttle time of the controller mutation quota.
         cx.client.throttled_ms = cx.client.throttled_ms.max(i32::from_be_bytes(*wait_ms));
     }
     if let Some(rows) = forward.rows {
@@ -99,7 +98,7 @@ pub fn on_response(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<By
     })
 }
 
-/// Whether the controller will be able to read a body.
+/// Whether the controller can decode the body.
 fn is_whole(key: ApiKey, version: i16, body: &[u8]) -> bool {
     match table::by(key, ListenerKind::Controller) {
         Handler::Raft => raft::wire::decode_request(key, version, body).is_some_and(|read| read.is_ok()),
@@ -107,7 +106,7 @@ fn is_whole(key: ApiKey, version: i16, body: &[u8]) -> bool {
     }
 }
 
-/// The body of an answer that refuses everything in a request to the controller.
+/// Encodes a response body that fails every entry of the request with `code`.
 fn refusal(head: RequestHead, request: &[u8], code: ErrorCode) -> Option<Bytes> {
     let mut body = Vec::new();
     let mut is_done = false;

@@ -1,7 +1,8 @@
-//! A request that is answered partition by partition: what has come in, what is still missing.
+//! Collects the per-partition results of a request.
 //!
-//! Serves Produce, ListOffsets, OffsetForLeaderEpoch and what is about groups: rows in the request's order, each filled once, by
-//! the plan itself, by the partition's owner or by a coordinator. Gathers are used again, so that a request costs no allocation once warm.
+//! Produce, ListOffsets, OffsetForLeaderEpoch and the group APIs use it. A [`Row`] is one partition's entry,
+//! in request order. It is filled once: by the handler, the owning shard or a coordinator. Gathers are
+//! pooled, so a request allocates nothing in the steady state.
 
 use std::hash::BuildHasher;
 use std::sync::Arc;
@@ -14,11 +15,11 @@ use super::{Cx, Outcome};
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
 use crate::messages::request_head::RequestHead;
 
-/// How many rows, and bytes of names, a request may have had room for whose memory is kept for others.
+/// The largest capacity, in entries and in bytes of names, that is pooled for reuse.
 const ROWS_KEPT_MAX: usize = 128;
 const NAMES_SIZE_KEPT_MAX: usize = 8 << 10;
 
-/// Whether the memory of a request is small enough to be kept.
+/// Whether a request's allocations are small enough to be pooled.
 pub fn is_small<R, T>(rows: &Vec<R>, topics: &Vec<T>, names: &String) -> bool {
     rows.capacity() <= ROWS_KEPT_MAX
         && topics.capacity() <= ROWS_KEPT_MAX
@@ -29,39 +30,37 @@ pub fn is_small<R, T>(rows: &Vec<R>, topics: &Vec<T>, names: &String) -> bool {
 #[derive(Clone, Copy, Debug)]
 pub struct GatherTopic {
     name: (u32, u32),
-    /// Zero where the version names topics.
+    /// Zero if the version uses topic names.
     pub id: Uuid,
     rows_end: u32,
 }
 
 /// One partition of the request.
 pub struct Row {
-    /// Its number, as asked for.
     pub partition: i32,
-    /// What came in for it.
+    /// `None` while the result is pending.
     pub answer: Option<ShardResponse>,
 }
 
-/// The function of an API that makes an answer of the rows.
+/// Builds an API's response from the collected results.
 pub type Finish = fn(&mut Cx<'_>, &mut Gather) -> Outcome;
 
-/// A request and its rows.
+/// A request and its per-partition results.
 pub struct Gather {
-    /// What the answer repeats.
     pub head: RequestHead,
-    /// Puts the answer together once every row is filled.
+    /// Called once every partition has a result.
     pub finish: Finish,
-    /// Since when it waits; `NEVER` before that.
+    /// When the request began to wait; `NEVER` before that.
     pub since: Mono,
-    /// Of a Produce.
+    /// Produce only.
     pub acks: i16,
-    /// Of a Produce: how long it waits for replicas.
+    /// Produce only: how long to wait for the ISR.
     pub timeout_ms: i32,
-    /// Of a Produce: a topic or a partition comes more than once.
+    /// Produce only: the request repeats a topic or a partition.
     pub repeats: bool,
-    /// Of a Produce: whose transaction it is part of, if of any.
+    /// Produce only: the transactional id, if any.
     pub transaction: Option<Arc<Transactional>>,
-    /// Of a ListTransactions, which takes it out again: the ids that are wanted.
+    /// ListTransactions only: the transactional id pattern. The handler takes it out again.
     pub pattern: Option<Box<Expression>>,
     topics: Vec<GatherTopic>,
     rows: Vec<Row>,
@@ -70,7 +69,6 @@ pub struct Gather {
 }
 
 impl Gather {
-    /// An empty one.
     #[must_use]
     pub fn new(head: RequestHead, finish: Finish) -> Box<Self> {
         Box::new(Self {
@@ -89,7 +87,7 @@ impl Gather {
         })
     }
 
-    /// Makes it as new and keeps its memory.
+    /// Clears the gather for reuse and keeps its allocations.
     pub fn reset(&mut self, head: RequestHead, finish: Finish) {
         self.head = head;
         self.finish = finish;
@@ -104,18 +102,18 @@ impl Gather {
         self.missing = 0;
     }
 
-    /// Lets go of the answers: each may be long.
+    /// Drops the results, which may be large.
     pub fn clear(&mut self) {
         self.rows.clear();
     }
 
-    /// Whether it is small enough to be kept when it is over.
+    /// Whether the allocations are small enough to be pooled.
     #[must_use]
     pub fn is_small(&self) -> bool {
         is_small(&self.rows, &self.topics, &self.names)
     }
 
-    /// Begins a topic; rows that follow are its.
+    /// Starts a topic, to which the following partitions belong.
     pub fn topic(&mut self, name: &str, id: Uuid) {
         let from = self.names.len() as u32;
         self.names.push_str(name);
@@ -123,7 +121,7 @@ impl Gather {
         self.topics.push(GatherTopic { name: (from, name.len() as u32), id, rows_end });
     }
 
-    /// Adds a row that is missing its answer; returns its number.
+    /// Adds a partition without a result. Returns the index of its entry.
     pub fn row(&mut self, partition: i32) -> u32 {
         let topic = self.topics.last_mut().expect("a row comes after its topic");
         self.rows.push(Row { partition, answer: None });
@@ -132,7 +130,7 @@ impl Gather {
         self.rows.len() as u32 - 1
     }
 
-    /// Fills a row. Returns whether none is missing any more.
+    /// Stores a result. Returns whether the gather is complete.
     pub fn fill(&mut self, row: u32, answer: ShardResponse) -> bool {
         let Some(row) = self.rows.get_mut(row as usize) else { return self.missing == 0 };
         if row.answer.replace(answer).is_none() {
@@ -141,7 +139,7 @@ impl Gather {
         self.missing == 0
     }
 
-    /// Fills every row anew.
+    /// Overwrites the result of every partition.
     pub fn refill(&mut self, answer: impl Fn() -> ShardResponse) {
         for row in &mut self.rows {
             row.answer = Some(answer());
@@ -149,14 +147,14 @@ impl Gather {
         self.missing = 0;
     }
 
-    /// Finds out whether a topic or a partition comes more than once. `seen` is only memory.
+    /// Detects repeated topics and partitions. `seen` is scratch space.
     pub fn note_repeats(&mut self, seen: &mut Set<(u64, i32)>) {
         if self.rows.len() < 2 {
             return;
         }
         seen.clear();
         let hasher = seen.hasher().clone();
-        // Two topics of one hash pass for one; who asks looks more closely then.
+        // A hash collision is a harmless false positive: the caller then compares exactly.
         let repeats = self.topics().any(|(name, id, rows)| {
             let topic = hasher.hash_one((name, id));
             !seen.insert((topic, i32::MIN)) || rows.iter().any(|row| !seen.insert((topic, row.partition)))
@@ -164,25 +162,23 @@ impl Gather {
         self.repeats = repeats;
     }
 
-    /// When the owners of a Produce's partitions answer.
+    /// When the owning shards complete this Produce.
     #[must_use]
     pub fn produce_acks(&self) -> Acks {
         if self.acks == -1 { Acks::All { timeout_ms: self.timeout_ms } } else { Acks::Leader }
     }
 
-    /// Whether every row is filled.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.missing == 0
     }
 
-    /// How many rows there are.
     #[must_use]
     pub fn rows_count(&self) -> usize {
         self.rows.len()
     }
 
-    /// Whether no row of a Produce has an error.
+    /// Whether every partition of a Produce succeeded.
     #[must_use]
     pub fn all_produced(&self) -> bool {
         self.rows.iter().all(|row| {
@@ -193,12 +189,12 @@ impl Gather {
         })
     }
 
-    /// Takes out what came in, in the order of the rows.
+    /// Takes the results, in request order.
     pub fn take_results(&mut self) -> impl Iterator<Item = ShardResponse> + '_ {
         self.rows.iter_mut().filter_map(|row| row.answer.take())
     }
 
-    /// Takes out what coordinators have answered, in the order of the rows.
+    /// Takes the group coordinators' responses, in request order.
     pub fn take_responses(&mut self) -> Vec<Response> {
         let answers = self.take_results();
         let response =
@@ -206,7 +202,7 @@ impl Gather {
         answers.filter_map(response).collect()
     }
 
-    /// The topics in order: name, id, rows.
+    /// The name, id and partitions of each topic, in request order.
     pub fn topics(&self) -> impl ExactSizeIterator<Item = (&str, Uuid, &[Row])> + Clone + '_ {
         let mut from = 0;
         self.topics.iter().map(move |topic| {

@@ -1,12 +1,12 @@
 //! InitProducerId, versions 0 to 5.
 //!
-//! The coordinator of a transactional id gives its producer the id and epoch of the next transaction, and fences who had them before. An
-//! idempotent producer gets a new id in epoch 0, whatever id it names; ids come from blocks that the controller gives
-//! out, one block per core at a time. A request that finds the block used up waits for the next one. Kafka answers it
-//! with COORDINATOR_LOAD_IN_PROGRESS and gives the id to the next try; so do we where the controller gives none.
+//! For a transactional id, the coordinator assigns the producer id and epoch and fences the previous
+//! producer. An idempotent producer gets a new id with epoch 0, whatever id it sends. The controller
+//! allocates ids in blocks, one per shard at a time. When the block is exhausted, the request waits for the
+//! next. Kafka returns COORDINATOR_LOAD_IN_PROGRESS then; this broker does so only if the allocation fails.
 //!
-//! Versions: 2 flexible; 3 id and epoch of the producer (KIP-360); 4 PRODUCER_FENCED; 5 transactions of version 2
-//! (KIP-890); 6 two-phase commit (KIP-939), unstable.
+//! Versions: 2 flexible; 3 id and epoch of the producer (KIP-360); 4 PRODUCER_FENCED; 5 transactions of
+//! version 2 (KIP-890); 6 two-phase commit (KIP-939), unstable.
 
 use bytes::BytesMut;
 use coordinator::transactions::{Request, Response};
@@ -20,7 +20,6 @@ use super::{Cx, Outcome};
 use crate::api::gather::Gather;
 use crate::api::waiting::Wait;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = InitProducerIdRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -35,7 +34,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         Some(id) if !writes(ResourceType::TransactionalId, id) || !may_prepare(id) => {
             ErrorCode::TransactionalIdAuthorizationFailed
         }
-        // Whoever may write to some topic may do it idempotently.
+        // Write on any topic implies IdempotentWrite.
         None if !client.allows_cluster_quietly(node, AclOperation::IdempotentWrite)
             && !client.allows_any_topic_write(node) =>
         {
@@ -57,7 +56,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     give(cx, true)
 }
 
-/// The coordinator of the transactional id has answered.
+/// Relays the transaction coordinator's response.
 fn begun(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match take_responses(gather).pop() {
         Some(Response::InitProducer(answer)) => cx.respond(answer),
@@ -65,12 +64,12 @@ fn begun(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     }
 }
 
-/// A block came, or did not.
+/// Resumes the request after AllocateProducerIds has succeeded or failed.
 pub fn resume(cx: &mut Cx<'_>) -> Outcome {
     give(cx, false)
 }
 
-/// Gives an id out, or waits for a block.
+/// Assigns a producer id, or waits for a block.
 fn give(cx: &mut Cx<'_>, may_wait: bool) -> Outcome {
     match cx.producer_ids.take(cx.now.mono, cx.node, cx.effects) {
         Some(id) => {

@@ -1,4 +1,5 @@
-//! What a client is told that has asked the wrong broker: who leads, and where that one listens (KIP-951).
+//! The current leaders and their endpoints, for a client that has sent a request to the wrong broker
+//! (KIP-951).
 
 use metadata::image::Image;
 use protocol::{BrokerId, PartitionIndex, Uuid};
@@ -10,13 +11,13 @@ pub struct Leaders<'a> {
 }
 
 impl<'a> Leaders<'a> {
-    /// None yet.
     #[must_use]
     pub fn new(image: &'a Image) -> Self {
         Self { image, named: Vec::new() }
     }
 
-    /// Leader and leader epoch of a partition whose topic is known by its id or else by its name; -1 where they are not known.
+    /// Returns a partition's leader and leader epoch, or -1 if unknown. Looks the topic up by id, then by
+    /// name.
     #[cold]
     pub fn name(&mut self, topic: &str, id: Uuid, partition: i32) -> (i32, i32) {
         let topic = self.image.topic(id).or_else(|| self.image.topic_named(topic));
@@ -29,7 +30,7 @@ impl<'a> Leaders<'a> {
         (partition.leader.0, partition.leader_epoch.0)
     }
 
-    /// What `endpoint` makes of id, host, port and rack of each that was named and has this listener.
+    /// Maps the id, host, port and rack of each returned leader that has this listener.
     pub fn endpoints<T>(
         self,
         listener: &str,

@@ -1,7 +1,7 @@
 //! ListConfigResources, versions 0 and 1.
 //!
-//! The names of what can have configs: in version 0 subscriptions to clients' metrics (KIP-714), in version 1 whatever is of the types
-//! asked for, or of all (KIP-1142). Groups are those that something is set on.
+//! Version 0 lists client metrics subscriptions (KIP-714). Version 1 lists the resources of the requested
+//! types, or of all types (KIP-1142). Only groups with config overrides are listed.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -28,7 +28,6 @@ const ALL: [ResourceKind; 5] = [
     ResourceKind::GROUP,
 ];
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = ListConfigResourcesRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -58,7 +57,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     })
 }
 
-/// Everything of one type.
+/// Lists all resources of one type.
 fn named(image: &Image, kind: ResourceKind) -> Vec<ConfigResource<'_>> {
     let names: Vec<Cow<'_, str>> = match kind {
         ResourceKind::TOPIC => image.topic_ids().keys().map(|name| Cow::Borrowed(&**name)).collect(),

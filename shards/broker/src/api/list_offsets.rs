@@ -1,13 +1,14 @@
 //! ListOffsets, versions 1 to 11.
 //!
-//! Each partition is asked of its owner; the answer is put together when the last has spoken. A partition named twice is
-//! refused, once. A topic named twice makes one topic of the answer, one without partitions none.
+//! Each partition goes to its owning shard, and the response waits for all results. A duplicate partition
+//! gets one entry with INVALID_REQUEST. Duplicate topics are merged, and topics without partitions are
+//! omitted.
 //!
-//! Whoever is no consumer (a replica id other than -1) sees up to the end of the log; -2 may ask a follower too.
+//! A replica id other than -1 sees up to the log end offset. The id -2 may also query a follower.
 //!
-//! Versions: 2 isolation level (KIP-98); 4 leader epochs (KIP-320); 6 flexible; 7 largest timestamp (KIP-734); 8 earliest
-//! local offset (KIP-405); 9 end of remote storage (KIP-1005); 10 remote timeout (KIP-1075); 11 start of what is not yet in
-//! remote storage (KIP-1023).
+//! Versions: 2 isolation level (KIP-98); 4 leader epochs (KIP-320); 6 flexible; 7 largest timestamp
+//! (KIP-734); 8 earliest local offset (KIP-405); 9 end of remote storage (KIP-1005); 10 remote timeout
+//! (KIP-1075); 11 start of what is not yet in remote storage (KIP-1023).
 
 use std::borrow::Cow;
 
@@ -30,10 +31,9 @@ use crate::partitions::search::special;
 
 /// The replica id of consumers.
 const CONSUMER: i32 = -1;
-/// The replica id of tools that look at followers.
+/// The replica id of debugging tools, which may query followers.
 pub const DEBUGGING: i32 = -2;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = ListOffsetsRequest::decode(&mut Reader::new(&body), version) else {
@@ -99,7 +99,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait_for(gather)
 }
 
-/// The partitions of each topic, each once, with whether it was named again; in the order in which Kafka answers.
+/// Groups partitions by topic, in the order of Kafka's response. Each appears once, flagged if it was
+/// repeated.
 fn by_topic<'a>(asked: &[&'a ListOffsetsTopic<'_>]) -> Vec<(&'a str, Vec<(&'a ListOffsetsPartition, bool)>)> {
     let mut topics: Vec<(&str, Vec<(&ListOffsetsPartition, bool)>)> = Vec::new();
     let mut topic_at: Map<&str, usize> = Map::default();
@@ -127,7 +128,7 @@ fn by_topic<'a>(asked: &[&'a ListOffsetsTopic<'_>]) -> Vec<(&'a str, Vec<(&'a Li
     topics
 }
 
-/// How many buckets a hash map of partitions has once it holds `count` entries, in Scala and where Java's is made for several threads.
+/// The bucket count of a Scala hash map or a Java `ConcurrentHashMap` with `count` entries.
 #[must_use]
 pub fn buckets(count: usize) -> u32 {
     let mut buckets = 16;
@@ -137,8 +138,8 @@ pub fn buckets(count: usize) -> u32 {
     buckets as u32
 }
 
-/// Where such a map holds a partition of the topic whose name has this hash: Kafka's answer has the rows of a topic in that
-/// order.
+/// A partition's position in such a map, given the hash of its topic name. Kafka's response lists a topic's
+/// partitions in this order.
 #[must_use]
 pub fn place(topic: u32, partition: i32, buckets: u32) -> (u32, i32) {
     let hash = topic.wrapping_add(31u32.wrapping_mul(31u32.wrapping_add(partition as u32)));
@@ -146,7 +147,7 @@ pub fn place(topic: u32, partition: i32, buckets: u32) -> (u32, i32) {
     (hash & (buckets - 1), hash as i32)
 }
 
-/// Whether the version knows what a negative timestamp stands for.
+/// Whether the request version supports the special timestamp.
 fn is_served(timestamp: i64, version: i16) -> bool {
     match timestamp {
         0.. | special::LATEST | special::EARLIEST => true,
@@ -158,7 +159,7 @@ fn is_served(timestamp: i64, version: i16) -> bool {
     }
 }
 
-/// The answer to an isolation level that is none.
+/// The error response for an invalid isolation level.
 fn refusal<'a>(request: &'a ListOffsetsRequest<'_>) -> ListOffsetsResponse<'a> {
     let topics = request.topics.iter().map(|topic| ListOffsetsTopicResponse {
         name: Cow::Borrowed(&topic.name),
@@ -175,7 +176,6 @@ fn refusal<'a>(request: &'a ListOffsetsRequest<'_>) -> ListOffsetsResponse<'a> {
     ListOffsetsResponse { topics: topics.collect(), ..Default::default() }
 }
 
-/// Puts the answer together once every row is filled.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let version = gather.head.version;
     let topics = gather.topics().map(|(name, _, rows)| ListOffsetsTopicResponse {

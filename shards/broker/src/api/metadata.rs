@@ -1,16 +1,16 @@
 //! Metadata, versions 0 to 13.
 //!
-//! Tells of all topics (null list, or an empty one in version 0), of topics by name, or of topics by id: once one id is
-//! given, names are not looked at. Addresses are those of the listener the request came in on. The controller shown is
-//! any broker that is alive, as Kafka shows one since there is no broker that is the controller. A topic that is not there is
-//! made in the background where broker and request allow it; the answer for now is UNKNOWN_TOPIC_OR_PARTITION.
+//! Returns all topics (a null list, or an empty one in version 0), topics by name, or topics by id. If the
+//! request has any id, names are ignored. Endpoints are those of the request's listener. As in Kafka with
+//! KRaft, the reported controller is a random live broker. An unknown topic gets UNKNOWN_TOPIC_OR_PARTITION
+//! and is created in the background if the broker and the request allow it.
 //!
-//! Versions: 1 controller, racks, internal flag; 2 cluster id; 4 no automatic creation; 5 offline replicas (KIP-112); 6 a
-//! leader without the listener is LISTENER_NOT_FOUND; 7 leader epochs (KIP-320); 8 authorized operations (KIP-430);
-//! 9 flexible; 10 topic ids in answers (KIP-516); 11 no authorized operations of the cluster (KIP-700); 12 topics by id;
-//! 13 error at the top (KIP-1102).
+//! Versions: 1 controller, racks, internal flag; 2 cluster id; 4 no automatic creation; 5 offline replicas
+//! (KIP-112); 6 LISTENER_NOT_FOUND for a leader without the listener; 7 leader epochs (KIP-320); 8 authorized
+//! operations (KIP-430); 9 flexible; 10 topic ids in responses (KIP-516); 11 no authorized operations of the
+//! cluster (KIP-700); 12 topics by id; 13 top-level error (KIP-1102).
 //!
-//! Whoever may not describe a topic is not told whether it is there.
+//! A client without Describe on a topic does not learn whether the topic exists.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -30,7 +30,6 @@ use protocol::{BrokerId, ErrorCode, Set, Uuid};
 use super::{Cx, Outcome};
 use crate::node::Node;
 
-/// Answers a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = MetadataRequest::decode(&mut Reader::new(&body), version) else {
@@ -86,7 +85,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                     None => missing.push(name),
                 }
             }
-            // Kafka walks a hash set of what is missing; some tools show topics in the order of the answer.
+            // Kafka iterates over a hash set of the unknown topics, and some tools print topics in response
+            // order.
             java::sort_as_hash_map(&mut missing, buckets, |name| name);
         }
     }
@@ -126,7 +126,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.respond(answer)
 }
 
-/// Which topics a request is about, each once.
+/// The requested topics, without duplicates.
 enum Asked<'a> {
     All,
     Ids(Vec<Uuid>),
@@ -153,13 +153,13 @@ fn asked<'a>(request: &'a MetadataRequest<'_>, version: i16) -> Result<Asked<'a>
     }
     let mut seen = Set::default();
     let names: Option<Vec<&str>> = topics.iter().map(|topic| topic.name.as_deref()).collect();
-    // A topic with neither id nor name is something Kafka does not foresee.
+    // Kafka fails with an unexpected exception for a topic with neither id nor name.
     let mut names = names.ok_or(ErrorCode::UnknownServerError)?;
     names.retain(|name| seen.insert(*name));
     Ok(Asked::Names(names))
 }
 
-/// The answer to a request that makes no sense.
+/// The error response to an invalid request.
 fn refusal<'a>(request: &'a MetadataRequest<'_>, code: ErrorCode) -> MetadataResponse<'a> {
     let topics = request.topics.iter().flatten().map(|topic| MetadataResponseTopic {
         error_code: code.code(),
@@ -170,7 +170,7 @@ fn refusal<'a>(request: &'a MetadataRequest<'_>, code: ErrorCode) -> MetadataRes
     MetadataResponse { topics: topics.collect(), error_code: code.code(), ..Default::default() }
 }
 
-/// What is said of a topic that is not there.
+/// The error code for a topic that does not exist.
 #[must_use]
 pub fn absent(name: &str) -> ErrorCode {
     if topics::name_error(name).is_some() {
@@ -180,7 +180,7 @@ pub fn absent(name: &str) -> ErrorCode {
     }
 }
 
-/// Any broker that is alive, or none.
+/// Picks a random live broker; `BrokerId::NONE` if there is none.
 pub fn any_alive_broker(node: &mut Node) -> BrokerId {
     let count = node.image.alive_brokers().count() as u64;
     if count == 0 {
@@ -223,7 +223,7 @@ impl<'a> View<'a> {
 
     fn partition(&self, index: i32, partition: &Partition) -> MetadataResponsePartition {
         let leader = leader(self.image, partition, self.listener);
-        // Version 0 shows only replicas that can be reached, and says so.
+        // Version 0 omits unreachable replicas and returns REPLICA_NOT_AVAILABLE.
         let reachable = |ids: &[BrokerId]| -> Vec<i32> {
             let shown = ids
                 .iter()
@@ -255,8 +255,8 @@ impl<'a> View<'a> {
     }
 }
 
-/// The leader of a partition if it can be reached on the listener. Whether it is fenced does not count: a fenced leader
-/// is about to be replaced.
+/// The leader of a partition if it can be reached on the listener. Whether it is fenced does not count: a
+/// fenced leader is about to be replaced.
 #[must_use]
 pub fn leader(image: &Image, partition: &Partition, listener: &str) -> BrokerId {
     let broker = image.brokers.get(&partition.leader);

@@ -1,7 +1,7 @@
-//! From a frame to the function that serves it: one file per API, and one list of them (`table`).
+//! Dispatches request frames to their handlers. Each API has its own file, and `table` lists them all.
 //!
-//! Decides whether a listener serves a key and version. What it does not serve closes the connection (ApiVersions
-//! excepted, which answers in version 0 with error 35), as does a body that ends before it is whole. Bytes behind a body
+//! An API key or version that the listener does not support closes the connection, as does a truncated body.
+//! The exception is ApiVersions, which returns UNSUPPORTED_VERSION in version 0. Trailing bytes after a body
 //! are ignored.
 
 pub mod alter_configs;
@@ -62,69 +62,58 @@ use crate::node::moves::REQUEST_VOTES;
 use crate::node::{ListenerKind, Node};
 use crate::partitions::Partitions;
 
-/// What the function behind an API may use.
+/// The context of a request handler on a shard.
 pub struct Cx<'a> {
-    /// The turn's time.
     pub now: Now,
-    /// Where effects and the bytes of the answer go.
+    /// Collects the effects and the response bytes.
     pub effects: &'a mut Effects,
-    /// This node and the metadata.
     pub node: &'a mut Node,
-    /// The partitions of this core.
     pub partitions: &'a mut Partitions,
-    /// The requests that wait.
     pub waiting: &'a mut Waiting,
-    /// The fetch sessions of this core.
     pub fetch_sessions: &'a mut SessionCache,
-    /// The topics that were asked for in the background.
+    /// The automatic topic creations in flight.
     pub auto_create: &'a mut crate::broker_lifecycle::auto_create::AutoCreate,
-    /// The producer ids of this core.
     pub producer_ids: &'a mut crate::broker_lifecycle::producer_ids::ProducerIds,
-    /// The clients of this core that tell of themselves.
+    /// This shard's client telemetry state (KIP-714).
     pub telemetry: &'a mut telemetry::Instances,
-    /// Memory that requests share.
+    /// Buffers that all requests reuse.
     pub scratch: &'a mut Scratch,
-    /// The request.
     pub request: RequestRef,
-    /// What the answer repeats of it.
     pub head: RequestHead,
-    /// Who asks.
     pub client: &'a mut Client,
-    /// Batches of this request that jobs validate.
+    /// The count of this request's batches that jobs are validating.
     pub validating: u32,
 }
 
-/// What the function behind an API may use that any core serves, a shard or the quorum's.
+/// The context of a handler that runs on either a shard or the quorum's core.
 pub struct NodeCx<'a> {
-    /// This node and the metadata.
     pub node: &'a mut Node,
-    /// Who asks.
     pub client: &'a mut Client,
-    /// The active controller, where that is known.
+    /// The active controller, if known.
     pub controller: BrokerId,
-    /// What the answer repeats of the request.
     pub head: RequestHead,
-    /// Where the answer goes.
+    /// The buffer for the response.
     pub out: &'a mut Vec<u8>,
 }
 
-/// Memory that requests share, so that a request costs no allocation once warm.
+/// Buffers that all requests reuse, so that a request allocates nothing in the steady state.
 #[derive(Default)]
 pub struct Scratch {
-    /// Of the decompressors.
+    /// The decompressors' state.
     pub codec: protocol::compress::Scratch,
-    /// Of a Produce's plan.
+    /// The batches of the current Produce.
     pub produce: Vec<produce::Planned>,
-    /// Ranges of files in an answer, each with its place in `effects.bytes`.
+    /// The file ranges of a response, each with its position in `effects.bytes`.
     pub pieces: Vec<(usize, FileRange)>,
-    /// Rows met before in a request, by the hash of their topic.
+    /// Detects duplicate partitions in a request, by topic hash and partition index.
     pub seen: Set<(u64, i32)>,
-    /// The same of a Fetch, with the number of the row.
+    /// Like `seen`, for Fetch. The value is the index of the first entry.
     pub fetched: Map<(u64, i32), u32>,
 }
 
 impl Scratch {
-    /// Gives back what one large request made grow. The ranges of its answer may not have left yet.
+    /// Frees the buffers after a large request. `pieces` stays, since the response may not have been sent
+    /// yet.
     fn trim(&mut self) {
         self.produce = Vec::new();
         self.seen = Set::default();
@@ -132,26 +121,26 @@ impl Scratch {
     }
 }
 
-/// How a request went, at its start or when it was resumed.
+/// The result of starting or resuming a request.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The whole answer lies in `effects.bytes` from here on.
+    /// The complete response starts at this position in `effects.bytes`.
     Responded(usize),
-    /// No answer is owed.
+    /// The request needs no response.
     Nothing,
-    /// It waits.
+    /// The request is pending.
     Waiting,
     /// The connection is to be closed.
     Close,
 }
 
 impl Cx<'_> {
-    /// Answers with a message.
     pub fn respond<'m, M: Message<'m>>(&mut self, message: M) -> Outcome {
         self.node_cx().respond(message)
     }
 
-    /// Asks the owner of a partition; `None` when its answer comes later, for that row of the gather.
+    /// Sends a request to the partition's owning shard. Returns `None` if the result for entry `row` arrives
+    /// later.
     pub fn send_to_owner(
         &mut self,
         row: u32,
@@ -169,14 +158,16 @@ impl Cx<'_> {
         None
     }
 
-    /// Counts this request towards moving its connection to the shard `owner` (`node/moves.rs`). [`Self::send_to_owner`] and the
-    /// requests to coordinators do so; an API that sends its own message to another shard calls this too.
+    /// Counts this request towards moving its connection to the shard `owner` (`node/moves.rs`).
+    /// [`Self::send_to_owner`] and the requests to coordinators do so; an API that sends its own message to
+    /// another shard calls this too.
     #[inline]
     pub fn vote(&mut self, owner: CoreId, votes: u32) {
         self.node.vote(self.now.mono, self.request.conn, &mut self.client.affinity, owner, votes);
     }
 
-    /// Asks a core what some of its logs take, or all; `None` when its answer comes later, for that row of the gather.
+    /// Requests the sizes of some or all logs of a shard. Returns `None` if the result for entry `row`
+    /// arrives later.
     pub fn request_log_sizes(
         &mut self,
         row: u32,
@@ -194,7 +185,7 @@ impl Cx<'_> {
         None
     }
 
-    /// Answers if every row is filled, and waits for the others if not.
+    /// Responds if the gather is complete, and otherwise waits for the missing results.
     pub fn wait_for(&mut self, mut gather: Box<Gather>) -> Outcome {
         if gather.is_complete() {
             let outcome = (gather.finish)(self, &mut gather);
@@ -207,7 +198,7 @@ impl Cx<'_> {
         self.wait(Wait::Gather(gather))
     }
 
-    /// Has a job write the body of the answer, in the version that it is given: whatever takes long, or asks a disk.
+    /// Encodes the response body in a job, for work that is slow or accesses a disk.
     pub fn respond_from_job(
         &mut self,
         lane: JobQueue,
@@ -222,13 +213,13 @@ impl Cx<'_> {
         self.wait(Wait::Body(self.head))
     }
 
-    /// The request waits.
+    /// Registers the request as pending.
     pub fn wait(&mut self, wait: Wait) -> Outcome {
         self.waiting.insert(self.now.mono, &mut self.node.timers, self.request, wait);
         Outcome::Waiting
     }
 
-    /// What of it an API may use that any core serves.
+    /// Narrows the context for a handler that can run on any core.
     fn node_cx(&mut self) -> NodeCx<'_> {
         NodeCx {
             node: self.node,
@@ -241,7 +232,6 @@ impl Cx<'_> {
 }
 
 impl NodeCx<'_> {
-    /// Answers with a message.
     pub fn respond<'m, M: Message<'m>>(&mut self, mut message: M) -> Outcome {
         message.set_throttle_time_ms(self.client.throttle_ms());
         let api = self.node.metrics.api(self.head.key);
@@ -250,10 +240,10 @@ impl NodeCx<'_> {
     }
 }
 
-/// Puts a whole frame at the end of `out`.
+/// Appends a complete response frame to `out`.
 ///
-/// An answer that cannot be written closes the connection. That it is too long is the request's doing; that its version
-/// cannot carry it would be a defect of ours.
+/// An encoding error closes the connection. A request can cause a response that is too long; any other error
+/// is a bug in the broker.
 pub fn encode(
     out: &mut Vec<u8>,
     head: RequestHead,
@@ -270,11 +260,12 @@ pub fn encode(
     }
 }
 
-/// The largest request that carries no records: a change of the metadata can be no larger either, and taking one apart
-/// costs several times its size.
+/// The size limit of requests other than Produce. No metadata change can be larger, and decoding a request
+/// takes several times its size in memory.
 const PLAIN_REQUEST_SIZE_MAX: usize = raft::BATCH_BYTES_MAX;
 
-/// What a frame asks for and where its body begins, if this listener serves it; if not, what becomes of it.
+/// Decodes the request header and returns it with the position of the body. Returns the outcome instead if
+/// the listener does not support the request.
 pub fn head(
     frame: &[u8],
     client: &mut Client,
@@ -300,7 +291,8 @@ pub fn head(
     }
 }
 
-/// The versions that Kafka serves on such a listener; unstable ones where `unstable.api.versions.enable` is set.
+/// The versions that Kafka supports on this kind of listener. Unstable ones need
+/// `unstable.api.versions.enable`.
 #[must_use]
 pub fn range(key: ApiKey, kind: ListenerKind, has_unstable: bool) -> Option<(i16, i16)> {
     let info = key.info();

@@ -1,6 +1,6 @@
 //! OffsetForLeaderEpoch, versions 2 to 4.
 //!
-//! Up to which offset a leader's log agrees with one that has records of an epoch; each partition is asked of its owner.
+//! Returns the end offset of a leader epoch in the leader's log. Each partition goes to its owning shard.
 //!
 //! Versions: 3 replica id; 4 flexible. Current leader epochs are checked in all of them (KIP-320).
 
@@ -21,7 +21,6 @@ use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::partitions::partition::epoch_end_error;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = OffsetForLeaderEpochRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -64,7 +63,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait_for(gather)
 }
 
-/// Puts the answer together once every row is filled.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let topics = gather.topics().map(|(name, _, rows)| OffsetForLeaderTopicResult {
         topic: Cow::Borrowed(name),

@@ -1,18 +1,19 @@
 //! Produce, versions 3 to 13.
 //!
-//! A request is taken apart into one question per partition for its owner, in the order of the request; each batch is
-//! validated here, on the connection's core or by a job of it, and travels with what its header says. The answer is put
-//! together when the last owner has spoken. `acks=0` gets no answer; if any partition fails the connection is closed, so
-//! that the producer notices.
+//! A request is split by partition, in request order. Each batch is validated on the connection's shard or in
+//! a job, and sent to the owning shard with its parsed header. The response waits for all partitions.
+//! `acks=0` gets no response; if any partition fails, the connection is closed so that the producer notices.
 //!
-//! The same partition twice: only the last batch is stored, one row comes back; so does one topic that is named twice.
-//! Null records, which Kafka never answers, get INVALID_RECORD.
+//! If a partition is repeated, only its last batch is appended. Repeated partitions and topics get one entry
+//! in the response. Null records, for which Kafka never responds, get INVALID_RECORD.
 //!
-//! Versions: 3 message format 2, transactional id; 5 log start offset; 7 zstd; 8 record errors (KIP-467); 9 flexible;
-//! 10 leader discovery (KIP-951); 11 and 12 transactions of version 2 (KIP-890); 13 topic ids (KIP-516).
+//! Versions: 3 message format 2, transactional id; 5 log start offset; 7 zstd; 8 record errors (KIP-467); 9
+//! flexible; 10 leader discovery (KIP-951); 11 and 12 transactions of version 2 (KIP-890); 13 topic ids
+//! (KIP-516).
 //!
-//! From version 12 on a transactional batch has its partition added to the transaction. Before that the client has had it added, which is verified
-//! (`transaction.partition.verification.enable`). A request that writes for two producers is refused whole.
+//! From version 12 on, a transactional batch adds its partition to the transaction. Older clients add it
+//! beforehand, and the broker verifies that (`transaction.partition.verification.enable`). A request with
+//! transactional batches of two producers is rejected as a whole.
 
 use std::sync::Arc;
 
@@ -37,22 +38,21 @@ use crate::metrics::TopicSlot;
 use crate::node::{Node, TopicEntry};
 use crate::partitions::partition::error_response;
 
-/// A batch of a request between decoding and asking.
+/// A batch that has been located in the request but not yet dispatched.
 pub struct Planned {
     row: u32,
     key: PartitionKey,
-    /// Where in the body the records field lies.
+    /// The position of the records field in the request body.
     at: usize,
     len: usize,
     topic: Arc<TopicEntry>,
 }
 
-/// Topics that only the broker itself writes to, unless an admin client says it knows what it does.
+/// Internal topics, to which only the broker and `ADMIN_CLIENT` may write.
 const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
-/// The client id that may write to them (`AdminUtils`).
+/// The client id that may write to internal topics (Kafka's `AdminUtils`).
 const ADMIN_CLIENT: &str = "__admin_client";
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let mut gather = cx.waiting.gather(cx.head, finish);
     let mut planned = std::mem::take(&mut cx.scratch.produce);
@@ -66,7 +66,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait_for(gather)
 }
 
-/// Reads the request: rows, and the batches that have a partition to go to.
+/// Decodes and authorizes the request. Adds every partition to `gather`, and the accepted batches to
+/// `planned`.
 fn plan(
     cx: &mut Cx<'_>,
     body: &[u8],
@@ -127,7 +128,7 @@ fn plan(
         }
     }
     if is_refused {
-        // Part of a transaction, and no id that may be written for: Kafka looks at nothing else of the request.
+        // Kafka fails the whole request if it has a transactional batch and no authorized transactional id.
         planned.clear();
         gather.refill(|| error_response(ErrorCode::TransactionalIdAuthorizationFailed, None));
     }
@@ -135,7 +136,8 @@ fn plan(
     Ok(())
 }
 
-/// Lists the partitions of a request that adds several to its transaction, so that the coordinator adds them with one record.
+/// Lists the partitions of a request that adds several to its transaction, so that the coordinator adds them
+/// with one record.
 #[inline(never)]
 fn with_partitions(transaction: Arc<Transactional>, body: &[u8], planned: &[Planned]) -> Arc<Transactional> {
     if planned.len() < 2 || !transaction.adds_partitions() {
@@ -146,12 +148,12 @@ fn with_partitions(transaction: Arc<Transactional>, body: &[u8], planned: &[Plan
     Arc::new(Transactional { id: transaction.id.clone(), version: transaction.version, partitions })
 }
 
-/// Whether the first batch, if it is whole, says that it is part of a transaction.
+/// Whether the first batch is complete and transactional.
 fn is_transactional(records: &[u8]) -> bool {
     BatchView::parse(records).is_ok_and(|batch| batch.is_transactional())
 }
 
-/// Whether parts of transactions come from more than one producer, or epoch of it.
+/// Whether the transactional batches have more than one producer id or epoch.
 fn names_two_producers(body: &[u8], planned: &[Planned]) -> bool {
     let batches = planned.iter().filter_map(|row| BatchView::parse(&body[row.at..row.at + row.len]).ok());
     let mut producers = batches
@@ -187,16 +189,16 @@ fn refusal(
     None
 }
 
-/// Batches whose walk may take longer than a core should be held: a compressed one from this size on, and one of this size
-/// that has to be repacked.
+/// From this size on, a gzip batch or a batch that needs recompression is validated in a job, so that it does
+/// not stall the shard.
 const HEAVY_BYTES: usize = 32 << 10;
-/// The same for one that is only unpacked, by any codec but gzip. Below it that takes about 0.1 ms, and a job would cost its
-/// connection a turn for every batch.
+/// The threshold for a Snappy, LZ4 or zstd batch that is only decompressed. A smaller one takes about 0.1 ms,
+/// and a job would cost its connection a turn per batch.
 const HEAVY_FAST_BYTES: usize = 64 << 10;
-/// What a small batch may unpack to on the core: a kilobyte can unpack to tens of megabytes.
+/// Limits inline decompression, since a kilobyte can expand to tens of megabytes.
 const UNPACKED_HERE_MAX: u64 = 512 << 10;
 
-/// Takes the body apart, validates each batch and sends it to its owner.
+/// Splits the body into batches, validates each and sends it to its owning shard.
 fn ask(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[Planned]) {
     let mut consumed = 0;
     let last_of = gather.repeats.then(|| -> Map<PartitionKey, u32> {
@@ -237,7 +239,7 @@ fn ask(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[Plan
     }
 }
 
-/// A validated batch goes to its owner; `None` when the answer comes later.
+/// Sends a validated batch to its owning shard. Returns `None` if the result arrives later.
 fn admit(
     cx: &mut Cx<'_>,
     gather: &Gather,
@@ -269,7 +271,7 @@ fn admit(
     )
 }
 
-/// A job has validated a batch: it goes on as the others did.
+/// Dispatches a batch that a job has validated.
 pub fn on_validated(cx: &mut Cx<'_>, mut gather: Box<Gather>, validated: ValidatedBatch) -> Outcome {
     let ValidatedBatch { row, key, records, verdict, .. } = validated;
     let answer = admit(cx, &gather, row, key, records, verdict);
@@ -291,7 +293,8 @@ fn is_heavy(records: &[u8], rules: &ValidateRules) -> bool {
     unpacks_long || records::must_repack(records, rules)
 }
 
-/// Validates a small batch; `None` if it turns out to hold more than a core should walk, and nothing was changed.
+/// Validates a small batch inline. Returns `None`, with the batch unchanged, if it exceeds the inline
+/// decompression limit.
 fn validate_here(
     records: &mut BytesMut,
     rules: &ValidateRules,
@@ -305,7 +308,7 @@ fn validate_here(
     (!matches!(verdict, Err(Reject::UnpackedTooLarge))).then_some(verdict)
 }
 
-/// Validates a batch and makes its bytes what is to be appended.
+/// Validates a batch, and recompresses it or fixes its max timestamp if needed.
 fn validate(records: &mut BytesMut, rules: &ValidateRules, scratch: &mut Scratch) -> Result<Verdict, Reject> {
     if records::must_repack(records, rules) {
         let (bytes, verdict) = records::rewrite(records, rules, scratch)?;
@@ -320,7 +323,7 @@ fn validate(records: &mut BytesMut, rules: &ValidateRules, scratch: &mut Scratch
     Ok(verdict)
 }
 
-/// Puts the answer together once every row is filled.
+/// Encodes the response once every partition has a result.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let is_plain = !gather.repeats && gather.all_produced();
     if is_plain {
@@ -360,7 +363,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     })
 }
 
-/// Counts what is said of the rows, where that is not the same of all.
+/// Updates the metrics per partition, for a request with errors or duplicates.
 #[cold]
 fn count(node: &mut Node, gather: &Gather) {
     for (name, id, rows) in gather.topics() {
@@ -376,7 +379,7 @@ fn count(node: &mut Node, gather: &Gather) {
     }
 }
 
-/// The answer to a request that names a topic or a partition more than once: each has one place in it.
+/// Encodes the response to a request with duplicates. Each topic and partition appears once.
 fn put_merged(
     out: &mut Vec<u8>,
     version: i16,

@@ -1,9 +1,9 @@
-//! The requests of a core's clients: started in their turn, woken by what they wait for, answered.
+//! Starts, resumes and completes the client requests of a shard.
 //!
-//! A request either ends when it is started or waits in [`Waiting`]; whatever it waits for comes in by [`Requests::wake`].
-//! Knows no API but by the table and by what its requests wait for.
+//! A request either completes at once or is kept in [`Waiting`] until [`Requests::wake`] resumes it. This
+//! module knows the APIs only through the handler table and their wait states.
 //!
-//! Invariant: every request that was started is answered once, or its connection is closed.
+//! Invariant: every started request is completed exactly once, or its connection is closed.
 
 mod moves;
 
@@ -39,15 +39,15 @@ use crate::partitions::Partitions;
 use crate::report::{Report, ShardReport};
 use crate::turn::Turn;
 
-/// See the module's comment.
+/// A shard's client connections and pending requests.
 pub struct Requests {
     connections: Connections,
     shared: Shared,
-    /// Where requests of this pass came from, while their time is counted.
+    /// The connection of each request in this pass that counts against the request quota.
     timed: Vec<ConnId>,
 }
 
-/// What all requests use, whichever connection they came on.
+/// The state that the requests of all connections share.
 struct Shared {
     waiting: Waiting,
     fetch_sessions: SessionCache,
@@ -84,10 +84,9 @@ impl Shared {
 }
 
 impl Requests {
-    /// Those of a core that has no client yet.
     #[must_use]
     pub fn new(core: CoreId, identity: &Identity, rng: Rng) -> Self {
-        // Shared out over the shards; none at all where none is wanted.
+        // The slots are divided among the shards. A setting of 0 disables sessions.
         let wanted = identity.config.fixed.max_incremental_fetch_session_cache_slots;
         let slots = usize::try_from(wanted).unwrap_or(0).div_ceil(usize::from(identity.shards.max(1)));
         let shared =
@@ -107,7 +106,7 @@ impl Requests {
         Self { connections: Connections::default(), shared, timed: Vec::new() }
     }
 
-    /// Panics where something does not hold that must between two turns.
+    /// Asserts the invariants that hold between turns.
     pub fn check(&self, core: CoreId, partitions: &Partitions) {
         let (waiting, mut count) = (&self.shared.waiting, 0);
         for request in self.connections.unanswered() {
@@ -122,7 +121,7 @@ impl Requests {
         }
     }
 
-    /// How it stands with fetch sessions and clients' metrics, for whoever looks at the node.
+    /// The metrics of fetch sessions and client telemetry.
     #[must_use]
     pub fn report(&self) -> ShardReport {
         let Shared { fetch_sessions, telemetry, .. } = &self.shared;
@@ -138,7 +137,7 @@ impl Requests {
         }
     }
 
-    /// What some clients have told of themselves: see [`Instances::report`].
+    /// One slice of the client telemetry; see [`Instances::report`].
     #[must_use]
     pub fn clients(&self, behind: Option<ConnId>) -> Report {
         self.shared.telemetry.report(behind)
@@ -149,7 +148,7 @@ impl Requests {
         self.shared.auto_create.request(node, None, &mut [name], effects);
     }
 
-    /// For what concerns a connection and none of its requests.
+    /// For connection events that concern no request.
     pub fn connections(&mut self) -> &mut Connections {
         &mut self.connections
     }
@@ -159,13 +158,13 @@ impl Requests {
         self.connections.auth_deadline()
     }
 
-    /// A client asks something.
+    /// Queues a request frame and starts it if possible.
     pub fn on_frame(&mut self, turn: &mut Turn<'_>, conn: ConnId, frame: BytesMut) {
         self.connections.on_frame(conn, frame, turn.effects);
         self.pump(turn, conn);
     }
 
-    /// A client sends no more. Most likely it has left, so its fetch waits no longer.
+    /// The client has shut down its sending side. It has probably disconnected, so its fetch stops waiting.
     pub fn on_input_closed(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         self.connections.on_input_closed(conn, turn.effects);
         let is_fetch = |request: &RequestRef| {
@@ -176,7 +175,7 @@ impl Requests {
         }
     }
 
-    /// A client has taken most of what it was answered.
+    /// Resumes a connection whose send queue is nearly empty.
     pub fn on_drained(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         self.connections.on_drained(conn);
         let current = self.connections.current(conn);
@@ -186,7 +185,7 @@ impl Requests {
         }
     }
 
-    /// A client is gone.
+    /// Releases the state of a closed connection.
     pub fn on_closed(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         let Shared { waiting, fetch_sessions, telemetry, .. } = &mut self.shared;
         telemetry.leave(conn);
@@ -215,7 +214,7 @@ impl Requests {
         self.pump(turn, conn);
     }
 
-    /// A peer has answered what a request asked, or what was asked for the sake of requests.
+    /// Routes a peer's response to a pending request, topic auto-creation or producer id allocation.
     pub fn on_peer_response(&mut self, turn: &mut Turn<'_>, token: Token, result: Result<Bytes, PeerError>) {
         match token.issuer() {
             Issuer::AutoCreate => {
@@ -234,14 +233,14 @@ impl Requests {
         }
     }
 
-    /// Bytes that a request reads from a disk are there.
+    /// Resumes the request that has issued this disk read.
     pub fn on_read(&mut self, turn: &mut Turn<'_>, token: Token, result: IoResult<Bytes>) {
         if let Some(request) = self.shared.waiting.disown(token) {
             self.wake(turn, request, Wake::Read(token, result));
         }
     }
 
-    /// It is known which of a fetch's ranges are in the page cache.
+    /// Resumes a fetch with the result of its page cache check.
     pub fn on_cache_checked(&mut self, turn: &mut Turn<'_>, token: Token, cached: Vec<bool>) {
         if let Some(request) = self.shared.waiting.disown(token) {
             self.wake(turn, request, Wake::CacheChecked(cached));
@@ -256,7 +255,7 @@ impl Requests {
         }
     }
 
-    /// Newer metadata, which the partitions have taken in.
+    /// Applies a metadata delta, after the partitions have applied it.
     pub fn publish(&mut self, turn: &mut Turn<'_>, delta: &Delta) {
         if !delta.topics.is_empty() || !delta.brokers.is_empty() {
             self.shared.fetch_sessions.sweep_soon(turn.now.mono);
@@ -270,7 +269,7 @@ impl Requests {
         }
     }
 
-    /// Another core speaks of a fetch session.
+    /// Handles another shard's message about a fetch session.
     pub fn on_session_transfer(&mut self, turn: &mut Turn<'_>, from: CoreId, loan: SessionTransfer) {
         match loan {
             SessionTransfer::BorrowRequest { request, id, epoch, by_id } => {
@@ -282,7 +281,7 @@ impl Requests {
                 if matches!(self.shared.waiting.get(request), Some(Wait::Session(..))) {
                     self.wake(turn, request, Wake::Session(id, session));
                 } else if let Ok(session) = session {
-                    // Nobody waits for it any more.
+                    // The request is no longer pending.
                     turn.node.send(from, Mesh::FetchSession(SessionTransfer::Return { id, session }));
                 }
             }
@@ -291,7 +290,7 @@ impl Requests {
         }
     }
 
-    /// Something that a request waits for has happened: it goes on, or waits for the rest.
+    /// Delivers an event to a pending request, which either resumes or keeps waiting.
     pub fn wake(&mut self, turn: &mut Turn<'_>, request: RequestRef, wake: Wake) {
         let (is_validated, is_due) = (matches!(wake, Wake::Validated(_)), matches!(wake, Wake::Due));
         if is_validated {
@@ -319,30 +318,30 @@ impl Requests {
         }
     }
 
-    /// The last pass took so long: its clients have used that, each the same.
+    /// Charges the duration of the last pass to the request quota, in equal shares per request.
     pub fn on_pass_timed(&mut self, now: Mono, node: &mut Node, time: Duration) {
         let share = time.as_secs_f64() * 100.0 / self.timed.len().max(1) as f64;
         for conn in self.timed.drain(..) {
             if let Some(client) = self.connections.client(conn) {
-                // Whoever has used too much is told with its next answer.
+                // A client over its quota is throttled in its next response.
                 client.record_usage(node, QuotaKind::Request, now, share);
             }
         }
     }
 
-    /// A client has waited for what it had used.
+    /// Unmutes a connection whose throttle time has passed.
     pub fn on_unmute_timer(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         self.connections.on_unmute_timer(turn.now.mono, conn, turn.effects);
         self.pump(turn, conn);
     }
 
-    /// The credential that a connection's authentication has waited for is derived.
+    /// Resumes an authentication whose job has completed.
     pub fn resume_login(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         self.connections.on_validated(conn);
         self.pump(turn, conn);
     }
 
-    /// Starts what may start on a connection.
+    /// Starts as many of the connection's queued requests as the ordering rules allow.
     fn pump(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         while let Some((request, mut frame, mut client)) = self.connections.start_next(conn, turn.effects) {
             if client.needs_admission {
@@ -388,7 +387,7 @@ impl Requests {
         }
     }
 
-    /// Carries out how a request went. Returns whether another one may be able to start.
+    /// Applies a request's outcome to its connection. Returns whether another request may be able to start.
     fn conclude(&mut self, turn: &mut Turn<'_>, request: RequestRef, outcome: Outcome) -> bool {
         let effects = &mut *turn.effects;
         if (turn.node.quotas.may_throttle() || self.shared.waiting.has_throttled)

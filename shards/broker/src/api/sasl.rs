@@ -1,5 +1,6 @@
-//! SaslHandshake, versions 0 and 1, and SaslAuthenticate, versions 0 to 2 outside an authentication: on a listener
-//! without SASL, or on a connection that has authenticated. `connections/auth.rs` handles the others.
+//! SaslHandshake, versions 0 and 1, and SaslAuthenticate, versions 0 to 2 outside an authentication: on a
+//! listener without SASL, or on a connection that has authenticated. `connections/auth.rs` handles the
+//! others.
 
 use protocol::ErrorCode;
 use protocol::client::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
@@ -8,7 +9,7 @@ use protocol::wire::Reader;
 
 use super::{NodeCx, Outcome};
 
-/// Answers a SaslHandshake.
+/// Rejects a SaslHandshake with ILLEGAL_SASL_STATE.
 pub fn handshake(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     match SaslHandshakeRequest::decode(&mut Reader::new(body), cx.head.version) {
         Ok(_) => {
@@ -19,7 +20,7 @@ pub fn handshake(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     }
 }
 
-/// Answers a SaslAuthenticate.
+/// Rejects a SaslAuthenticate with ILLEGAL_SASL_STATE.
 pub fn authenticate(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     match SaslAuthenticateRequest::decode(&mut Reader::new(body), cx.head.version) {
         Ok(_) => cx.respond(SaslAuthenticateResponse {

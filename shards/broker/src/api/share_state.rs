@@ -1,9 +1,10 @@
-//! InitializeShareGroupState, ReadShareGroupState and DeleteShareGroupState, version 0; WriteShareGroupState and
-//! ReadShareGroupStateSummary, versions 0 and 1: what other brokers send to this broker's share coordinators (KIP-932).
+//! InitializeShareGroupState, ReadShareGroupState and DeleteShareGroupState, version 0; WriteShareGroupState
+//! and ReadShareGroupStateSummary, versions 0 and 1: what other brokers send to this broker's share
+//! coordinators (KIP-932).
 //!
-//! Each needs ClusterAction. Every partition goes to its own coordinator. As in Kafka, a request without a group id, or with a topic
-//! without partitions, gets a response without results. A partition that a request repeats gets INVALID_REQUEST, since each
-//! repetition would copy the whole stored state.
+//! Each needs ClusterAction. Every partition goes to its own coordinator. As in Kafka, a request without a
+//! group id, or with a topic without partitions, gets a response without results. A partition that a request
+//! repeats gets INVALID_REQUEST, since each repetition would copy the whole stored state.
 //!
 //! Versions: 1 the count of completed deliveries, for the lag (KIP-1226).
 
@@ -32,8 +33,9 @@ use crate::messages::partition::ShardResponse;
 /// A topic of a request, with the operation for each partition.
 type Topic = (Uuid, Vec<(i32, Operation)>);
 
-/// Declares the function that starts an API: how a partition of the request becomes an operation, and how a state becomes the
-/// further fields of a successful result. The five schemas have the same shape and no common trait.
+/// Declares the function that starts an API: how a partition of the request becomes an operation, and how a
+/// state becomes the further fields of a successful result. The five schemas have the same shape and no
+/// common trait.
 macro_rules! api {
     ($name:ident: $request:ident -> $response:ident, $result:ident;
      $row:ident => $operation:expr; $state:ident => { $($field:ident: $value:expr),* }) => {

@@ -1,7 +1,7 @@
-//! The one list of APIs: who serves a request, by the listener it came in on.
+//! The handler of each API, by kind of listener.
 //!
-//! What is built, what ApiVersions lists and where a request starts follow from it. Versions, and on which listeners Kafka
-//! serves an API, stand in `protocol`.
+//! Request dispatch and the ApiVersions response both derive from this table. The `protocol` crate has the
+//! versions, and the listeners on which Kafka supports each API.
 
 use bytes::BytesMut;
 use protocol::ApiKey;
@@ -22,24 +22,23 @@ use super::{
 };
 use crate::node::ListenerKind;
 
-/// Who serves a request.
+/// Where a request is handled.
 #[derive(Clone, Copy)]
 pub enum Handler {
-    /// The API's own file, on the connection's shard.
+    /// A function that runs on the connection's shard.
     Shard(fn(&mut Cx<'_>, BytesMut) -> Outcome),
-    /// The API's own file, which needs no more than any core knows.
+    /// A function that can run on any core.
     Node(fn(&mut NodeCx<'_>, &[u8]) -> Outcome),
-    /// The state machine of the active controller, to whom brokers pass the request on (KIP-590).
+    /// The active controller, to which brokers forward the request (KIP-590).
     Controller,
     /// The state machine of the metadata log.
     Raft,
-    /// Whoever serves the request that a broker has wrapped in it (KIP-590).
+    /// The handler of the wrapped request (KIP-590).
     Envelope,
-    /// Nobody, as with Kafka.
+    /// Kafka does not support the API on this listener either.
     Unsupported,
 }
 
-/// One API.
 struct Row {
     key: ApiKey,
     on_broker: Handler,
@@ -53,7 +52,7 @@ macro_rules! table {
     }};
 }
 
-/// In the order of their keys.
+/// Sorted by API key.
 static TABLE: [Row; ApiKey::COUNT] = table! {
     // API                                 on a broker's listener                        on the controller's
     Produce:                               Shard(produce::start),                        Unsupported;
@@ -157,7 +156,8 @@ const _: () = {
     }
 };
 
-/// Who serves an API on such a listener. On the peer seam the controller serves what it does on its own.
+/// Looks up the handler. Requests from this node's shards to the controller use the controller listener's
+/// handlers.
 #[must_use]
 pub fn by(key: ApiKey, kind: ListenerKind) -> Handler {
     let row = &TABLE[key.place()];
@@ -167,7 +167,7 @@ pub fn by(key: ApiKey, kind: ListenerKind) -> Handler {
     }
 }
 
-/// Whether an API is built for such a listener: what is not is neither listed nor served.
+/// Whether the API has a handler on this kind of listener. ApiVersions lists only those.
 #[must_use]
 pub fn is_implemented(key: ApiKey, kind: ListenerKind) -> bool {
     !matches!(by(key, kind), Handler::Unsupported)

@@ -1,12 +1,13 @@
-//! GetTelemetrySubscriptions and PushTelemetry, version 0 (KIP-714): a client asks what it is to tell of itself, and tells it.
+//! Client telemetry: GetTelemetrySubscriptions and PushTelemetry, version 0 (KIP-714).
 //!
-//! What it is to tell follows from the subscriptions that are set. They name clients by regular expressions, so a job finds those that
-//! are meant. Another job reads what a client tells, and whoever looks at the node is shown that ([`Instances::report`]).
-//! Both are answered always; only with `corelog.client.telemetry` they are listed, and anything is kept.
+//! Subscriptions match clients by regular expressions, so a job computes each client's subscription. Another
+//! job decodes the pushed metrics, which the admin server exports ([`Instances::report`]). Both APIs are
+//! always handled, but they are advertised and metrics are kept only with `corelog.client.telemetry`.
 //!
 //! Invariants:
-//! - what is known of a client is gone with its connection;
-//! - what clients have told takes no more memory than [`Instances`] has room for; who takes most gives way, and what finds none is counted.
+//! - a client's state is dropped with its connection;
+//! - pushed metrics stay within the memory budget of [`Instances`]. The largest client's series are evicted
+//!   first, and dropped series are counted.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,32 +41,31 @@ use crate::report::{ClientReport, Report, SLICE_COUNT};
 
 /// zstd, lz4, gzip, snappy: best first.
 const CODECS: [i8; 4] = [4, 3, 1, 2];
-/// How often a client tells of itself that no subscription means.
+/// The push interval of a client that matches no subscription.
 const INTERVAL_MS: i32 = 300_000;
 /// Stands for all metrics.
 const ALL: &str = "*";
 
-/// What clients tell may take this part of the memory, and no more than that.
+/// Pushed metrics may use the node's memory divided by this, up to `SIZE_MAX`.
 const MEMORY_SHARE: u64 = 64;
 const SIZE_MAX: u64 = 16 << 20;
 
-/// The clients of a core that have asked what they are to tell.
+/// The client instances of a shard that have requested a subscription.
 pub struct Instances {
     of: BTreeMap<ConnId, ClientInstance>,
-    /// Bytes that their series take, and may take.
+    /// The bytes that the stored series use, and their limit.
     held: usize,
     room: usize,
-    /// Those who have series, by the bytes of these.
+    /// The connections with stored series, ordered by size in bytes.
     by_size: BTreeSet<(usize, ConnId)>,
-    /// Series that are not shown: for want of room, and since they are too many of one client or nothing that can be shown.
+    /// Series dropped because the memory budget was exhausted.
     pub without_room: u64,
-    /// See above.
+    /// Series dropped because one client had too many, or because they cannot be exported.
     pub left_out: u64,
-    /// Messages for other subscriptions than those that hold.
+    /// Pushes rejected with UNKNOWN_SUBSCRIPTION_ID.
     pub unknown_subscriptions: u64,
 }
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let (reader, version) = (&mut Reader::new(&body), cx.head.version);
     let id = match cx.head.key {
@@ -107,7 +107,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait(Wait::Subscription(cx.head, body))
 }
 
-/// It is known what the client is to tell.
+/// Resumes the request once a job has computed the client's subscription.
 pub fn subscribed(cx: &mut Cx<'_>, body: BytesMut, found: NewSubscription) -> Outcome {
     cx.telemetry.enter(cx.request.conn, found.instance);
     answer(cx, body)
@@ -155,14 +155,14 @@ fn respond(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
     cx.respond(PushTelemetryResponse { error_code: code.code(), ..Default::default() })
 }
 
-/// What a client tells is read.
+/// Stores the metrics that a job has decoded, and responds.
 pub fn on_pushed(cx: &mut Cx<'_>, series: Result<Series, ErrorCode>) -> Outcome {
     let code = series.as_ref().err().copied().unwrap_or(ErrorCode::None);
     cx.telemetry.keep(cx.now.mono, cx.request.conn, series.ok());
     respond(cx, code)
 }
 
-/// Reads what a client tells. It unpacks to no more than it may be when it is not packed, as with Kafka.
+/// Decodes pushed metrics. As in Kafka, `telemetry.max.bytes` also limits their decompressed size.
 fn read(
     body: &[u8],
     version: i16,
@@ -186,7 +186,7 @@ fn read(
 }
 
 impl Instances {
-    /// Those of one of `shards` cores that have `memory` bytes together.
+    /// `memory` is the node's total, in bytes.
     #[must_use]
     pub fn new(memory: u64, shards: u16) -> Self {
         let room = (memory / MEMORY_SHARE).min(SIZE_MAX) / u64::from(shards.max(1));
@@ -201,13 +201,12 @@ impl Instances {
         }
     }
 
-    /// How many there are.
     #[must_use]
     pub fn count(&self) -> usize {
         self.of.len()
     }
 
-    /// It is known anew what a client is to tell. What it has told stays if that is still what it is to tell.
+    /// Stores a client's recomputed subscription. Its series stay if the subscription is unchanged.
     fn enter(&mut self, conn: ConnId, mut instance: ClientInstance) {
         if let Some(old) = self.of.get_mut(&conn)
             && (old.id, old.subscription.id) == (instance.id, instance.subscription.id)
@@ -219,13 +218,13 @@ impl Instances {
         self.of.insert(conn, instance);
     }
 
-    /// A client is gone.
+    /// Drops the state of a closed connection.
     pub fn leave(&mut self, conn: ConnId) {
         self.release(conn);
         self.of.remove(&conn);
     }
 
-    /// A client has told this, in place of what it has told before.
+    /// Replaces a client's series with those of its latest push.
     fn keep(&mut self, now: Mono, conn: ConnId, series: Option<Series>) {
         self.release(conn);
         let Some(series) = series else { return };
@@ -249,7 +248,7 @@ impl Instances {
         }
     }
 
-    /// Keeps the series of a client that has none, if there is room.
+    /// Stores the series of a client that has none, if the memory budget allows.
     fn store(&mut self, now: Mono, conn: ConnId, series: Arc<Series>) {
         let size = series.size();
         if self.held + size > self.room {
@@ -265,7 +264,7 @@ impl Instances {
         self.by_size.insert((size, conn));
     }
 
-    /// Forgets what a client has told; how many series these were.
+    /// Drops a client's series and returns their count.
     fn release(&mut self, conn: ConnId) -> u64 {
         let Some(old) = self.of.get_mut(&conn).and_then(|instance| instance.series.take()) else { return 0 };
         let size = old.size();
@@ -274,7 +273,7 @@ impl Instances {
         old.rows().len() as u64
     }
 
-    /// What some of them have told, behind that connection.
+    /// One slice of the pushed metrics, starting after the given connection.
     #[must_use]
     pub fn report(&self, behind: Option<ConnId>) -> Report {
         let rest = self.of.range((behind.map_or(Unbounded, Excluded), Unbounded)).take(SLICE_COUNT);
@@ -292,7 +291,7 @@ impl ClientInstance {
         last.is_none_or(|last| last.after_ms(i64::from(self.subscription.interval_ms)) <= now)
     }
 
-    /// Whether the client may ask now what it is to tell.
+    /// Returns false if a GetTelemetrySubscriptions comes too early.
     fn ask(&mut self, now: Mono) -> bool {
         let must_resubscribe = std::mem::take(&mut self.must_resubscribe);
         let is_due = self.is_due(now, self.asked_at.max(self.pushed_at));
@@ -302,14 +301,14 @@ impl ClientInstance {
         is_due || must_resubscribe
     }
 
-    /// Takes in what the client tells, or says why not.
+    /// Validates a PushTelemetry and records its time.
     fn tell(&mut self, now: Mono, request: &PushTelemetryRequest<'_>, size_max: i32) -> ErrorCode {
         self.must_resubscribe = false;
         if self.is_over {
             return ErrorCode::InvalidRequest;
         }
         self.is_over = request.terminating;
-        // The first time after it has asked it comes early, so that not all clients come together.
+        // The first push after a subscription may be early, because clients add jitter.
         let may = self.asked_at > self.pushed_at || self.is_due(now, self.pushed_at);
         if may {
             self.pushed_at = Some(now);
@@ -344,7 +343,7 @@ fn traits(id: Uuid, client: &Client) -> ClientAttributes {
 }
 
 impl Subscription {
-    /// All that is asked of a client, as often as any subscription wants it.
+    /// Unites the metrics of all matching subscriptions, with the shortest of their intervals.
     fn of(image: &Image, id: Uuid, traits: &ClientAttributes) -> Self {
         let (mut metrics, mut interval_ms) = (BTreeSet::new(), INTERVAL_MS);
         for (_, props) in image.configured(ResourceKind::CLIENT_METRICS) {
@@ -357,7 +356,7 @@ impl Subscription {
         if metrics.contains(ALL) {
             metrics = BTreeSet::from([ALL.to_owned()]);
         }
-        // The same for the same metrics, and another for each client.
+        // The id is stable for the same metrics and differs between clients.
         let asked = metrics.iter().fold(interval_ms.to_string(), |text, name| text + "," + name);
         let halves = u128::from_be_bytes(id.0);
         let folded = (halves ^ halves >> 64) as u64;
@@ -365,13 +364,13 @@ impl Subscription {
         Self { id: id as i32, metrics, interval_ms }
     }
 
-    /// Whether a metric is asked for.
+    /// Whether the subscription includes the metric.
     fn wants(&self, name: &str) -> bool {
         self.metrics.iter().any(|begin| begin == ALL || name.starts_with(&**begin))
     }
 }
 
-/// Whether a client is meant by `parameter=pattern`. A pattern that is none means nobody.
+/// Whether a client matches `parameter=pattern`. An invalid pattern matches no client.
 fn matches(pattern: &str, traits: &ClientAttributes) -> bool {
     let Some((parameter, pattern)) = pattern.split_once('=') else { return false };
     let found = traits.iter().find(|(name, value)| *name == java::trim(parameter) && !value.is_empty());

@@ -1,4 +1,4 @@
-//! The requests of this core that wait for something: partitions, a peer, time.
+//! A shard's pending requests, which wait for partitions, a peer, a job or a timer.
 
 use std::collections::hash_map::{Entry, OccupiedEntry};
 
@@ -30,75 +30,74 @@ use crate::messages::timer::{Timer, Wheel};
 
 /// What a request waits for.
 pub enum Wait {
-    /// Answers about its partitions.
+    /// The results of its partitions.
     Gather(Box<Gather>),
     /// The coordinators of a slice of its groups, or the time for the next slice.
     Groups(Box<Sliced>),
     /// The coordinators and partition leaders of a DescribeShareGroupOffsets.
     ShareOffsets(Box<Lookup>),
-    /// Data, or time.
+    /// Enough records, or its timeout.
     Fetch(Box<FetchWait>),
     /// Its share session, its acknowledgements, or records.
     Share(Box<ShareWait>),
-    /// A disk or the socket, while a fetch is being answered.
+    /// A disk read or the socket, while a Fetch response is streamed.
     Stream(Box<Stream>),
     /// A fetch session that another core holds; the body of the request is kept.
     Session(RequestHead, BytesMut),
-    /// The controller's answer, which is passed on as it comes.
+    /// The controller's response to a forwarded request.
     Forward(Box<Forward>),
     /// The job that validates the security settings of an AlterConfigs or IncrementalAlterConfigs.
     Alteration(RequestHead, Box<Alteration>),
     /// A block of producer ids.
     ProducerId(RequestHead),
-    /// The body of its answer, which a job writes.
+    /// The job that encodes its response body.
     Body(RequestHead),
-    /// What a client is to tell of itself; the body of the request is kept.
+    /// The job that computes a telemetry subscription; the request body is kept.
     Subscription(RequestHead, BytesMut),
-    /// What a client tells of itself is read.
+    /// The job that decodes pushed metrics.
     Pushed(RequestHead),
 }
 
-/// What a request that waits may hear.
+/// An event for a pending request.
 pub enum Wake {
-    /// The owner of a row's partition has answered.
+    /// The result for the entry at this index.
     Response(u32, ShardResponse),
-    /// There is more to read in a row's partition than there was.
+    /// The watch of the entry at this index has fired.
     Fired(u32),
-    /// The same for the member in this place of a follower's session, which has no row.
+    /// The watch of the idle partition in this slot of a follower's session has fired.
     IdlePartitionWoken(u64),
-    /// A follower may have more to ask for, or the client has left.
+    /// The fetch should stop waiting: the follower may have new partitions, or the client has disconnected.
     Expedite,
     /// A job has validated a batch.
     Validated(Box<ValidatedBatch>),
     /// A job has decoded a request about groups.
     Groups(Option<Box<DecodedGroups>>),
     SecurityValidated(Box<SecurityVerdicts>),
-    /// Cold bytes are read.
+    /// A cold read has completed.
     Read(Token, IoResult<Bytes>),
     /// Which of a fetch's checked ranges are in the page cache.
     CacheChecked(Vec<bool>),
-    /// The client has taken what it was sent.
+    /// The connection's send queue has drained.
     Drained,
-    /// A peer has answered, or nobody did.
+    /// A request to a peer has completed or failed.
     Peer(Result<Bytes, PeerError>),
-    /// The fetch session came that another core holds, or word that there is none.
+    /// Another shard has lent the fetch session, or returned an error.
     Session(i32, Result<Box<FetchSession>, ErrorCode>),
-    /// A block of producer ids came, or none.
+    /// AllocateProducerIds has completed or failed.
     ProducerIds,
-    /// The body of its answer is written.
+    /// A job has encoded the response body.
     Body(Result<Box<[u8]>, EncodeError>),
-    /// It is known what a client is to tell of itself.
+    /// A job has computed the telemetry subscription.
     Subscribed(Box<NewSubscription>),
-    /// What a client tells of itself is read.
+    /// A job has decoded the pushed metrics.
     Pushed(Box<PushedMetrics>),
-    /// Its time is up.
+    /// The request's timer has fired.
     Due,
-    /// All that it was to be told is there.
+    /// All awaited results have arrived.
     Complete,
 }
 
 impl Wait {
-    /// What the answer repeats of the request.
     #[must_use]
     pub fn head(&self) -> RequestHead {
         match self {
@@ -114,7 +113,7 @@ impl Wait {
         }
     }
 
-    /// Since when it waits, where that may be long.
+    /// When the request began to wait; `NEVER` for short waits, which are not timed.
     #[must_use]
     pub fn since(&self) -> Mono {
         match self {
@@ -130,7 +129,8 @@ impl Wait {
         }
     }
 
-    /// Takes in what only adds to what is there. What is left to be done about it; `None` where the request waits on.
+    /// Stores a partial result in place. Returns the event to resume with, or `None` if the request keeps
+    /// waiting.
     pub fn absorb(&mut self, now: Mono, wake: Wake) -> Option<Wake> {
         match (self, wake) {
             (Self::Gather(gather), Wake::Response(row, answer)) => {
@@ -174,7 +174,7 @@ impl Wait {
         }
     }
 
-    /// Goes on with the request.
+    /// Calls the API's handler for the event.
     pub fn resume(self, cx: &mut Cx<'_>, wake: Wake) -> Outcome {
         match (self, wake) {
             (Self::Gather(gather), Wake::Complete) => cx.wait_for(gather),
@@ -220,32 +220,33 @@ impl Wait {
             }),
             (Self::Subscription(_, body), Wake::Subscribed(found)) => telemetry::subscribed(cx, body, *found),
             (Self::Pushed(_), Wake::Pushed(pushed)) => telemetry::on_pushed(cx, pushed.series),
-            // Late word of something that it does not wait for any more.
+            // The event is stale.
             (wait, _) => cx.wait(wait),
         }
     }
 }
 
-/// How many spare gathers, and how many fetches, are kept: of those that are small, so that it comes to a few megabytes.
+/// The pool size for gathers, and for fetches. Only small ones are pooled, so they total a few megabytes.
 const SPARE_MAX: usize = 512;
-/// What the fetches that wait on a core may hold for partitions that are not there: some 40,000 rows.
+/// The memory that a shard's pending fetches may use for unknown partitions: about 40,000 entries.
 const ABSENT_SIZE_MAX: usize = 8 << 20;
-/// What the large fetches that wait on a node may hold in all, however little `queued.max.request.bytes` allows.
+/// The least memory budget for a node's large pending fetches, however low `queued.max.request.bytes` is.
 const FETCHES_SIZE_MIN: u64 = 64 << 20;
 
 /// The waiting requests of a core.
 pub struct Waiting {
-    /// What answers to fetches hold of cold bytes.
+    /// The budget for the cold read buffers of Fetch responses.
     pub cold: ColdMemory,
-    /// Whether a client was ever throttled for want of room, which needs no quota.
+    /// Whether a client was ever throttled for lack of memory, which can happen without a quota.
     pub has_throttled: bool,
     absent_size: usize,
-    /// What large fetches hold, and what they may. Consumers may wait within half of it, so that there is room for followers.
+    /// The bytes that large fetches use, and their limit. Consumers get half of it, which leaves the rest to
+    /// followers.
     fetches_size: usize,
     fetches_size_max: usize,
     requests: Map<RequestRef, Wait>,
     tokens: Map<Token, RequestRef>,
-    // Boxed as they stand in `Wait`, so that handing one out moves a pointer.
+    // Boxed as in `Wait`, so that reuse only moves a pointer.
     #[expect(clippy::vec_box, reason = "the boxes themselves are what is used again")]
     spare_gathers: Vec<Box<Gather>>,
     #[expect(clippy::vec_box, reason = "the boxes themselves are what is used again")]
@@ -253,7 +254,7 @@ pub struct Waiting {
 }
 
 impl Waiting {
-    /// None waits on this core, which is one of `shards`.
+    /// The node's budget is divided among its `shards`.
     #[must_use]
     pub fn new(cold: ColdMemory, queued_request_bytes_max: u64, shards: u16) -> Self {
         let allowed = queued_request_bytes_max.max(FETCHES_SIZE_MIN);
@@ -270,7 +271,7 @@ impl Waiting {
         }
     }
 
-    /// A request waits. If it waits for time as well, it is woken when that is up.
+    /// Registers a pending request, and a timer if it has a deadline.
     pub fn insert(&mut self, now: Mono, timers: &mut Wheel<Timer>, request: RequestRef, mut wait: Wait) {
         let due = match &mut wait {
             Wait::Fetch(fetch) if !fetch.timed && fetch.deadline > now => {
@@ -288,7 +289,7 @@ impl Waiting {
         debug_assert!(before.is_none(), "a request waits for one thing");
     }
 
-    /// A request that waits, to be changed or taken out.
+    /// Looks up a pending request for update or removal.
     pub fn entry(&mut self, request: RequestRef) -> Option<OccupiedEntry<'_, RequestRef, Wait>> {
         match self.requests.entry(request) {
             Entry::Occupied(entry) => Some(entry),
@@ -296,28 +297,27 @@ impl Waiting {
         }
     }
 
-    /// What a request waits for.
     #[must_use]
     pub fn get(&self, request: RequestRef) -> Option<&Wait> {
         self.requests.get(&request)
     }
 
-    /// A request has got what it waited for, or is gone.
+    /// Removes a completed or abandoned request.
     pub fn remove(&mut self, request: RequestRef) -> Option<Wait> {
         self.requests.remove(&request)
     }
 
-    /// An operation belongs to a request.
+    /// Routes the completion of `token` to the request.
     pub fn own(&mut self, token: Token, request: RequestRef) {
         self.tokens.insert(token, request);
     }
 
-    /// The request an operation belonged to.
+    /// Removes and returns the request that waits for `token`.
     pub fn disown(&mut self, token: Token) -> Option<RequestRef> {
         self.tokens.remove(&token)
     }
 
-    /// A gather to fill.
+    /// Returns an empty gather, from the pool if possible.
     pub fn gather(&mut self, head: RequestHead, finish: Finish) -> Box<Gather> {
         match self.spare_gathers.pop() {
             Some(mut gather) => {
@@ -328,7 +328,7 @@ impl Waiting {
         }
     }
 
-    /// A gather that has been answered. Whether it was small.
+    /// Pools a completed gather if it is small. Returns whether it is small.
     pub fn give_back(&mut self, mut gather: Box<Gather>) -> bool {
         gather.clear();
         let is_small = gather.is_small();
@@ -338,7 +338,7 @@ impl Waiting {
         is_small
     }
 
-    /// A fetch to fill.
+    /// Returns an empty fetch, from the pool if possible.
     pub fn fetch(&mut self, head: RequestHead) -> Box<FetchWait> {
         match self.spare_fetches.pop() {
             Some(mut fetch) => {
@@ -349,7 +349,7 @@ impl Waiting {
         }
     }
 
-    /// Whether there is room for a fetch to wait. It is counted until its end.
+    /// Charges a fetch to the memory budget until it ends. Returns whether it may wait.
     pub fn admit(&mut self, fetch: &mut FetchWait) -> bool {
         if fetch.is_small() {
             return true;
@@ -361,7 +361,8 @@ impl Waiting {
         self.fetches_size <= size_max && (fetch.absent_size == 0 || self.absent_size <= ABSENT_SIZE_MAX)
     }
 
-    /// A fetch is over. It leaves no timer, however long it was ready to wait. Whether it was small.
+    /// Releases a fetch's memory and its timer, which may be far in the future. Returns whether the fetch is
+    /// small.
     pub fn end_fetch(
         &mut self,
         timers: &mut Wheel<Timer>,
@@ -381,26 +382,23 @@ impl Waiting {
         is_small
     }
 
-    /// Whether a request waits.
     #[must_use]
     pub fn has(&self, request: RequestRef) -> bool {
         self.requests.contains_key(&request)
     }
 
-    /// Whether a fetch waits that knows of the watch it has left for a row.
+    /// Whether a pending fetch has recorded a watch for this entry.
     #[must_use]
     pub fn watches(&self, request: RequestRef, row: u32) -> bool {
         let Some(Wait::Fetch(fetch)) = self.requests.get(&request) else { return false };
         fetch.rows.get(row as usize).is_some_and(|row| row.watching)
     }
 
-    /// How many requests wait.
     #[must_use]
     pub fn len(&self) -> usize {
         self.requests.len()
     }
 
-    /// Whether none waits.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.requests.is_empty()

@@ -1,8 +1,8 @@
 //! WriteTxnMarkers, versions 1 and 2.
 //!
-//! The coordinators of other brokers, and `kafka-transactions.sh abort`, end transactions in partitions of this one. Each marker is written by the owner of
-//! its partition, or by the groups' coordinator where that is one of `__consumer_offsets`, and answered when it is committed. Results are told by
-//! producer id: what is named twice has one, the last.
+//! Other brokers' transaction coordinators and `kafka-transactions.sh abort` send this request. The owning
+//! shard writes each marker, or the group coordinator for `__consumer_offsets`. The response waits until the
+//! markers are committed. Results are grouped by producer id, and a duplicate keeps its last result.
 //!
 //! Versions: 2 the version of the transaction (KIP-1228).
 
@@ -27,10 +27,9 @@ use crate::coordinators;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 
-/// Of one producer, by topic and partition.
+/// One producer's error codes, by topic and partition.
 type Results<'a> = BTreeMap<&'a str, BTreeMap<i32, ErrorCode>>;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = WriteTxnMarkersRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -75,7 +74,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.wait_for(gather)
 }
 
-/// Has a marker written; `None` when the answer comes later.
+/// Requests the write of a marker. Returns `None` if the result arrives later.
 fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marker) -> Option<ShardResponse> {
     if marker.producer_id == ProducerId::NONE || marker.producer_epoch == ProducerEpoch::NONE {
         return Some(ShardResponse::WriteMarker(ErrorCode::UnknownServerError));
@@ -89,12 +88,11 @@ fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marke
     None
 }
 
-/// The rows of a request stand by producer: its id takes the place of the topic's, which no version has.
+/// Stores the producer id in the gather's topic id, which no version of this API uses.
 fn named(producer: ProducerId) -> Uuid {
     Uuid(i128::from(producer.0).to_be_bytes())
 }
 
-/// Puts the answer together once every row is filled.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut markers: BTreeMap<i64, Results<'_>> = BTreeMap::new();
     for (name, producer, rows) in gather.topics().filter(|(_, _, rows)| !rows.is_empty()) {
@@ -110,7 +108,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     cx.respond(WriteTxnMarkersResponse { markers: markers.collect() })
 }
 
-/// The results of a producer, in the order in which Kafka walks its maps: one of partitions first, from which it makes one of topics.
+/// Orders a producer's results as Kafka does: it iterates over a map of partitions to build a map of topics.
 fn by_topic(results: Results<'_>) -> Vec<WritableTxnMarkerTopicResult<'static>> {
     let buckets = list_offsets::buckets(results.values().map(BTreeMap::len).sum());
     let place = |hash, row: &WritableTxnMarkerPartitionResult| {
@@ -134,7 +132,8 @@ fn by_topic(results: Results<'_>) -> Vec<WritableTxnMarkerTopicResult<'static>> 
     topics
 }
 
-/// What became of a marker. A coordinator that is not ready counts as a leader that is elsewhere: whoever asks tries again.
+/// A marker's error code. An unavailable coordinator maps to NOT_LEADER_OR_FOLLOWER, so that the sender
+/// retries.
 fn result(answer: Option<&ShardResponse>) -> ErrorCode {
     match answer.and_then(coordinators::markers::result).unwrap_or(ErrorCode::UnknownServerError) {
         ErrorCode::CoordinatorNotAvailable

@@ -1,9 +1,10 @@
-//! Which log dir each replica of this broker lies in, told to the controller where the metadata says otherwise (KIP-858).
+//! Sends AssignReplicasToDirs for replicas whose log dir differs from the metadata (KIP-858).
 //!
-//! Runs on shard 0 beside the broker's life; the shards say where their partitions lie when they have opened them. Told in
-//! requests of bounded size, one at a time, and again until the controller has taken them.
+//! This runs on shard 0, to which the shards report each replica's log dir after opening it. Requests have a
+//! bounded size, are sent one at a time, and are retried until the controller accepts them.
 //!
-//! Invariant: nothing is told before the broker is registered, since the controller knows no dirs of it until then.
+//! Invariant: no request is sent before the broker is registered, since the controller does not know its log
+//! dirs until then.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,24 +25,23 @@ use crate::peers;
 
 /// Partitions in one request; Kafka's bound.
 const PARTITIONS_MAX: usize = 2_250;
-/// How long to wait before what was not taken is told again.
+/// The back-off before failed assignments are retried.
 const RETRY_MS: i64 = 500;
 
-/// See the module's comment.
+/// The assignments that the controller has yet to accept.
 pub struct Assignments {
     identity: Arc<Identity>,
-    /// What the controller does not know yet: directory ids.
+    /// The directory id of each pending replica.
     open: BTreeMap<PartitionKey, Uuid>,
-    /// The newest metadata by which a core has said so. This one may get it later.
+    /// The highest metadata offset at which a shard has reported a replica. Shard 0 may lag behind it.
     seen: Offset,
     asked: Option<Token>,
     next: Mono,
-    /// Why the controller took nothing, as it was said last.
+    /// The last logged error, so that a repeat is not logged.
     refused: Option<&'static str>,
 }
 
 impl Assignments {
-    /// Nothing to tell.
     #[must_use]
     pub fn new(identity: Arc<Identity>) -> Self {
         Self {
@@ -54,7 +54,8 @@ impl Assignments {
         }
     }
 
-    /// A partition lies in that log dir, says a core that has the metadata up to `seen`. `None` reports it as `LOST`.
+    /// Queues a replica's log dir, which a shard has reported at metadata offset `seen`. `None` reports it as
+    /// `LOST`.
     pub fn on_replica_placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
         self.seen = self.seen.max(seen);
         self.open.insert(key, dir.map_or(directory::LOST, |dir| self.identity.dirs[usize::from(dir)].id));
@@ -66,7 +67,7 @@ impl Assignments {
         if self.open.is_empty() || self.asked.is_some() { Mono::NEVER } else { self.next }
     }
 
-    /// Tells what is to be told.
+    /// Sends the pending assignments if a request is due.
     pub fn tick(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if now.mono < self.deadline() {
             return;
@@ -76,7 +77,8 @@ impl Assignments {
             return;
         }
         let id = self.identity.id;
-        // The replica may be gone by now. That the metadata names the dir says nothing: another one may be on its way there.
+        // Drops removed replicas. An assignment that matches the metadata stays, since an earlier one may
+        // still be in flight.
         self.open.retain(|key, _| {
             node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.contains(&id))
         });
@@ -108,7 +110,7 @@ impl Assignments {
         }
     }
 
-    /// An answer came. False if it is for somebody else.
+    /// Returns false if the token belongs to another request.
     pub fn on_response(
         &mut self,
         now: Now,
@@ -134,7 +136,7 @@ impl Assignments {
             return true;
         }
         self.refused = None;
-        // What was not taken is told again after a while; what has come meanwhile is told at once.
+        // Failed assignments are retried after the back-off. If none failed, new ones are sent at once.
         let mut all = true;
         for dir in &response.directories {
             for topic in &dir.topics {
@@ -143,7 +145,7 @@ impl Assignments {
                     if row.error_code == 0 {
                         let partition = PartitionIndex(row.partition_index);
                         let key = PartitionKey { topic: topic.topic_id, partition };
-                        // It may lie elsewhere by now.
+                        // The replica may have moved again.
                         if self.open.get(&key) == Some(&dir.id) {
                             self.open.remove(&key);
                         }

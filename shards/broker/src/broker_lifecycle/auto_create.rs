@@ -1,12 +1,12 @@
-//! Topics that come into being because somebody asked for them.
+//! Automatic topic creation.
 //!
-//! The controller is asked in the background; whoever asked for the topic asks again. A topic is asked for once at a time
-//! by each core. The topic is there soon, or the next request for it tries again. Clients only see that they wait, so the log says
-//! when brokers are lacking.
+//! The broker sends CreateTopics in the background, and the client retries. Each shard has at most one
+//! request in flight per topic. If that fails, the next client request triggers another. Clients do not see
+//! the error, so the broker logs when there are too few brokers.
 //!
-//! Internal topics get the settings of their coordinator, all others the controller's defaults, unless this broker's
-//! `server.properties` sets them (KIP-1211). The internal topics of a streams group come with their own settings; why their
-//! creation failed is kept for a while, for the members' status and as a back-off.
+//! Internal topics get the settings of their coordinator, all others the controller's defaults, unless this
+//! broker's `server.properties` sets them (KIP-1211). The internal topics of a streams group come with their
+//! own settings; why their creation failed is kept for a while, for the members' status and as a back-off.
 
 use std::borrow::Cow;
 
@@ -26,7 +26,7 @@ use crate::messages::peer::{Peer, PeerError};
 use crate::node::Node;
 use crate::peers;
 
-/// How many topics a core has asked for at most; more are not asked for until one is answered.
+/// The most topics that a shard has in flight. Further ones are skipped until a response arrives.
 const ASKED_MAX: usize = 10_000;
 const WARNING_INTERVAL_MS: i64 = 60_000;
 /// How long a streams group's topic is not requested again after an error: two heartbeats, by default.
@@ -34,19 +34,19 @@ const FAILURE_KEPT_MS: i64 = 10_000;
 /// A longer error message is truncated.
 const FAILURE_LEN_MAX: usize = 500;
 
-/// What a core has asked for.
+/// A shard's topic creations in flight, and its recent failures.
 #[derive(Default)]
 pub struct AutoCreate {
     names: Set<Box<str>>,
     requests: Map<Token, Vec<Box<str>>>,
-    /// Why topics could not be created, and until when that is kept. At most `ASKED_MAX`.
+    /// The error message of each failed topic, and when it expires. At most `IN_FLIGHT_COUNT_MAX` entries.
     failures: Map<Box<str>, (Mono, String)>,
-    /// No warning before.
+    /// Warnings are suppressed until this time.
     quiet_until: Mono,
 }
 
 impl AutoCreate {
-    /// The controller answered, or nobody did.
+    /// Handles the CreateTopics response, or the request's failure.
     pub fn on_response(
         &mut self,
         now: Mono,
@@ -87,8 +87,8 @@ impl AutoCreate {
         );
     }
 
-    /// Asks for those topics that can be made and were not asked for yet; they come last in `missing` from then on. Without a
-    /// client the broker asks for itself.
+    /// Requests the valid topics that are not in flight, and moves them to the end of `missing`. Without a
+    /// client, the broker acts on its own behalf.
     pub fn request(
         &mut self,
         node: &mut Node,
@@ -107,7 +107,8 @@ impl AutoCreate {
         self.send(node, client, topics, effects);
     }
 
-    /// Requests a streams group's internal topics in the member's name, except those that are in flight or have just failed.
+    /// Requests a streams group's internal topics in the member's name, except those that are in flight or
+    /// have just failed.
     pub fn create(
         &mut self,
         now: Mono,

@@ -1,16 +1,19 @@
-//! The broker's own life as the controller sees it: registration, heartbeats, unfencing, controlled shutdown.
+//! The broker lifecycle: registration, heartbeats, unfencing and controlled shutdown.
 //!
-//! Runs on shard 0 and speaks to the controller through the peer seam alone, so that the controller may be a lane away or
-//! a Kafka node. Rules of `BrokerLifecycleManager`:
-//! - register with the epoch of the clean marker; the broker epoch comes back. A broker whose registration is rejected for
-//!   `initial.broker.registration.timeout.ms` exits. One that reaches no controller keeps retrying;
-//! - then a heartbeat every `broker.heartbeat.interval.ms`; `want_fence` goes away once the metadata is caught up and
-//!   every partition that the first metadata named is open, and returns while the node cannot follow the metadata log;
-//! - register anew when the controller does not know this run any more, since somebody has unregistered the broker;
-//! - a stop asks with `want_shut_down` until the controller has moved the leaders away, then the logs are closed; with
-//!   `controlled.shutdown.enable=false` they are closed at once, and so they are when no controller has answered for a whole session.
+//! It runs on shard 0 and reaches the controller only through `peers`, so the controller may be in this
+//! process or a Kafka node. It follows Kafka's `BrokerLifecycleManager`:
+//! - The broker registers with the epoch from its clean shutdown marker and gets a new broker epoch. It exits
+//!   if the registration is rejected for `initial.broker.registration.timeout.ms`. If no controller is
+//!   reachable, it keeps retrying.
+//! - It then sends a heartbeat every `broker.heartbeat.interval.ms`. `want_fence` is cleared once the
+//!   metadata has caught up and all logs of the first image are open. It is set again while the node cannot
+//!   follow the metadata log.
+//! - It registers again if it has been unregistered.
+//! - On shutdown it sends `want_shut_down` until the controller has moved its leaderships, then closes the
+//!   logs. It closes them at once with `controlled.shutdown.enable=false`, or when no controller has
+//!   responded for a whole session.
 //!
-//! A node without the role `broker` does none of this; its stop is passed on to the quorum.
+//! A node without the `broker` role only passes the shutdown on to the quorum.
 //!
 //! ```text
 //! Registering -> Fenced -> Running -> Leaving -> Closing -> Stopped
@@ -43,17 +46,17 @@ use crate::node::reconfigure::reconfigure_io;
 use crate::node::{Identity, ListenerKind, Node};
 use crate::peers;
 
-/// How long to wait before a registration or heartbeat that failed is tried again: twice as long each time.
+/// The initial back-off after a failed registration or heartbeat. It doubles with each failure.
 const RETRY_MS: i64 = 5;
 const RETRY_MS_MAX: i64 = 160;
-/// The same while the session of the run before lasts.
+/// The back-off while the previous incarnation's session is still active.
 const SESSION_RETRY_MS: i64 = 50;
-/// The same where the controller refused it.
+/// The back-off after the controller has rejected a request.
 const REFUSED_RETRY_MS: i64 = 500;
-/// How long the controller may be silent before the log says so.
+/// How long the controller may be unreachable before a warning is logged.
 const SILENCE_MS: i64 = 5_000;
-/// How long a controlled shutdown waits for a controller that answers. Kafka has no setting for it with KRaft; its own wait is five
-/// minutes, after which it stops all the same.
+/// The timeout of a controlled shutdown while the controller responds. Kafka with KRaft has a fixed five
+/// minutes, and then shuts down anyway.
 const CONTROLLED_SHUTDOWN_MS: i64 = 300_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -67,31 +70,33 @@ enum State {
     Stopped,
 }
 
-/// See the module's comment.
+/// The state machine of the broker lifecycle.
 pub struct Lifecycle {
     identity: Arc<Identity>,
     state: State,
     asked: Option<Token>,
     next: Mono,
     retry_ms: i64,
-    /// While it leaves: by then a controller that has not heard it has fenced it, or there is none.
+    /// Bounds the controlled shutdown. By this time the controller has fenced the broker, or there is no
+    /// controller.
     session_end: Mono,
-    /// Cores whose partitions of the first metadata are open.
+    /// The count of shards that have opened all logs of the first image.
     open_cores: u16,
     open_partitions: u32,
     closed_cores: u16,
     marked_cores: u16,
     failed_dirs: BTreeSet<u16>,
-    /// How many of them the last heartbeat has named.
+    /// The count of failed log dirs in the last heartbeat.
     failed_dirs_sent_count: usize,
-    /// By then the controller has to know of them all, or nobody else would ever lead their partitions.
+    /// The deadline for reporting failed log dirs. Until the controller knows, their partitions get no new
+    /// leader.
     report_by: Mono,
     /// When a controlled shutdown gives up waiting for the controller.
     leave_by: Mono,
     ready_said: bool,
-    /// Why the controller does not do what it was asked for, as it was said last.
+    /// The last logged error, so that a repeat is not logged.
     refused: Option<&'static str>,
-    /// When the controller is said to be silent.
+    /// When the next warning about an unreachable controller is due.
     silent_from: Mono,
     /// Since when every registration has been rejected.
     rejected_since: Option<Mono>,
@@ -134,7 +139,7 @@ impl Lifecycle {
     /// When `tick` wants to be called next.
     #[must_use]
     pub fn deadline(&self) -> Mono {
-        // While an answer is waited for, nothing is due: a controller that takes its time must not cost a core.
+        // No request is due while one is in flight, or a slow controller would make the shard spin.
         let next = if self.asked.is_some() { Mono::NEVER } else { self.next };
         match self.state {
             State::NoBroker | State::Closing | State::Stopped => Mono::NEVER,
@@ -144,7 +149,7 @@ impl Lifecycle {
         }
     }
 
-    /// Sends what is due.
+    /// Checks the timeouts and sends the next request if it is due.
     pub fn tick(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if self.state == State::Leaving && now.mono >= self.leave_by.min(self.session_end) {
             effects.log(Level::Warn, "controlled shutdown timed out; shutting down anyway", Vec::new());
@@ -215,7 +220,7 @@ impl Lifecycle {
                 .iter()
                 .map(|dir| self.identity.dirs[usize::from(*dir)].id)
                 .collect(),
-            // The records say so from the level on that knows of them.
+            // Older metadata versions cannot record cordoned log dirs.
             cordoned_log_dirs: node.image.metadata_version().has_cordoned_log_dirs().then(|| {
                 let dirs = (0..).zip(&self.identity.dirs);
                 dirs.filter(|(place, dir)| !dir.is_lost() && node.is_cordoned(*place))
@@ -239,7 +244,7 @@ impl Lifecycle {
         }
     }
 
-    /// An answer came. False if it is for somebody else.
+    /// Returns false if the token belongs to another request.
     pub fn on_response(
         &mut self,
         now: Now,
@@ -274,7 +279,7 @@ impl Lifecycle {
         true
     }
 
-    /// The controller did not answer: said once it has been silent for a while, and then again every so often.
+    /// Warns after `SILENCE_MS` without a response from the controller, and then periodically.
     fn silent(&mut self, now: Now, effects: &mut Effects) {
         if self.silent_from == Mono::NEVER {
             self.silent_from = now.mono.after_ms(SILENCE_MS);
@@ -284,7 +289,7 @@ impl Lifecycle {
         }
     }
 
-    /// The controller refuses what it was asked for: said once for each reason.
+    /// Logs the controller's error unless it repeats the previous one.
     fn refused(&mut self, level: Level, message: &'static str, why: &'static str, effects: &mut Effects) {
         if self.refused.replace(why) != Some(why) {
             effects.log(level, message, vec![("error", why.to_owned())]);
@@ -318,7 +323,7 @@ impl Lifecycle {
             }
             ErrorCode::NotController => false,
             ErrorCode::DuplicateBrokerRegistration => {
-                // After a kill the session of the run before must end first, which takes seconds.
+                // After a kill, the previous incarnation's session takes seconds to expire.
                 self.next = now.mono.after_ms(SESSION_RETRY_MS);
                 let message =
                     "waiting up to broker.session.timeout.ms for the previous broker session to expire";
@@ -382,7 +387,7 @@ impl Lifecycle {
                 (ErrorCode::StaleBrokerEpoch, State::Fenced | State::Running) => {
                     (self.state, self.report_by) = (State::Registering, Mono::NEVER);
                 }
-                // Nobody has to let go of what is not registered.
+                // An unregistered broker has no leaderships to move.
                 (ErrorCode::StaleBrokerEpoch, State::Leaving) => self.close(node),
                 _ => {}
             }
@@ -395,14 +400,15 @@ impl Lifecycle {
             self.await_report(now);
         }
         self.extend_session(now);
-        // A broker that reaches the controller again may not have fetched the metadata log yet. By its next heartbeat it has.
+        // A broker that reaches the controller again may not have fetched the metadata log yet. By its next
+        // heartbeat it has.
         if self.identity.config.remote_log.is_some()
             && !(response.is_fenced || self.is_metadata_stalled)
             && let Some(at) = self.unfenced_at.replace(now.mono)
         {
             (0..self.identity.shards).for_each(|core| node.send(CoreId(core), Mesh::MetadataCurrent(at)));
         }
-        // Its first clients are to find it in the metadata.
+        // The broker is ready only once clients can find it in the metadata.
         let is_listed = node.image.brokers.get(&self.identity.id).is_some_and(|broker| !broker.fenced);
         match self.state {
             State::Fenced if !response.is_fenced && is_listed => {
@@ -413,7 +419,7 @@ impl Lifecycle {
                 }
             }
             State::Fenced => {
-                // While starting, the next heartbeat follows quickly so that nobody waits for a whole interval.
+                // Heartbeats are frequent at startup, so that unfencing does not take a whole interval.
                 self.next = now.mono.after_ms(10);
             }
             State::Leaving if response.should_shut_down => self.close(node),
@@ -432,7 +438,7 @@ impl Lifecycle {
         self.session_end = now.mono.after_ms(self.identity.config.fixed.broker_session_timeout_ms.into());
     }
 
-    /// Newer metadata is in: a heartbeat may have something to tell, and the edge other configs to follow.
+    /// Sends an early heartbeat if the metadata change calls for one, and reconfigures the I/O layer.
     pub fn on_metadata(
         &mut self,
         now: Now,
@@ -442,7 +448,8 @@ impl Lifecycle {
         effects: &mut Effects,
     ) {
         let layers = &node.layers;
-        // A broker that leaves waits until all others have said that they know. And this one may have been fenced.
+        // Another broker's controlled shutdown waits until all brokers report the new offset. This broker may
+        // also have been fenced.
         if matches!(self.state, State::Fenced | State::Leaving) || !delta.brokers.is_empty() {
             self.next = self.next.min(now.mono);
         }
@@ -455,7 +462,7 @@ impl Lifecycle {
         reconfigure_io(before, node, delta, effects);
     }
 
-    /// A partition lies in another log dir than the metadata says.
+    /// Queues an assignment for a replica whose log dir differs from the metadata.
     pub fn on_replica_placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
         self.assignments.on_replica_placed(key, dir, seen);
     }
@@ -478,7 +485,7 @@ impl Lifecycle {
         }
     }
 
-    /// A log dir is out of service: the controller is told, and without any left the broker cannot go on.
+    /// Reports a failed log dir to the controller. The broker exits when all log dirs have failed.
     pub fn on_dir_failed(&mut self, now: Now, node: &Node, dir: u16, effects: &mut Effects) {
         if self.identity.dirs[usize::from(dir)].is_lost() || !self.failed_dirs.insert(dir) {
             return;
@@ -490,8 +497,8 @@ impl Lifecycle {
         if self.failed_dirs.len() == self.identity.dirs.iter().filter(|dir| !dir.is_lost()).count() {
             return effects.push(Effect::Fatal("all log dirs have failed".into()));
         }
-        // It has registered below `metadata.version` 3.7-IV2. Others take over all of its partitions, or none.
-        // While it is fenced it leads nothing, and would only fail again at the next start.
+        // A broker that registered below `metadata.version` 3.7-IV2 can only fail over as a whole, by
+        // exiting. A fenced broker stays, since it leads nothing and would fail again at the next start.
         let own = node.image.brokers.get(&self.identity.id);
         if own.is_some_and(|own| !own.fenced && own.log_dirs.is_empty())
             && node.image.alive_brokers().count() > 1
@@ -502,7 +509,7 @@ impl Lifecycle {
         }
     }
 
-    /// The operator asks to stop.
+    /// Starts the shutdown.
     pub fn stop(&mut self, now: Now, node: &mut Node) {
         match self.state {
             State::Fenced | State::Running if !self.identity.config.fixed.controlled_shutdown_enable => {
@@ -531,8 +538,9 @@ impl Lifecycle {
         }
     }
 
-    /// A core has closed its partitions; when all have, the log dirs are marked. Logs that were not opened are as the
-    /// last run left them, so an earlier stop marks the dirs only if they were clean, and the broker epoch has changed since.
+    /// Requests the clean shutdown markers once all shards have closed their logs. Unopened logs are as the
+    /// last run left them, so a shutdown during startup writes markers only if the log dirs were clean and
+    /// the broker epoch has changed.
     pub fn on_logs_closed(&mut self, node: &mut Node) {
         self.closed_cores += 1;
         if self.closed_cores < self.identity.shards {
@@ -547,7 +555,7 @@ impl Lifecycle {
         }
     }
 
-    /// A core has marked its log dirs; when all have, everybody stops.
+    /// Stops all cores once every shard has written its clean shutdown markers.
     pub fn on_dirs_closed(&mut self, node: &mut Node) {
         self.marked_cores += 1;
         if self.marked_cores == self.identity.shards {
@@ -561,7 +569,7 @@ impl Lifecycle {
         node.send(self.identity.quorum(), Mesh::Stop);
     }
 
-    /// Whether the broker is on its way out, so that nothing new is to be begun.
+    /// Whether the broker is shutting down and should start no new work.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
         matches!(self.state, State::Leaving | State::Closing | State::Stopped)

@@ -1,6 +1,6 @@
-//! Blocks of producer ids, which the controller gives out; each core uses up one after the other.
+//! A shard's blocks of producer ids, which the controller allocates.
 //!
-//! The next block is asked for before the last one is used up. Whoever finds none waits for it.
+//! The next block is prefetched before the current one is exhausted. A request that finds no id waits for it.
 
 use bytes::Bytes;
 use protocol::Mono;
@@ -12,18 +12,18 @@ use crate::messages::peer::{Peer, PeerError};
 use crate::node::Node;
 use crate::peers;
 
-/// How long to wait before a block that was refused is asked for again.
+/// The back-off after a failed AllocateProducerIds.
 const RETRY_MS: i64 = 50;
 
-/// The ids that a core may give out.
+/// The producer ids that a shard may assign.
 #[derive(Default)]
 pub struct ProducerIds {
     next: i64,
     /// Exclusive.
     end: i64,
-    /// When this one has been given out, the next block is asked for ahead of time.
+    /// Assigning this id triggers the prefetch of the next block.
     prefetch_at: i64,
-    /// The block behind, if it is here already: first, and exclusive end.
+    /// The prefetched block: its first id and its exclusive end.
     spare: Option<(i64, i64)>,
     asked: Option<Token>,
     retry_at: Mono,
@@ -32,7 +32,7 @@ pub struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// Gives an id out. `None` where there is none at hand: the next block is asked for then.
+    /// Returns the next id. If none is left, requests a block and returns `None`.
     pub fn take(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) -> Option<i64> {
         if self.next >= self.end {
             let Some((first, end)) = self.spare.take() else {
@@ -50,7 +50,8 @@ impl ProducerIds {
         Some(id)
     }
 
-    /// A request waits for the next block. False if none is on its way: it was refused a moment ago.
+    /// Queues a request for the next block. Returns false during the back-off, when no allocation is in
+    /// flight.
     pub fn wait(&mut self, request: RequestRef) -> bool {
         if self.is_requested() {
             self.waiting.push(request);
@@ -58,13 +59,13 @@ impl ProducerIds {
         self.is_requested()
     }
 
-    /// Whether the next block is on its way.
+    /// Whether an AllocateProducerIds is in flight.
     #[must_use]
     pub fn is_requested(&self) -> bool {
         self.asked.is_some()
     }
 
-    /// Asks the controller for a block, unless one is here, on its way, or was refused a moment ago.
+    /// Requests a block unless one is prefetched or in flight, or the back-off is running.
     fn ask(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
         if self.spare.is_some() || self.asked.is_some() || now < self.retry_at {
             return;
@@ -74,7 +75,7 @@ impl ProducerIds {
         self.asked = peers::send(node, Issuer::ProducerIds, Peer::Controller, &request, None, effects).ok();
     }
 
-    /// A controller's answer. Whoever waited is to be resumed.
+    /// Stores the allocated block. Returns the requests to resume.
     pub fn on_response(
         &mut self,
         now: Mono,
@@ -92,7 +93,7 @@ impl ProducerIds {
         std::mem::take(&mut self.waiting)
     }
 
-    /// The block of an answer, if it is one.
+    /// Decodes and validates the block in a response.
     fn block(&self, body: &[u8]) -> Option<(i64, i64)> {
         let answer = peers::read::<AllocateProducerIdsRequest>(body).ok()?;
         let first = answer.producer_id_start;

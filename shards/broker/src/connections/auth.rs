@@ -1,12 +1,14 @@
-//! SASL authentication of accepted connections, for shards and the quorum alike: SaslHandshake v0 and v1, SaslAuthenticate
-//! v0 to v2, and re-authentication (KIP-368).
+//! SASL authentication of accepted connections, for shards and the quorum alike: SaslHandshake v0 and v1,
+//! SaslAuthenticate v0 to v2, and re-authentication (KIP-368).
 //!
 //! Every frame of a client with `needs_admission` passes [`Connections::admit`] before any API sees it.
 //!
 //! Invariants:
-//! - before authentication only one ApiVersions request is served; after a failure or the session's end, nothing;
+//! - before authentication only one ApiVersions request is served; after a failure or the session's end,
+//!   nothing;
 //! - the principal of a connection is set once;
-//! - an unauthenticated connection sends frames of at most `sasl.server.max.receive.size`, for at most `TIMEOUT_MS`.
+//! - an unauthenticated connection sends frames of at most `sasl.server.max.receive.size`, for at most
+//!   `TIMEOUT_MS`.
 
 mod external;
 
@@ -79,11 +81,12 @@ enum State {
 pub enum Admission {
     /// The frame is an ordinary request.
     Serve,
-    /// The frame was part of the authentication or was rejected: its request is complete, or starts again later.
+    /// The frame was part of the authentication or was rejected: its request is complete, or starts again
+    /// later.
     Done,
 }
 
-/// What a frame leads to. A response is a whole frame.
+/// The result of processing a frame. A response is a whole frame.
 enum Verdict {
     Serve,
     Respond(Vec<u8>),
@@ -215,7 +218,8 @@ impl Connections {
         self.auth_deadlines.peek().map_or(Mono::NEVER, |Reverse((deadline, _))| *deadline)
     }
 
-    /// Closes the connections whose failure has been delayed long enough, and those that took too long to authenticate.
+    /// Closes the connections whose failure has been delayed long enough, and those that took too long to
+    /// authenticate.
     pub fn expire_auth(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
         while let Some(&Reverse((deadline, conn))) = self.auth_deadlines.peek()
             && deadline <= now

@@ -1,7 +1,7 @@
-//! What a client may do. Every API asks here; `metadata::authorizer` decides, and `node::audit` logs and counts.
+//! The authorization checks of all APIs. `metadata::authorizer` decides, and `node::audit` logs and counts.
 //!
-//! Invariant: a changed ACL applies to the next check on this core. Only a connection's grants to write to topics are cached,
-//! and only for one `Node::acl_generation`.
+//! Invariant: a changed ACL applies to the next check on this core. Only a connection's grants to write to
+//! topics are cached, and only for one `Node::acl_generation`.
 
 use std::sync::Arc;
 
@@ -13,20 +13,20 @@ use crate::messages::client::{ANONYMOUS, Client};
 use crate::node::audit::Logged;
 use crate::node::{Node, TopicEntry};
 
-/// The name of the one resource of its type.
+/// The name of the cluster resource.
 const CLUSTER: &str = "kafka-cluster";
-/// A connection caches so many topics; further ones are checked each time.
+/// The most topics that a connection caches. Further ones are checked on every request.
 const WRITABLE_TOPICS_COUNT_MAX: usize = 896;
 
 impl Client {
-    /// Whether it may do this to the resource of that name.
+    /// Whether the client is authorized for the operation on the named resource.
     #[must_use]
     #[inline]
     pub fn allows(&self, node: &Node, operation: AclOperation, resource: ResourceType, name: &str) -> bool {
         self.check(node, operation, resource, name, Logged::Both)
     }
 
-    /// The same, where a denial is not logged because it only filters a list, or because another check follows.
+    /// Like [`Self::allows`], but does not log a denial. For checks that filter a list or have a fallback.
     #[must_use]
     pub fn allows_quietly(
         &self,
@@ -38,7 +38,7 @@ impl Client {
         self.check(node, operation, resource, name, Logged::Grants)
     }
 
-    /// Whether it may do this to the cluster as a whole.
+    /// Whether the client is authorized for the operation on the cluster.
     #[must_use]
     pub fn allows_cluster(&self, node: &Node, operation: AclOperation) -> bool {
         self.allows(node, operation, ResourceType::Cluster, CLUSTER)
@@ -50,21 +50,21 @@ impl Client {
         self.allows_quietly(node, operation, ResourceType::Cluster, CLUSTER)
     }
 
-    /// Whether it may write to a topic that exists.
+    /// Whether the client has Write on an existing topic.
     #[must_use]
     #[inline]
     pub fn allows_write(&mut self, node: &Node, topic: &TopicEntry) -> bool {
         node.identity.config.authorizer.is_none() || self.decide_write(node, topic)
     }
 
-    /// Whether it may send requests about delegation tokens: it has authenticated, and not with a token.
+    /// Whether the client may use the delegation token APIs: it has authenticated, and not with a token.
     #[must_use]
     pub fn may_request_tokens(&self, node: &Node) -> bool {
         !self.is_token_authenticated
             && (self.principal != ANONYMOUS || node.listener(self.listener).protocol.has_sasl())
     }
 
-    /// Whether it may write to at least one topic.
+    /// Whether the client has Write on at least one topic.
     #[must_use]
     pub fn allows_any_topic_write(&self, node: &Node) -> bool {
         let Some(authorizer) = &node.identity.config.authorizer else { return true };
@@ -73,15 +73,15 @@ impl Client {
         self.audit(node, &action, decision, Logged::Both)
     }
 
-    /// Whether it is denied everything because the ACLs are not loaded yet. Kafka's `AuthorizerNotReadyException` has no error
-    /// code of its own, so the response is UNKNOWN_SERVER_ERROR.
+    /// Whether the client is denied everything because the ACLs are not loaded yet. Kafka's
+    /// `AuthorizerNotReadyException` has no error code of its own, so the response is UNKNOWN_SERVER_ERROR.
     #[must_use]
     pub fn is_too_early(&self, node: &Node) -> bool {
         let authorizer = node.identity.config.authorizer.as_ref();
         !node.are_acls_loaded && authorizer.is_some_and(|it| !it.is_super_user(&self.principal))
     }
 
-    /// The topics that it may describe now, for a job to ask later; `None` without an authorizer.
+    /// A snapshot of the client's Describe rights on topics, for use in a job; `None` without an authorizer.
     #[must_use]
     pub fn describable_topics(&self, node: &Node) -> Option<TopicFilter> {
         node.identity.config.authorizer.as_ref()?;
@@ -89,7 +89,7 @@ impl Client {
         Some(TopicFilter::new(move |name| allows(AclOperation::Describe, ResourceType::Topic, name)))
     }
 
-    /// What it may do now, for a job to ask later. These checks are neither logged nor counted.
+    /// A snapshot of the client's rights, for use in a job. Its checks are neither logged nor counted.
     pub fn detached_authorizer(
         &self,
         node: &Node,
@@ -106,7 +106,7 @@ impl Client {
         }
     }
 
-    /// What it may do to the cluster, one bit per operation; nothing for who may not describe it.
+    /// The authorized operations on the cluster as a bit field; 0 if the client lacks Describe.
     #[must_use]
     pub fn cluster_operations(&self, node: &Node) -> i32 {
         match self.allows_cluster_quietly(node, AclOperation::Describe) {
@@ -115,7 +115,7 @@ impl Client {
         }
     }
 
-    /// What it may do to the resource of that name, one bit per operation.
+    /// The authorized operations on the named resource as a bit field.
     #[must_use]
     pub fn operations(&self, node: &Node, resource: ResourceType, name: &str) -> i32 {
         let all = metadata::access::operations_of(resource).iter();

@@ -1,4 +1,4 @@
-//! Who is at the other end of a connection, and what it uses of its quotas.
+//! The identity and the quota usage of a connection's client.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -14,11 +14,11 @@ use crate::messages::partition::Transactional;
 use crate::messages::quota::QuotaKind;
 use crate::node::Node;
 
-/// How much of a name a line of the log holds: a client may give one of 32 KiB.
+/// Truncates names in log messages, since a client can send one of 32 KiB.
 const LOGGED_CHARS_MAX: usize = 100;
 
 impl Client {
-    /// One that has not logged in.
+    /// An unauthenticated client.
     #[must_use]
     pub fn new(listener: ListenerId, address: SocketAddr) -> Self {
         Self {
@@ -47,7 +47,7 @@ impl Client {
         self.is_follower && key == protocol::ApiKey::Fetch
     }
 
-    /// Takes the name over that the header of a request gives.
+    /// Stores the client id of a request header.
     pub fn set_id(&mut self, id: Option<Str<'_>>) {
         let id = id.map_or(&[][..], Str::as_bytes);
         if self.id.as_bytes() != id {
@@ -56,7 +56,7 @@ impl Client {
         }
     }
 
-    /// The transactional id that a Produce of this version gives.
+    /// Returns the transactional id of a Produce, reusing the previous allocation if it is unchanged.
     pub fn transaction(&mut self, id: Str<'_>, version: i16) -> Arc<Transactional> {
         let known = self.transaction.take();
         let known = known.filter(|last| last.id.as_bytes() == id.as_bytes() && last.version == version);
@@ -66,13 +66,13 @@ impl Client {
         Arc::clone(self.transaction.insert(known))
     }
 
-    /// How long its next answer asks it to wait before it asks again.
+    /// The throttle time for the next response.
     #[must_use]
     pub fn throttle_ms(&self) -> i32 {
         self.throttled_ms
     }
 
-    /// It uses so much; whether it is to wait for that.
+    /// Records quota usage and updates the throttle time. Returns whether the client is over its quota.
     pub fn charge(&mut self, node: &mut Node, kind: QuotaKind, now: Mono, amount: f64) -> bool {
         if !node.quotas.are_set(kind) {
             return false;
@@ -82,23 +82,23 @@ impl Client {
         wait_ms > 0
     }
 
-    /// The same; how long it would have to wait.
+    /// Records quota usage and returns the throttle time in milliseconds, without applying it.
     pub fn record_usage(&self, node: &mut Node, kind: QuotaKind, now: Mono, amount: f64) -> i32 {
         node.quotas.charge(&node.image, kind, (self.user(), &self.id), now, amount)
     }
 
-    /// More than this of something is more than it may use whatever it does.
+    /// The largest amount that the client can use at once without being throttled.
     #[must_use]
     pub fn burst_max(&self, node: &mut Node, kind: QuotaKind) -> f64 {
         node.quotas.burst_max(&node.image, kind, (self.user(), &self.id))
     }
 
-    /// Its name among users.
+    /// The principal's name without its type.
     fn user(&self) -> &str {
         self.principal.split_once(':').map_or(&*self.principal, |(_, name)| name)
     }
 
-    /// What a line of the log says of it.
+    /// The log fields that identify the client.
     #[must_use]
     pub fn fields(&self) -> Vec<(&'static str, String)> {
         let cut = |name: &str| name.chars().take(LOGGED_CHARS_MAX).collect::<String>();

@@ -1,23 +1,26 @@
-//! The connections of a core: who is at their other ends, which request may start, and in which order answers leave.
-//! (Sockets and buffers are the loop's.)
+//! A core's connections: their clients, when a request may start, and the order of responses. The event loop
+//! owns the sockets and buffers.
 //!
-//! Rules (Kafka's, seen from a client):
-//! - Answers leave in the order of the requests.
-//! - Only a Produce may start while earlier Produces of its connection are unanswered; every other request starts when
-//!   all earlier ones are answered.
-//! - Nothing starts while a batch of the connection is validated by a job.
-//! - Nothing is read while the client is to wait for what it has used. What has arrived by then starts all the same, and makes it
-//!   wait the longer: kept here, it would take up memory that others' requests need.
-//! - Nothing starts while more than a bound is answered and may not be sent yet, so that many small requests cannot have
-//!   many large answers made at once. One answer may pass the bound. The same holds for the answers of a pass to all connections.
-//! - A request that closes its connection does so in its turn: what was asked before it is answered, nothing behind it.
-//! - A client that has sent its last byte still gets what it is owed; then the connection closes.
-//! - Produces that arrived before a client left are still done, and answered to nobody.
-//! - Frames that may not start yet wait here, each with the whole buffer that it came in. So the connection is no longer read when one
-//!   waits for an answer, or, behind Produces, when many do.
+//! The rules give clients the same behavior as Kafka:
+//! - Responses are sent in request order.
+//! - A Produce may start while earlier Produces are in flight. Any other request waits until all earlier ones
+//!   are complete.
+//! - No request starts while a job validates a batch of the connection.
+//! - A throttled connection is muted until its throttle time has passed (KIP-219). Frames that have already
+//!   arrived still start and extend that time, since queuing them would hold memory that other clients need.
+//! - No request starts while the unsent responses exceed a limit, so that many small requests cannot produce
+//!   many large responses at once. One response may exceed the limit. A second limit covers all responses of
+//!   a pass.
+//! - A request that closes its connection does so in order: earlier requests get responses and later ones do
+//!   not.
+//! - A client that has shut down its sending side still gets its pending responses. Then the connection
+//!   closes.
+//! - Produces that arrived before a disconnect are still executed, and their responses are dropped.
+//! - A queued frame holds its whole receive buffer. So reading pauses as soon as one frame is queued after a
+//!   pending request, or many after Produces.
 //!
-//! It knows no API beyond "is it a Produce". Bytes of an answer that is not next are kept until it is. A connection is
-//! forgotten when the loop has closed it and everything that was started on it has ended.
+//! This module only distinguishes Produce from other APIs. A response that is ready out of order is buffered.
+//! A connection is removed once the event loop has closed it and all its started requests are complete.
 
 pub mod auth;
 mod authorization;
@@ -36,86 +39,85 @@ use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, ListenerId, RequestRef};
 
-/// Produces of one connection that may be unanswered at once; later ones wait. Kafka answers one at a time, so a
-/// client never needs more than its own `max.in.flight`, which is 5 for most.
+/// The most Produces in flight per connection; later ones are queued. Kafka handles one at a time, so a
+/// client never needs more than its own `max.in.flight`, which is usually 5.
 const PRODUCES_IN_FLIGHT_MAX: usize = 64;
-/// Frames that wait in a connection before it is no longer read, and when reading goes on.
+/// The counts of queued frames at which reading pauses and resumes.
 const WAITING_PAUSE_COUNT: usize = 64;
 const WAITING_RESUME_COUNT: usize = 16;
 
-/// Bytes of answers that may be unsent when another request starts.
+/// No request starts while its connection has more unsent response bytes than this.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
-/// Bytes of answers to all connections after which only Produces start in the same pass of the turn.
+/// Once a pass has produced this many response bytes, only Produces start in it.
 const PASS_SIZE_MAX: usize = 4 << 20;
 
-/// Buffers of answers that had to wait are used again, up to this size and number.
+/// Limits on the size and count of pooled buffers for out-of-order responses.
 const SPARE_SIZE_MAX: usize = 4 << 10;
 const SPARE_COUNT_MAX: usize = 1024;
 
-/// One connection.
 struct Connection {
     client: Client,
     /// Set while `client.needs_admission`.
     auth: Option<Box<auth::Auth>>,
     state: State,
     gate: Gate,
-    /// Until when the client is to wait, because its quotas say so; 0 where it is not.
+    /// The end of the throttle time; 0 if the client is not throttled.
     muted_until: Mono,
     /// Frames that have not started.
     waiting: VecDeque<BytesMut>,
-    /// Requests that have started and whose turn to be answered has not come: one, or Produces alone.
+    /// Started requests whose responses have not been sent: either one request, or only Produces.
     started: VecDeque<Started>,
-    /// Which request of the connection the first of them is.
+    /// The sequence number of the first request in `started`.
     first_sequence: u32,
-    /// Bytes that were answered since the edge last said that little is unsent; those it sends out of files take no memory.
+    /// Response bytes queued since the last `Drained` event. File ranges use no memory and do not count.
     unsent: usize,
-    /// It is not read, so that its requests in flight complete and it can move.
+    /// Reading is paused, so that the requests in flight complete and the connection can move.
     is_leaving: bool,
     /// `first_sequence` when the connections were last ranked by activity.
     ranked_sequence: u32,
 }
 
-/// How far the life of a connection is. It only goes down this list.
+/// A connection's lifecycle. Transitions only go down this list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
-    /// The client asks and is answered.
+    /// The connection serves requests.
     Open { is_read: bool },
-    /// The client has sent its last byte: the connection closes when nothing is owed.
+    /// The client has shut down its sending side. The connection closes after the last pending response.
     Finished,
-    /// This request closes it in its turn. Nothing starts any more.
+    /// This request closes the connection after the earlier responses. No further request starts.
     Failed { sequence: u32 },
     /// Authentication has failed. Nothing is read or started; `auth.rs` closes it after a delay.
     Rejected,
-    /// The edge was told to close it. Nothing is owed.
+    /// `Effect::Close` was issued. No further response is sent.
     Closing,
-    /// The edge has closed it. Nothing is owed; Produces still start.
+    /// The I/O layer has closed the connection. Queued Produces still start, but get no response.
     Closed,
 }
 
-/// Whether the next request may start, as far as the ones before it are concerned.
+/// Whether earlier requests block the start of the next one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Gate {
     Open,
-    /// So many batches of the last Produce are validated by jobs: what comes later must not overtake them. A login whose
-    /// credential a job derives counts as one.
+    /// Jobs are validating this many batches of the last Produce, which later requests must not overtake. An
+    /// authentication job counts as one.
     Validating(u32),
-    /// Much of what was answered is unsent, and the edge was asked to say when it is not.
+    /// Too many response bytes are unsent, and `Effect::Drain` is in flight.
     Draining,
 }
 
 struct Started {
     is_produce: bool,
-    /// The whole frame of its answer, length included, once there is one; empty for `acks=0`.
+    /// The buffered response frame with its size prefix, once the request is complete; empty for `acks=0`.
     answer: Option<Vec<u8>>,
 }
 
 /// How a request ended.
 pub enum Reply {
-    /// With the bytes that the caller has put at the end of `effects.bytes`, the frame's length included.
+    /// The caller has appended the response frame, with its size prefix, to `effects.bytes`.
     Bytes,
-    /// With nothing: a Produce with `acks=0`.
+    /// There is no response, as for a Produce with `acks=0`.
     Nothing,
-    /// By closing the connection.
+    /// The request closes the connection.
     Close,
 }
 
@@ -123,7 +125,7 @@ pub enum Reply {
 #[derive(Default)]
 pub struct Connections {
     connections: Map<ConnId, Connection>,
-    /// Emptied buffers of answers that had to wait.
+    /// Pooled buffers for out-of-order responses.
     spare: Vec<Vec<u8>>,
     /// An entry counts if its connection still has that deadline.
     auth_deadlines: BinaryHeap<Reverse<(Mono, ConnId)>>,
@@ -132,7 +134,6 @@ pub struct Connections {
 }
 
 impl Connections {
-    /// A connection begins.
     pub fn open(&mut self, conn: ConnId, client: Client) {
         let connection = Connection {
             client,
@@ -150,31 +151,31 @@ impl Connections {
         self.connections.insert(conn, connection);
     }
 
-    /// Who is at the other end of a connection; `None` once it is forgotten.
+    /// Returns `None` once the connection has been removed.
     #[must_use]
     pub fn client(&self, conn: ConnId) -> Option<&Client> {
         self.connections.get(&conn).map(|connection| &connection.client)
     }
 
-    /// The same, to learn more of it.
+    /// Returns `None` once the connection has been removed.
     pub fn client_mut(&mut self, conn: ConnId) -> Option<&mut Client> {
         self.connections.get_mut(&conn).map(|connection| &mut connection.client)
     }
 
-    /// The request of a connection that is to be answered next.
+    /// The request whose response is next in order.
     #[must_use]
     pub fn current(&self, conn: ConnId) -> Option<RequestRef> {
         let connection = self.connections.get(&conn).filter(|connection| !connection.started.is_empty())?;
         Some(RequestRef { conn, sequence: connection.first_sequence })
     }
 
-    /// Whether answers of a request are still owed.
+    /// Whether the request's response would still be sent.
     #[must_use]
     pub fn is_pending(&self, request: RequestRef) -> bool {
         self.connections.get(&request.conn).is_some_and(|connection| connection.owes(request.sequence))
     }
 
-    /// Requests that have started and are not answered.
+    /// The requests that have started and are not complete.
     pub fn unanswered(&self) -> impl Iterator<Item = RequestRef> {
         self.connections.iter().flat_map(|(conn, connection)| {
             let unanswered =
@@ -184,13 +185,12 @@ impl Connections {
         })
     }
 
-    /// Whether there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.connections.is_empty()
     }
 
-    /// A frame arrived: it waits until [`Self::start_next`] hands it out; past a bound nothing more is read.
+    /// Queues a frame for [`Self::start_next`], and pauses reading if the queue is long.
     pub fn on_frame(&mut self, conn: ConnId, frame: BytesMut, effects: &mut Effects) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
         let State::Open { .. } = connection.state else { return };
@@ -200,7 +200,7 @@ impl Connections {
         }
     }
 
-    /// The client sends no more.
+    /// The client has shut down its sending side.
     pub fn on_input_closed(&mut self, conn: ConnId, effects: &mut Effects) {
         if let Some(connection) = self.connections.get_mut(&conn)
             && let State::Open { .. } = connection.state
@@ -210,8 +210,8 @@ impl Connections {
         }
     }
 
-    /// The edge has closed a connection. Returns the request that nobody waits for any more, if there is one; Produces
-    /// that have arrived go on.
+    /// Handles a closed connection. Returns its abandoned request, if any. Produces that have arrived
+    /// continue.
     pub fn on_closed(&mut self, conn: ConnId) -> Option<RequestRef> {
         let connection = self.connections.get_mut(&conn)?;
         connection.state = State::Closed;
@@ -230,7 +230,7 @@ impl Connections {
         abandoned
     }
 
-    /// Nothing more starts on the connection until so many batches are [`Self::on_validated`].
+    /// Blocks further requests until [`Self::on_validated`] has been called for each batch.
     pub fn validating(&mut self, conn: ConnId, batches: u32) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             debug_assert_eq!(connection.gate, Gate::Open, "a request starts at an open gate");
@@ -248,8 +248,8 @@ impl Connections {
         }
     }
 
-    /// Nothing more is read from the connection until it is [`Self::on_unmute_timer`]. Returns when that is due, if its client is to wait
-    /// longer than was known.
+    /// Mutes a throttled connection. Returns when to call [`Self::on_unmute_timer`], if the throttle now ends
+    /// later than before.
     pub fn mute(&mut self, now: Mono, conn: ConnId, effects: &mut Effects) -> Option<Mono> {
         let connection = self.connections.get_mut(&conn)?;
         let until = now.after_ms(i64::from(connection.client.throttled_ms));
@@ -261,7 +261,7 @@ impl Connections {
         Some(until)
     }
 
-    /// The client may have waited long enough.
+    /// Unmutes the connection, unless its throttle time was extended.
     pub fn on_unmute_timer(&mut self, now: Mono, conn: ConnId, effects: &mut Effects) {
         let waited = |connection: &&mut Connection| connection.muted_until <= now;
         let Some(connection) = self.connections.get_mut(&conn).filter(waited) else { return };
@@ -270,14 +270,14 @@ impl Connections {
         connection.maybe_read(conn, effects);
     }
 
-    /// Little of what was answered on the connection is unsent.
+    /// The connection's send queue is nearly empty.
     pub fn on_drained(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.on_drained();
         }
     }
 
-    /// The next request that may start now, if any, and who asks; it is unanswered from here on.
+    /// Dequeues the next request if it may start, and marks it as in flight.
     pub fn start_next(
         &mut self,
         conn: ConnId,
@@ -309,8 +309,9 @@ impl Connections {
         Some((RequestRef { conn, sequence }, frame, &mut connection.client))
     }
 
-    /// A request is answered; the answer begins at `from` in `effects.bytes` and ends with it. Sends it and what waited
-    /// behind it, or keeps it until its turn. Returns whether another request may be able to start.
+    /// Completes a request whose response is `effects.bytes[from..]`. If it is next in order, sends it and
+    /// the buffered responses after it; otherwise buffers it. Returns whether another request may be able to
+    /// start.
     pub fn respond(&mut self, request: RequestRef, reply: Reply, from: usize, effects: &mut Effects) -> bool {
         let RequestRef { conn, sequence } = request;
         let Some(connection) = self.connections.get_mut(&conn) else {
@@ -364,9 +365,8 @@ impl Connections {
         has_more
     }
 
-    /// A request that is next in order is answered with bytes from `from` on and with ranges of files in between, each at a
-    /// place in `effects.bytes`. Only requests that start alone are answered in this way. Returns whether another
-    /// request may be able to start.
+    /// Sends `effects.bytes[from..]` with file ranges inserted at the given positions. The request must be
+    /// the only one in flight. Returns whether another request may be able to start.
     pub fn respond_in_pieces(
         &mut self,
         request: RequestRef,
@@ -398,11 +398,11 @@ impl Connections {
 }
 
 impl Connection {
-    /// Whether the answer to one of its requests is to be sent.
+    /// Whether the response to the request with this sequence number should be sent.
     fn owes(&self, request: u32) -> bool {
         match self.state {
             State::Open { .. } | State::Finished => true,
-            // Sequences go round.
+            // Sequence numbers wrap around.
             State::Failed { sequence } => (request.wrapping_sub(sequence) as i32) < 0,
             State::Rejected | State::Closing | State::Closed => false,
         }
@@ -415,7 +415,7 @@ impl Connection {
         }
     }
 
-    /// Goes on reading where few frames wait, and the client need not.
+    /// Resumes reading if few frames are queued and the connection is not throttled.
     fn maybe_read(&mut self, conn: ConnId, effects: &mut Effects) {
         let has_few = self.waiting.len() <= WAITING_RESUME_COUNT && self.gate != Gate::Draining;
         if self.state == (State::Open { is_read: false })
@@ -428,7 +428,7 @@ impl Connection {
         }
     }
 
-    /// The first request that has started has had its turn.
+    /// Removes the oldest started request.
     fn end_first(&mut self) {
         self.started.pop_front();
         self.first_sequence = self.first_sequence.wrapping_add(1);
@@ -470,7 +470,7 @@ impl Connection {
         }
     }
 
-    /// Has the connection closed if nothing is owed any more.
+    /// Closes a finished or failed connection after its last pending response.
     fn maybe_close(&mut self, conn: ConnId, effects: &mut Effects) {
         let is_due = match self.state {
             State::Finished => self.started.is_empty() && self.waiting.is_empty(),
@@ -483,7 +483,7 @@ impl Connection {
         }
     }
 
-    /// Whether nothing follows of it any more.
+    /// Whether the connection is closed and has no requests left.
     fn is_over(&self) -> bool {
         self.state == State::Closed && self.started.is_empty() && self.waiting.is_empty()
     }
@@ -610,7 +610,7 @@ mod tests {
         connections.on_drained(CONN);
         assert_eq!(start_all(&mut connections, &mut effects), UNSENT_SIZE_MAX / SIZE + 1);
         assert_eq!(asked(&effects), 2);
-        // Who is gone needs no answers, and what it sent is done.
+        // A disconnect drops the queued requests.
         connections.on_closed(CONN);
         assert!(connections.is_empty());
     }

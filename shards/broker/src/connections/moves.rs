@@ -1,7 +1,7 @@
 //! Takes a connection out of a shard between two requests, and puts it into another.
 //!
-//! Invariant: a connection leaves only when all its requests are complete and no frame waits, so nothing that it sent to the
-//! old shard can be overtaken from the new one.
+//! Invariant: a connection leaves only when all its requests are complete and no frame waits, so nothing that
+//! it sent to the old shard can be overtaken from the new one.
 
 use std::cmp::Reverse;
 
@@ -13,7 +13,7 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::ConnId;
 use crate::messages::moves::ConnectionState;
 
-/// A saturated shard sends one in so many of its active connections away at a time.
+/// A saturated shard moves at most its active connections divided by this at a time, rounded up.
 const SHED_ONE_IN: usize = 8;
 
 pub(crate) enum Departure {
@@ -26,7 +26,8 @@ pub(crate) enum Departure {
 }
 
 impl Connections {
-    /// A client that pipelines always has a request in flight, so it is not read until it has left or [`Self::stay`] is called.
+    /// A client that pipelines always has a request in flight, so it is not read until it has left or
+    /// [`Self::stay`] is called.
     pub(crate) fn try_leave(&mut self, conn: ConnId, effects: &mut Effects) -> Departure {
         let Some(connection) = self.connections.get_mut(&conn) else { return Departure::Impossible };
         let State::Open { is_read } = connection.state else { return Departure::Impossible };
@@ -63,7 +64,7 @@ impl Connections {
 
     pub(crate) fn adopt(&mut self, now: Mono, conn: ConnId, state: ConnectionState, effects: &mut Effects) {
         let ConnectionState { mut client, sasl, is_read, muted_until, next_sequence, unsent } = state;
-        // These grants are of the other shard's image.
+        // These grants were cached from the other shard's image.
         client.writable_topics.clear();
         client.affinity.on_moved(now);
         self.open(conn, client);
@@ -75,8 +76,8 @@ impl Connections {
         connection.maybe_read(conn, effects);
     }
 
-    /// The connections that a saturated shard sends away: those with the most requests since the last call. One that is
-    /// active alone stays.
+    /// The connections that a saturated shard sends away: those with the most requests since the last call.
+    /// One that is active alone stays.
     pub(crate) fn most_active(&mut self, now: Mono) -> Vec<ConnId> {
         let (mut movable, mut active_count) = (Vec::new(), 0_usize);
         for (conn, connection) in &mut self.connections {

@@ -1,4 +1,4 @@
-//! The frame around an answer: length, response header, and the pieces of a body that come from files.
+//! Response framing: the size prefix, the response header, and body ranges that are sent from files.
 
 use protocol::EncodeError;
 use protocol::api;
@@ -6,17 +6,14 @@ use storage::FileRef;
 
 use crate::messages::request_head::RequestHead;
 
-/// A piece of an answer that is not in the buffer of the turn: a range of a file.
+/// A part of a response that is sent from a file.
 pub struct FileRange {
-    /// The file.
     pub file: FileRef,
-    /// Where the range begins.
     pub position: u64,
-    /// How long it is.
     pub len: u32,
 }
 
-/// Begins a frame at the end of `out` and says where; the body follows.
+/// Appends a size placeholder and the response header to `out`. Returns the frame's position.
 pub fn begin(out: &mut Vec<u8>, head: RequestHead) -> usize {
     let from = out.len();
     out.extend_from_slice(&[0; 4]);
@@ -27,10 +24,10 @@ pub fn begin(out: &mut Vec<u8>, head: RequestHead) -> usize {
     from
 }
 
-/// Ends the frame that began at `from`: fills in its length. `beside` is how much comes from elsewhere.
+/// Fills in the size of the frame at `from`. `beside` counts the frame's bytes that are not in `out`.
 ///
 /// # Errors
-/// No frame is that long.
+/// The size does not fit an `i32`.
 pub fn end(out: &mut [u8], from: usize, beside: usize) -> Result<(), EncodeError> {
     let len = i32::try_from(out.len() - from - 4 + beside).map_err(|_| EncodeError::TooLong)?;
     out[from..from + 4].copy_from_slice(&len.to_be_bytes());

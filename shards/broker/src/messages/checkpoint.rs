@@ -1,4 +1,5 @@
-//! Entries for the checkpoint files of a log dir. `partitions/maintenance/checkpoints.rs` collects, merges and writes them.
+//! Entries for the checkpoint files of a log dir. `partitions/maintenance/checkpoints.rs` collects, merges
+//! and writes them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

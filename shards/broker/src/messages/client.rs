@@ -1,5 +1,5 @@
-//! The identity of a connection's client, which travels with a forwarded request. Authorization and quotas are in
-//! `connections/`.
+//! The identity of a connection's client, which travels with a forwarded request. Authorization and quotas
+//! are in `connections/`.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;

@@ -44,7 +44,7 @@ impl From<share_state::Request> for AnyRequest {
 pub enum AnyRecord {
     Group(Record),
     Transaction(transactions::Record),
-    /// With an offset that is not behind the record's.
+    /// The offset is at most the record's own.
     ShareState(Offset, share_state::Record),
 }
 
@@ -67,7 +67,8 @@ pub struct DecodedChunk {
     pub(crate) decode: Decode,
 }
 
-/// Decodes a record from the end of the batch before it, its key and its value; `None` for a record that the coordinator ignores.
+/// Decodes a record from the end of the batch before it, its key and its value; `None` for a record that the
+/// coordinator ignores.
 pub type Decode = fn(Offset, &[u8], Option<&[u8]>) -> Result<Option<AnyRecord>, DecodeError>;
 
 /// An entry of the log that a coordinator replays.

@@ -1,10 +1,10 @@
 //! The output of a core: the closed list of effects, and the buffer that collects them during a turn.
 //!
-//! Effects own their data. The event loop performs all effects of a turn in order and together: one vectored append per
-//! partition, one write per connection, one batch per other core.
+//! Effects own their data. The event loop performs all effects of a turn in order and together: one vectored
+//! append per partition, one write per connection, one batch per other core.
 //!
-//! Invariant: a response is added only after the events it depends on (`Appended`, `Synced`, a commit of the quorum) were
-//! handled, so the loop may send it at once.
+//! Invariant: a response is added only after the events it depends on (`Appended`, `Synced`, a commit of the
+//! quorum) were handled, so the loop may send it at once.
 
 use std::sync::Arc;
 
@@ -22,8 +22,8 @@ use super::moves::MovedConnection;
 use super::peer::{Address, LinkKind, Peer, PeerError, PeerRequest};
 
 pub enum Effect {
-    /// Connects to another node; completes with `Dialed`. The timeout excludes name resolution. A frame above `frame_size_max`
-    /// closes the connection.
+    /// Connects to another node; completes with `Dialed`. The timeout excludes name resolution. A frame above
+    /// `frame_size_max` closes the connection.
     Dial {
         token: Token,
         address: Arc<Address>,
@@ -37,8 +37,8 @@ pub enum Effect {
         from: u32,
         len: u32,
     },
-    /// Queues a file range, sent straight from the page cache. A short read closes the connection, since the size has
-    /// already been sent.
+    /// Queues a file range, sent straight from the page cache. A short read closes the connection, since the
+    /// size has already been sent.
     SendFile {
         conn: ConnId,
         file: FileRef,
@@ -54,8 +54,9 @@ pub enum Effect {
     Close {
         conn: ConnId,
     },
-    /// Hands the connection to another shard, with its unsent and its undelivered bytes; completes there with `Event::Moved`.
-    /// Emitted only at the end of a pass, when the machine has seen all the connection's events.
+    /// Hands the connection to another shard, with its unsent and its undelivered bytes; completes there with
+    /// `Event::Moved`. Emitted only at the end of a pass, when the machine has seen all the connection's
+    /// events.
     Move {
         conn: ConnId,
         to: CoreId,
@@ -66,7 +67,8 @@ pub enum Effect {
         conn: ConnId,
         on: bool,
     },
-    /// Sets or lifts the frame size limit of a client that has yet to authenticate. A larger frame closes the connection.
+    /// Sets or lifts the frame size limit of a client that has yet to authenticate. A larger frame closes the
+    /// connection.
     LimitFrames {
         conn: ConnId,
         size_max: Option<usize>,
@@ -75,7 +77,8 @@ pub enum Effect {
     Drain {
         conn: ConnId,
     },
-    /// Writes the buffers contiguously at `position`; completes with `Appended`. A partial write is reported as a failure.
+    /// Writes the buffers contiguously at `position`; completes with `Appended`. A partial write is reported
+    /// as a failure.
     Append {
         token: Token,
         file: FileRef,
@@ -100,7 +103,8 @@ pub enum Effect {
         position: u64,
         len: u32,
     },
-    /// Finds out which ranges (file, position, length) `SendFile` could send without waiting; completes with `CacheChecked`.
+    /// Finds out which ranges (file, position, length) `SendFile` could send without waiting; completes with
+    /// `CacheChecked`.
     CheckCache {
         token: Token,
         ranges: Vec<(FileRef, u64, u32)>,
@@ -115,7 +119,7 @@ pub enum Effect {
         token: Token,
         request: Box<StoreRequest>,
     },
-    /// The same for a read that a client waits for.
+    /// Like `Store`, for a read that a client waits for.
     StoreRead {
         token: Token,
         request: Box<StoreRequest>,
@@ -126,8 +130,8 @@ pub enum Effect {
         to: CoreId,
         message: Mesh,
     },
-    /// Sends a Kafka request; completes with `Event::PeerResponse`. Only requests for the controller reach the event loop: the
-    /// machine sends the others on its own connections (`peers/links.rs`).
+    /// Sends a Kafka request; completes with `Event::PeerResponse`. Only requests for the controller reach
+    /// the event loop: the machine sends the others on its own connections (`peers/links.rs`).
     PeerRequest {
         token: Token,
         peer: Peer,
@@ -140,10 +144,11 @@ pub enum Effect {
         result: Result<Bytes, PeerError>,
     },
     Log(Box<LogLine>),
-    /// Passes changed dynamic broker configs and connection rate quotas to the I/O layer, which enforces connection limits.
-    /// The last field has the inter-broker host of each other broker.
+    /// Passes changed dynamic broker configs and connection rate quotas to the I/O layer, which enforces
+    /// connection limits. The last field has the inter-broker host of each other broker.
     Reconfigure(Arc<Layers>, Vec<AddressRate>, Vec<String>),
-    /// Sets the log level of the code outside this crate. It never becomes less verbose than the level given at startup.
+    /// Sets the log level of the code outside this crate. It never becomes less verbose than the level given
+    /// at startup.
     SetLogLevel(Level),
     /// This broker is registered, unfenced and caught up.
     Ready,
@@ -155,7 +160,8 @@ pub enum Effect {
 
 const _: () = assert!(size_of::<Effect>() <= 152);
 
-/// Connections per second allowed from an IP address; `None` is the default for all other addresses (KIP-612).
+/// Connections per second allowed from an IP address; `None` is the default for all other addresses
+/// (KIP-612).
 pub type AddressRate = (Option<String>, f64);
 
 /// The effects of one pass of a turn, and the bytes of its responses.

@@ -1,7 +1,7 @@
 //! The input of a core: the closed list of events.
 //!
-//! The event loop turns completions, readiness and messages of other cores into events and delivers them one by one. An event
-//! owns its data and knows nothing of rings or sockets beyond a connection id.
+//! The event loop turns completions, readiness and messages of other cores into events and delivers them one
+//! by one. An event owns its data and knows nothing of rings or sockets beyond a connection id.
 
 use std::net::SocketAddr;
 
@@ -25,16 +25,19 @@ pub enum Event {
     Accepted { conn: ConnId, listener: ListenerId, address: SocketAddr },
     /// Follows `Accepted` at once if the client has authenticated with a TLS certificate.
     Certified { conn: ConnId, user: String },
-    /// A connection has arrived by `Effect::Move`, under a new id. If it could not leave, it comes back under its old id.
+    /// A connection has arrived by `Effect::Move`, under a new id. If it could not leave, it comes back under
+    /// its old id.
     Moved { conn: ConnId, moved: Box<MovedConnection> },
-    /// The share of a CPU that this core has recently used. Repeated at least every `LOAD_INTERVAL_MS` while the core works hard.
+    /// The share of a CPU that this core has recently used. Repeated at least every `LOAD_INTERVAL_MS` while
+    /// the core works hard.
     Load { busy_percent: u8 },
     /// Completes `Effect::Dial`. From here on the connection is like an accepted one.
     Dialed { token: Token, result: Result<ConnId, DialError> },
-    /// A whole frame without its size prefix. It is not empty and, for a request, within `socket.request.max.bytes`.
+    /// A whole frame without its size prefix. It is not empty and, for a request, within
+    /// `socket.request.max.bytes`.
     Frame { conn: ConnId, frame: BytesMut },
-    /// The client shut down its sending side and may still read. The machine closes the connection after the last pending
-    /// response; only `Closed` follows.
+    /// The client shut down its sending side and may still read. The machine closes the connection after the
+    /// last pending response; only `Closed` follows.
     InputClosed { conn: ConnId },
     /// Either side closed the connection. The last event with this id.
     Closed { conn: ConnId },

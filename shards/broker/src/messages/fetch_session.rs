@@ -1,5 +1,6 @@
-//! The state of one incremental fetch session (KIP-227), and the messages that lend it to another shard when the client
-//! continues it on a connection there. `api/fetch/session.rs` has the cache and its eviction rules.
+//! The state of one incremental fetch session (KIP-227), and the messages that lend it to another shard when
+//! the client continues it on a connection there. `api/fetch/session.rs` has the cache and its eviction
+//! rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

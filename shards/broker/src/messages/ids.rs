@@ -2,8 +2,8 @@
 
 use protocol::{PartitionIndex, Uuid};
 
-/// A connection of this core. The low half is a slot and the high half that slot's generation, so a late event of a closed
-/// connection matches no open one.
+/// A connection of this core. The low half is a slot and the high half that slot's generation, so a late
+/// event of a closed connection matches no open one.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
 pub struct ConnId(pub u64);
 
@@ -52,7 +52,8 @@ pub enum Issuer {
     Tiered,
 }
 
-/// Identifies an operation in flight and its issuer; the completion carries the same token. Unique per core and run.
+/// Identifies an operation in flight and its issuer; the completion carries the same token. Unique per core
+/// and run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Token(u64);
 
@@ -117,7 +118,8 @@ pub struct RequestRef {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Requester {
     pub kind: RequesterKind,
-    /// Tells the requests of one requester apart. For a client, the index of the partition's entry in its request.
+    /// Tells the requests of one requester apart. For a client, the index of the partition's entry in its
+    /// request.
     pub row: u32,
     pub core: CoreId,
 }
@@ -128,8 +130,8 @@ pub enum RequesterKind {
     Client { conn: ConnId, sequence: u32 },
     /// An internal caller, such as a coordinator.
     Internal(Token),
-    /// A follower's fetch session, which only holds watches. `topic` is the session's own number for the topic, and `row` is
-    /// the partition index.
+    /// A follower's fetch session, which only holds watches. `topic` is the session's own number for the
+    /// topic, and `row` is the partition index.
     FetchSession { id: i32, topic: u64 },
 }
 

@@ -80,8 +80,8 @@ pub fn io_failure(error: &std::io::Error) -> IoFailure {
     }
 }
 
-/// Classifies the result of a sync. After a failed sync the content of the disk is unknown, so it is never retried, whatever the
-/// errno. The exception is a lack of descriptors: then the sync never started.
+/// Classifies the result of a sync. After a failed sync the content of the disk is unknown, so it is never
+/// retried, whatever the errno. The exception is a lack of descriptors: then the sync never started.
 pub fn sync_result(result: std::io::Result<()>) -> IoResult<()> {
     result.map_err(|error| match error.raw_os_error() {
         Some(23 | 24) => IoFailure::Full(Shortage::Descriptors),

@@ -1,4 +1,5 @@
-//! Jobs, which run on worker threads, and their results: one closed enum, so that a result is routed to its issuer alone.
+//! Jobs, which run on worker threads, and their results: one closed enum, so that a result is routed to its
+//! issuer alone.
 
 use std::path::PathBuf;
 
@@ -29,16 +30,18 @@ pub type Job = Box<dyn FnOnce(&dyn Disk, &mut Scratch) -> JobResult + Send>;
 /// Separate queues keep background work from delaying the work that a client waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum JobQueue {
-    /// Validation, recompression and other computations for a pending request. One thread per core, at the core's priority.
+    /// Validation, recompression and other computations for a pending request. One thread per core, at the
+    /// core's priority.
     Compute,
     /// File operations, in submission order. One thread per core.
     File,
     /// What a failover waits for: truncation, and loading a coordinator. One unordered pool per node.
     Failover,
-    /// Compaction, deletion, copying, large responses. One unordered pool per node. Work of more than a second is split into several jobs.
+    /// Compaction, deletion, copying, large responses. One unordered pool per node. Work of more than a
+    /// second is split into several jobs.
     Long,
-    /// SASL steps that may wait for an identity provider or a KDC. A core has threads for each listener's clients, and with
-    /// `None` for its own logins, so that one cannot hold up another.
+    /// SASL steps that may wait for an identity provider or a KDC. A core has threads for each listener's
+    /// clients, and with `None` for its own logins, so that one cannot hold up another.
     Sasl(Option<super::ids::ListenerId>),
 }
 
@@ -47,9 +50,10 @@ pub enum JobResult {
     /// SCRAM's salted password for the link that authenticates on this connection.
     SaltedPassword(super::ids::ConnId, security::secret::Secret),
     TokenCredential(Box<TokenCredential>),
-    /// A step of OAUTHBEARER or GSSAPI for the link on this connection: the exchange and its next token, unless it is complete.
+    /// A step of OAUTHBEARER or GSSAPI for the link on this connection: the exchange and its next token,
+    /// unless it is complete.
     LoginStep(super::ids::ConnId, Box<LoginStep>),
-    /// The same for a client.
+    /// A step of OAUTHBEARER or GSSAPI for a client's connection.
     AuthenticationStep(Box<AuthenticationStep>),
     Validated(Box<ValidatedBatch>),
     /// An encoded response body.
@@ -84,7 +88,8 @@ pub enum JobResult {
     FreeSpace(u16, IoResult<DiskSpace>),
     /// A test write to a log dir.
     Probed(u16, IoResult<()>),
-    /// The checkpoint files of a log dir were written, `true` if with the clean shutdown marker. Returns the table.
+    /// The checkpoint files of a log dir were written, `true` if with the clean shutdown marker. Returns the
+    /// table.
     CheckpointsWritten(u16, IoResult<bool>, CheckpointTable),
     CoordinatorLoaded(Box<LoadedChunk>),
     CoordinatorComputed(Box<ComputedWork>),

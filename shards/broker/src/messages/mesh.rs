@@ -1,8 +1,9 @@
 //! Messages between cores: requests with their responses, and notifications.
 //!
-//! The core of a connection splits a client request into one [`PartitionRequest`] per partition, sends each to the shard that owns
-//! the partition, and assembles the client's response from the [`ShardResponse`]s. Channels keep the order per ordered pair of cores.
-//! Sending never fails: when a channel is full, the message is queued at the sender.
+//! The core of a connection splits a client request into one [`PartitionRequest`] per partition, sends each
+//! to the shard that owns the partition, and assembles the client's response from the [`ShardResponse`]s.
+//! Channels keep the order per ordered pair of cores. Sending never fails: when a channel is full, the
+//! message is queued at the sender.
 
 use std::sync::Arc;
 
@@ -83,13 +84,15 @@ pub enum Mesh {
     BrokerRegistered(BrokerEpoch),
     /// To every shard, after a heartbeat: the new `Node::metadata_current_at`.
     MetadataCurrent(Mono),
-    /// To shard 0: whether the node is unable to follow the metadata log. While it is, the broker asks to be fenced.
+    /// To shard 0: whether the node is unable to follow the metadata log. While it is, the broker asks to be
+    /// fenced.
     MetadataStalled(bool),
     /// The controlled shutdown is complete: close the logs.
     CloseLogs,
     /// The sender has closed all its logs. Sent to every core, after the sender's last checkpoint entries.
     LogsClosed,
-    /// All logs of the node are closed: write the last checkpoints, and the clean shutdown marker with this epoch.
+    /// All logs of the node are closed: write the last checkpoints, and the clean shutdown marker with this
+    /// epoch.
     CloseDirs(BrokerEpoch),
     /// The sender's log dirs are marked clean.
     DirsClosed,

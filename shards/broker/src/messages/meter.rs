@@ -1,8 +1,9 @@
-//! How much one payer has used of one quota, sampled as Kafka samples a rate. All shards count in the same [`Meter`], so a request
-//! costs no message.
+//! One quota entity's usage of one quota, sampled as Kafka samples a rate. All shards count in the same
+//! [`Meter`], so a request costs no message.
 //!
-//! No shard ever waits for another here. The price is a bounded error: a shard that is preempted inside [`Meter::add`] for longer than
-//! a sample may miscount one sample. Knows nothing of who pays, or of how shards come to hold the same meter.
+//! No shard ever waits for another here. The price is a bounded error: a shard that is preempted inside
+//! [`Meter::add`] for longer than a sample may miscount one sample. `node/quotas.rs` maps clients to meters
+//! and shares them between shards.
 //!
 //! Invariant: the slot after the current one is empty, so nothing is cleared while shards add to it.
 
@@ -23,17 +24,17 @@ pub struct Window {
     pub(crate) sample_ms: u64,
 }
 
-/// One payer's usage of one quota.
+/// One quota entity's usage of one quota.
 #[derive(Debug)]
 pub struct Meter {
     /// When and where it was created. Of two meters for the same usage, every shard keeps the later one.
     pub(crate) origin: (Mono, CoreId),
     window: Window,
-    /// A shard has found it idle and dropped it, so the others must not go on with it.
+    /// A shard has dropped the meter as idle, so the others must stop using it.
     is_retired: AtomicBool,
     /// Counts the samples; the current one is in this slot, modulo their number.
     current: AtomicU64,
-    /// Two more than the window has: the oldest may lie across its beginning, and one is empty.
+    /// Two slots more than the window has samples: the oldest may straddle its start, and one is empty.
     slots: Box<[Sample]>,
 }
 
@@ -59,7 +60,7 @@ impl Window {
         Self { samples_count: samples_count.max(1) as u64, sample_ms: sample_seconds.max(1) as u64 * 1000 }
     }
 
-    /// After so long everything is forgotten.
+    /// The age at which usage expires.
     #[must_use]
     pub fn longest_ms(self) -> u64 {
         self.samples_count.saturating_mul(self.sample_ms)
@@ -73,7 +74,7 @@ impl Meter {
         Self::on_shard(window, now, CoreId(0))
     }
 
-    /// The same, for a shard that will share it.
+    /// Like [`Self::new`], for a shard that will share the meter.
     pub(crate) fn on_shard(window: Window, now: Mono, core: CoreId) -> Self {
         let slots_count = window.samples_count.min(SAMPLES_COUNT_MAX) + 2;
         let slots: Box<[Sample]> = (0..slots_count).map(|_| Sample::default()).collect();
@@ -104,8 +105,8 @@ impl Meter {
         sample.amount.fetch_update(Relaxed, Relaxed, added).expect("there is always a new value");
     }
 
-    /// How long nothing may be used until the rate is no more than `per_second`. The rate is measured over at least all samples but
-    /// the current one.
+    /// The throttle time that brings the rate down to `per_second`. The rate is measured over at least all
+    /// samples but the current one.
     #[must_use]
     pub fn excess_ms(&self, now: Mono, per_second: f64) -> u64 {
         let (mut begin_ms, mut amount) = (ms(now), 0.0);
@@ -132,7 +133,7 @@ impl Meter {
         self.live(now).next().is_some()
     }
 
-    /// Retires it if it is idle.
+    /// Retires the meter if it is idle.
     pub(crate) fn maybe_retire(&self, now: Mono) {
         if !self.is_used(now) {
             self.is_retired.store(true, Relaxed);

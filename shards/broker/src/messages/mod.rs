@@ -1,11 +1,12 @@
 //! The message types of a core: events in, effects out, job results, timers, and what shards send each other.
 //!
 //! Start with [`event`] and [`effect`]. There are two request/response protocols:
-//! - between shards, [`mesh::Mesh`] carries typed requests to the shard that owns a partition, and their responses;
+//! - between shards, [`mesh::Mesh`] carries typed requests to the shard that owns a partition, and their
+//!   responses;
 //! - between nodes, and from a shard to the controller, [`peer::PeerRequest`] carries encoded Kafka requests.
 //!
-//! Invariant: this folder imports nothing from the rest of the crate (`tests/tidy.rs`). A method that needs the state of a
-//! shard is defined in the module that owns that state.
+//! Invariant: this folder imports nothing from the rest of the crate (`tests/tidy.rs`). A method that needs
+//! the state of a shard is defined in the module that owns that state.
 
 pub mod checkpoint;
 pub mod client;

@@ -1,4 +1,4 @@
-//! What a connection takes along when it moves to another shard. `node/moves.rs` decides when it does.
+//! The state that moves to another shard with a connection. `node/moves.rs` decides when to move it.
 
 use protocol::Mono;
 use security::sasl::Mechanism;

@@ -1,4 +1,5 @@
-//! Requests to the shard that owns a partition, the responses of a shard, and notifications to a partition's subscribers.
+//! Requests to the shard that owns a partition, the responses of a shard, and notifications to a partition's
+//! subscribers.
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use storage::producers::Origin;
 use storage::{ReadRange, SegmentId};
 
 pub enum PartitionRequest {
-    /// Appends a validated batch. A transactional batch waits for verification unless its transaction is known to be open.
+    /// Appends a validated batch. A transactional batch waits for verification unless its transaction is
+    /// known to be open.
     Produce {
         records: BytesMut,
         info: BatchInfo,
@@ -24,8 +26,8 @@ pub enum PartitionRequest {
         timeout_ms: i32,
         transaction: Option<Arc<Transactional>>,
     },
-    /// Appends a batch written by this broker, if it is still the leader in `epoch`. The response is immediate and has the planned
-    /// end; subscribers are notified of the commit or rollback.
+    /// Appends a batch written by this broker, if it is still the leader in `epoch`. The response is
+    /// immediate and has the planned end; subscribers are notified of the commit or rollback.
     Append {
         records: BytesMut,
         epoch: LeaderEpoch,
@@ -44,7 +46,8 @@ pub enum PartitionRequest {
     },
     /// Plans a read.
     Fetch(FetchParams),
-    /// Reads the records of a fetch whose result was [`Alternative::Remote`]. The response comes within `remote.fetch.max.wait.ms`.
+    /// Reads the records of a fetch whose result was [`Alternative::Remote`]. The response comes within
+    /// `remote.fetch.max.wait.ms`.
     FetchRemote(FetchParams),
     /// Repeats a fetch whose plan led to a corrupt batch. The owner measures the hole first.
     FetchAfterCorruption {
@@ -53,8 +56,8 @@ pub enum PartitionRequest {
         position: u32,
     },
     ListOffset(OffsetQuery),
-    /// Advances the log start offset; -1 means the high watermark. The response waits until the new offset is durable and all live
-    /// replicas have reached it, or until the deadline.
+    /// Advances the log start offset; -1 means the high watermark. The response waits until the new offset is
+    /// durable and all live replicas have reached it, or until the deadline.
     DeleteRecords {
         before: Offset,
         deadline: Mono,
@@ -83,7 +86,8 @@ pub struct Transactional {
 }
 
 impl Transactional {
-    /// Whether Produce implicitly adds its partitions to the transaction (KIP-890). Older clients send AddPartitionsToTxn first.
+    /// Whether Produce implicitly adds its partitions to the transaction (KIP-890). Older clients send
+    /// AddPartitionsToTxn first.
     #[must_use]
     pub fn adds_partitions(&self) -> bool {
         self.version >= 12
@@ -162,7 +166,8 @@ impl FetchParams {
 pub enum FetchedBy {
     /// A reader that only the leader serves: a coordinator, or a consumer before Fetch v11.
     LeaderOnly,
-    /// A consumer that any replica may serve (KIP-392). `neighbour` is a broker in its rack, if it should be redirected there.
+    /// A consumer that any replica may serve (KIP-392). `neighbour` is a broker in its rack, if it should be
+    /// redirected there.
     Consumer {
         neighbour: Option<BrokerId>,
     },
@@ -176,7 +181,8 @@ pub struct FetchingReplica {
     /// -1 before Fetch v15.
     pub broker_epoch: BrokerEpoch,
     pub log_start: Offset,
-    /// The follower's high watermark, or the largest offset if a newer one should not complete the fetch (KIP-1166).
+    /// The follower's high watermark, or the largest offset if a newer one should not complete the fetch
+    /// (KIP-1166).
     pub hw: Offset,
     /// False when a parked fetch is retried: its values may be stale by then.
     pub is_fresh: bool,
@@ -197,7 +203,8 @@ pub enum ShardResponse {
     WriteMarker(ErrorCode),
     /// To a subscriber.
     Notification(PartitionChange),
-    /// The Produce request names the partition again. Only the later batch counts, and this one gets no entry in the response.
+    /// The Produce request names the partition again. Only the later batch counts, and this one gets no entry
+    /// in the response.
     Superseded,
     /// Also for `PartitionRequest::FetchRemote` and `FetchAfterCorruption`.
     Fetch(FetchResult),

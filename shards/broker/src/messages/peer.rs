@@ -1,5 +1,5 @@
-//! Kafka requests to the controller and to other nodes. Bodies are encoded, so the other end may be the quorum's core of this
-//! process, another Corelog node or a Kafka node.
+//! Kafka requests to the controller and to other nodes. Bodies are encoded, so the other end may be the
+//! quorum's core of this process, another Corelog node or a Kafka node.
 
 use std::sync::Arc;
 

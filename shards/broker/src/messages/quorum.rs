@@ -55,7 +55,8 @@ pub struct StoredMetadata {
     pub newest: Option<(SnapshotId, Bytes)>,
     /// A newer snapshot that is corrupt. The log still has its records.
     pub damaged: Option<SnapshotId>,
-    /// The old log end offset, if it was before the end of the newest snapshot. The log restarts after the snapshot.
+    /// The old log end offset, if it was before the end of the newest snapshot. The log restarts after the
+    /// snapshot.
     pub lost_from: Option<Offset>,
     /// The segments, concatenated, starting after the last hole that the newest snapshot covers.
     pub log: Bytes,

@@ -29,7 +29,7 @@ impl QuotaKind {
     }
 }
 
-/// The meter in which the sender has begun to count a payer's usage.
+/// A meter that the sending shard has created for a quota entity.
 #[derive(Clone, Debug)]
 pub struct QuotaMeter {
     pub(crate) kind: QuotaKind,

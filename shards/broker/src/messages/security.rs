@@ -1,4 +1,5 @@
-//! TLS and SASL settings that change at run time. Only the I/O layer can load stores and resolve config providers.
+//! TLS and SASL settings that change at run time. Only the I/O layer can load stores and resolve config
+//! providers.
 
 use std::sync::Arc;
 
@@ -8,7 +9,8 @@ use metadata::config::listener::Endpoint;
 
 use super::ids::RequestRef;
 
-/// Validates a change of this broker's config before it is forwarded. It reads files, so only a job may call it.
+/// Validates a change of this broker's config before it is forwarded. It reads files, so only a job may call
+/// it.
 pub trait SecurityValidator: Send + Sync {
     /// The error is the message of the INVALID_REQUEST, and has no secret.
     fn validate(&self, change: &SecurityChange) -> Result<(), String>;
@@ -28,7 +30,8 @@ pub struct SecurityVerdicts {
     pub errors: Vec<(usize, String)>,
 }
 
-/// From the I/O layer to every shard. The settings are the whole broker config, with config providers resolved.
+/// From the I/O layer to every shard. The settings are the whole broker config, with config providers
+/// resolved.
 #[derive(Clone)]
 pub enum SecurityUpdate {
     /// The settings of this run. Sent once, and only if the first dynamic config refers to a provider.

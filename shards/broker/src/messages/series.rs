@@ -3,7 +3,8 @@
 //! Names are untrusted input. The admin server decides how to export them.
 //!
 //! Invariants:
-//! - there are at most [`SERIES_MAX`]. The first in order stay, so that they are the same from message to message;
+//! - there are at most [`SERIES_MAX`]. The first in order stay, so that they are the same from message to
+//!   message;
 //! - a name and its labels are at most [`KEY_SIZE_MAX`] bytes, without control characters.
 
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
-//! Messages of ShareFetch and ShareAcknowledge: from the connection's shard to the shard of the share sessions and to the
-//! owners of partitions, and back.
+//! Messages of ShareFetch and ShareAcknowledge: from the connection's shard to the shard of the share
+//! sessions and to the owners of partitions, and back.
 
 use std::sync::Arc;
 
@@ -141,7 +141,7 @@ pub struct Demand {
     pub is_exact: bool,
     /// An acquired range ends at the first batch boundary after this many offsets.
     pub batch_size: i64,
-    /// Of each partition.
+    /// The minimum per partition.
     pub bytes_min: u32,
     pub bytes_max: u32,
     /// The response has no records yet, so its first batch may exceed `bytes_max`.
@@ -184,7 +184,7 @@ pub struct Delivery {
     pub count: i16,
 }
 
-/// The place of a record batch in its segment.
+/// The position of a record batch in its segment.
 #[derive(Clone, Copy, Debug)]
 pub struct BatchPosition {
     pub first: Offset,

@@ -34,7 +34,8 @@ pub struct ClientInstance {
     pub(crate) pushed_at: Option<Mono>,
     /// It has sent its terminating push.
     pub(crate) is_over: bool,
-    /// Its last push had an unknown subscription id or codec, so it may request the subscription again at once.
+    /// Its last push had an unknown subscription id or codec, so it may request the subscription again at
+    /// once.
     pub(crate) must_resubscribe: bool,
 }
 

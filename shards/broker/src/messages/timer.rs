@@ -1,8 +1,8 @@
 //! A shard's timers and their timer wheel, built for many short timeouts of which few expire.
 //!
-//! There is one slot per millisecond over four seconds; a later deadline wraps around. Deadlines are rounded up, so no timer
-//! fires early. A long timer is removed when it is no longer needed. A short one may be left in, and its handler then checks
-//! whether it still applies.
+//! There is one slot per millisecond over four seconds; a later deadline wraps around. Deadlines are rounded
+//! up, so no timer fires early. A long timer is removed when it is no longer needed. A short one may be left
+//! in, and its handler then checks whether it still applies.
 
 use protocol::Mono;
 
@@ -168,14 +168,15 @@ impl<T> Wheel<T> {
         self.deadline = self.next_due();
     }
 
-    /// When to call [`Self::expire`]. Never late, but early after a removal or with many entries of later rounds.
+    /// When to call [`Self::expire`]. Never late, but early after a removal or with many entries of later
+    /// rounds.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.deadline
     }
 
-    /// When the first entry is due. Entries of later rounds are skipped, or every session timeout would wake its core once a
-    /// round. After `PASSED_COUNT_MAX` entries it returns the time of the next filled slot.
+    /// When the first entry is due. Entries of later rounds are skipped, or every session timeout would wake
+    /// its core once a round. After `PASSED_COUNT_MAX` entries it returns the time of the next filled slot.
     fn next_due(&self) -> Mono {
         let (mut first, mut seen_count) = (u64::MAX, 0);
         let (mut tick, end) = (self.next_tick, self.next_tick + SLOTS as u64);

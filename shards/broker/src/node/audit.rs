@@ -1,9 +1,10 @@
 //! The authorizer's audit log (`kafka.authorizer.logger`) and its counters, per core.
 //!
-//! Requests are authorized through a shared reference to the node, so decisions wait in cells until the end of the pass.
+//! Requests are authorized through a shared reference to the node, so decisions wait in cells until the end
+//! of the pass.
 //!
-//! Invariant: a denial is logged, repeats the one before it in the pass, or is counted as suppressed. Only a logged decision
-//! allocates.
+//! Invariant: a denial is logged, repeats the one before it in the pass, or is counted as suppressed. Only a
+//! logged decision allocates.
 
 use std::cell::Cell;
 use std::net::IpAddr;

@@ -1,11 +1,13 @@
-//! What a core needs to authenticate clients, and itself to other nodes: settings, SCRAM credentials and secret randomness.
+//! What a core needs to authenticate clients, and itself to other nodes: settings, SCRAM credentials and
+//! secret randomness.
 //!
-//! As in Kafka, SASL settings in the metadata log count from the next start on: they are read from the first image, and
-//! when a listener is opened.
+//! As in Kafka, SASL settings in the metadata log count from the next start on: they are read from the first
+//! image, and when a listener is opened.
 //!
 //! Invariants:
 //! - settings that cannot be read accept no client;
-//! - the controller listeners and the login to controllers follow the file alone, so that the metadata log can always be repaired.
+//! - the controller listeners and the login to controllers follow the file alone, so that the metadata log
+//!   can always be repaired.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -40,8 +42,8 @@ pub struct Authentication {
     salted_passwords: Vec<(Secret, Salting, Secret)>,
 }
 
-/// A controller's own log at its start, uncommitted records included. Controllers authenticate each other by its credentials,
-/// since nothing can be committed before they have.
+/// A controller's own log at its start, uncommitted records included. Controllers authenticate each other by
+/// its credentials, since nothing can be committed before they have.
 pub struct Uncommitted {
     pub image: Image,
     pub end: protocol::Offset,
@@ -49,8 +51,8 @@ pub struct Uncommitted {
 
 /// Finds a user's credential for both messages of one SCRAM exchange.
 ///
-/// Each controller is formatted with salts of its own, which the first leader's records replace. So an exchange that was
-/// challenged from [`Uncommitted`] keeps that credential, unless the user is gone.
+/// Each controller is formatted with salts of its own, which the first leader's records replace. So an
+/// exchange that was challenged from [`Uncommitted`] keeps that credential, unless the user is gone.
 #[derive(Default)]
 pub struct ScramLookup(Cell<Option<Box<Credential>>>);
 

@@ -1,14 +1,15 @@
 //! A limit on bytes a second that all shards draw on, without a lock or a message.
 //!
-//! The whole balance is one number: the time at which everything counted so far is paid for. A time in the past is a credit. Knows
-//! nothing of what the bytes are.
+//! The balance is one number: the time at which all counted bytes fit the rate. A time in the past is a
+//! credit.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 use protocol::Mono;
 
-/// A shared rate limit. It has its cache lines to itself, because what lies beside it is read for every request.
+/// A shared rate limit. It has its own cache lines, because the neighboring fields are read for every
+/// request.
 #[derive(Default)]
 #[repr(align(128))]
 pub struct Bucket {
@@ -21,8 +22,8 @@ pub struct Bucket {
 const SECOND_NS: f64 = 1e9;
 
 impl Bucket {
-    /// Every shard calls this for each change, in the same order. Whichever changes the rate converts the balance, which stays the same
-    /// in bytes as far as the bounds allow.
+    /// Every shard calls this for each change, in the same order. Whichever changes the rate converts the
+    /// balance, which stays the same in bytes as far as the bounds allow.
     pub fn set_rate(&self, now: Mono, rate: Option<u64>, credit_seconds_max: f64, debt_seconds_max: f64) {
         let new = rate.unwrap_or(0);
         let old = self.rate.swap(new, Relaxed);
@@ -40,7 +41,7 @@ impl Bucket {
         }
     }
 
-    /// How long it takes until the debt is paid.
+    /// How long the caller must pause to get back within the rate.
     #[must_use]
     pub fn wait_ms(&self, now: Mono) -> i64 {
         ((f64::from_bits(self.paid_at.load(Relaxed)) - now.0 as f64).max(0.0) / 1e6).ceil() as i64

@@ -1,7 +1,8 @@
-//! Partition directories that were there at the start, in all log dirs.
+//! The partition directories found in all log dirs at startup.
 //!
-//! A name alone does not say whose records lie in a directory: a topic deleted and made again while a log dir was left out
-//! comes back with it under the same name. So the topic's id counts, as far as a directory says it.
+//! A directory name does not identify a topic. If a topic is deleted and recreated while a log dir is left
+//! out, the old directory later reappears under the same name. So the topic id decides, if the directory has
+//! one.
 
 use std::path::PathBuf;
 
@@ -12,31 +13,34 @@ use storage::names::DirKind;
 
 use crate::messages::ids::PartitionKey;
 
-/// See the module's comment.
+/// The directories, indexed by kind and partition.
 #[derive(Clone, Debug, Default)]
 pub struct FoundPartitions {
     current: Map<(String, i32), Vec<FoundDir>>,
-    /// Set aside earlier, by topic id: log dir and directory name. Of several, the one that reaches furthest, with its path.
+    /// Stray directories by topic id: log dir, directory name and path. Among several, the one whose log ends
+    /// last.
     strays: Map<(Uuid, i32), ((u16, String), PathBuf)>,
-    /// Copies that were to become the partition's log: log dir and directory name.
+    /// Future replicas: log dir and directory name.
     futures: Map<(Uuid, i32), (u16, String)>,
-    /// Directories that were to be removed. Moves leave several of one partition: the one that reaches furthest.
+    /// Directories marked for deletion. Moves can leave several per partition; this is the one whose log ends
+    /// last.
     deleted: Map<PartitionKey, PathBuf>,
 }
 
 /// One directory under a partition's name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FoundDir {
-    /// The log dir it lies in, in the order of `log.dirs`.
+    /// An index into `log.dirs`.
     pub dir: u16,
-    /// The topic it says it is of; none if it says nothing that can be read.
+    /// The topic id from `partition.metadata`; `None` if that is missing or unreadable.
     pub topic: Option<Uuid>,
-    /// It says nothing and holds nothing, as a crash leaves one that was being made. Any other of its name goes before it.
+    /// The directory has no topic id and no records, as after a crash during its creation. Any other of the
+    /// same name takes precedence.
     pub is_blank: bool,
 }
 
 impl FoundDir {
-    /// Whether it says that it is of the topic, or nothing at all.
+    /// Whether the directory has this topic id or none.
     #[must_use]
     pub fn may_be_of(self, topic: Uuid) -> bool {
         self.topic.is_none_or(|own| own == topic)
@@ -44,8 +48,8 @@ impl FoundDir {
 }
 
 impl FoundPartitions {
-    /// Takes in a directory. Returns the log dir of another one that may hold the same partition: nobody can tell then which
-    /// records are the right ones.
+    /// Adds a directory. Returns the log dir of a possible duplicate, in which case the broker cannot know
+    /// which copy is valid.
     pub fn insert(&mut self, disk: &dyn Disk, dir: u16, found: &PartitionDir) -> Option<u16> {
         let partition = found.name.partition.0;
         let reaches_further = |other: &PathBuf| reach(disk, &found.path).ok() > reach(disk, other).ok();
@@ -84,39 +88,39 @@ impl FoundPartitions {
         }
     }
 
-    /// A partition's directory: the one of that topic, or else one that bears its name.
+    /// Finds a partition's directory by name, preferring the one with this topic id.
     #[must_use]
     pub fn dir_of(&self, name: &str, partition: PartitionIndex, topic: Uuid) -> Option<FoundDir> {
         let copies = self.current.get(&(name.to_owned(), partition.0))?;
         copies.iter().min_by_key(|copy| (copy.topic != Some(topic), copy.is_blank)).copied()
     }
 
-    /// The directory that was set aside although it holds this partition, where no other does: it was found while the
-    /// metadata that places it here was not.
+    /// The partition's stray directory, if it has no current one. An earlier run renamed it while its
+    /// metadata lacked the replica.
     #[must_use]
     pub fn stray_of(&self, name: &str, partition: PartitionIndex, topic: Uuid) -> Option<&(u16, String)> {
         let is_there = self.dir_of(name, partition, topic).is_some_and(|copy| copy.may_be_of(topic));
         self.strays.get(&(topic, partition.0)).filter(|_| !is_there).map(|(place, _)| place)
     }
 
-    /// The directory of a partition that an earlier run has left to be removed.
+    /// The partition's directory that an earlier run marked for deletion.
     #[must_use]
     pub fn deleted_of(&self, key: PartitionKey) -> Option<&PathBuf> {
         self.deleted.get(&key)
     }
 
-    /// The copy that an earlier run was making of a partition: the log dir and the directory's name.
+    /// The log dir and directory name of a future replica from an earlier run.
     #[must_use]
     pub fn future_of(&self, topic: Uuid, partition: PartitionIndex) -> Option<&(u16, String)> {
         self.futures.get(&(topic, partition.0))
     }
 
-    /// All such copies, in no particular order.
+    /// All future replicas, in no particular order.
     pub fn futures(&self) -> impl Iterator<Item = (Uuid, PartitionIndex, &(u16, String))> {
         self.futures.iter().map(|((topic, partition), copy)| (*topic, PartitionIndex(*partition), copy))
     }
 
-    /// All directories that bear a partition's name, in no particular order.
+    /// All current partition directories, in no particular order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, PartitionIndex, FoundDir)> {
         self.current.iter().flat_map(|((name, partition), copies)| {
             copies.iter().map(|copy| (name.as_str(), PartitionIndex(*partition), *copy))

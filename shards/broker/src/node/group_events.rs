@@ -1,6 +1,8 @@
-//! The recent log events of each group that a shard has coordinated, so that the console can show why a group rebalanced.
+//! The recent log events of each group that a shard has coordinated, so that the console can show why a group
+//! rebalanced.
 //!
-//! Invariant: the events take at most `SIZE_MAX` bytes. Beyond that, the group that has been quiet longest is forgotten.
+//! Invariant: the events take at most `SIZE_MAX` bytes. Beyond that, the group that has been quiet longest is
+//! forgotten.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -12,7 +14,7 @@ const GROUP_EVENTS_COUNT_MAX: usize = 50;
 const SIZE_MAX: usize = 2 << 20;
 /// A log event truncates a longer id, which could then be taken for another group's.
 const GROUP_ID_SIZE_MAX: usize = 512;
-/// What a group, an event and a field each take beside their text, roughly.
+/// The approximate bytes of a group, an event or a field, without its text.
 const OVERHEAD_SIZE: usize = 64;
 
 #[derive(Clone, Debug)]

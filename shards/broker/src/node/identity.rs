@@ -1,7 +1,7 @@
-//! Reads a node's log dirs and makes its identity of them and of its configuration, before any core runs.
+//! Builds a node's identity from its config and its log dirs, before any core runs.
 //!
-//! The step between a checked `server.properties` with locked, identified dirs and the machines. It leaves the clean markers
-//! to `quorum/markers.rs`. Knows nothing of listeners' sockets, and decides nothing beyond reading.
+//! By then `server.properties` is validated and the log dirs are locked and identified. `quorum/markers.rs`
+//! handles the clean shutdown markers. This module opens no sockets.
 
 use std::fmt;
 use std::io;
@@ -24,7 +24,7 @@ use crate::messages::log::{Level, LogLine};
 use crate::node::found::FoundPartitions;
 use crate::node::{Identity, Listener, ListenerKind, LogDir};
 
-/// What an identity is made of.
+/// The inputs for building an identity.
 pub struct Origin {
     /// `server.properties`, checked.
     pub config: StaticConfig,
@@ -34,13 +34,12 @@ pub struct Origin {
     pub dirs: Vec<LockedDir>,
     /// The name of this machine, for listeners without a host.
     pub host: String,
-    /// How many shards there are.
     pub shards: u16,
     /// Random.
     pub seed: u64,
     /// Random and secret.
     pub secret_seed: security::secret::Secret,
-    /// What memory the process may have, page cache included.
+    /// The process's memory limit, including the page cache.
     pub memory_bytes: u64,
 }
 
@@ -49,19 +48,19 @@ pub struct Origin {
 pub enum LogDirError {
     /// A log dir cannot be read.
     Unreadable(PathBuf, io::Error),
-    /// A metadata log lies in another log dir than the one that the settings name.
+    /// A metadata log exists outside the configured directory.
     MetadataElsewhere { found: (PathBuf, MetadataLog), named: (PathBuf, MetadataLog) },
-    /// The metadata log is new, but there are partitions: the one that knows them lies somewhere else.
+    /// The metadata log is new although partitions exist, so their metadata log must be elsewhere.
     MetadataMissing { named: PathBuf, partitions: usize, first: PathBuf },
-    /// A partition lies in two log dirs, and as many more do.
+    /// A partition exists in two log dirs. `more` counts further such partitions.
     TwoCopies { name: String, dirs: [PathBuf; 2], more: usize },
 }
 
-/// How far a metadata log has come.
+/// The state of a metadata log on disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MetadataLog {
     Absent,
-    /// It holds nothing but what formatting has written.
+    /// The log has only been formatted.
     New,
     Used,
 }
@@ -124,10 +123,10 @@ impl fmt::Display for LogDirError {
 /// The directory of the metadata log.
 const METADATA_DIR: &str = "__cluster_metadata-0";
 
-/// Kafka does not know it; where it stands for true, somebody takes in what clients tell of themselves.
+/// Enables client telemetry (KIP-714). Kafka has no such key.
 const TELEMETRY: &str = "corelog.client.telemetry";
 
-/// Reads the dirs and makes the identity; what the operator should know of them is said.
+/// Reads the log dirs and builds the identity. Warnings and errors go to the log callback.
 pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Result<Identity, LogDirError> {
     let mut rng = Rng::new(origin.seed);
     let node = &origin.config.node;
@@ -151,7 +150,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         previous_epoch = Some(previous_epoch.map_or(epoch, |other: i64| other.min(epoch)));
         let mut take_over = || {
             mend(disk, path, &mut found, say)?;
-            // Nothing else asks for it: partitions keep whatever is sound.
+            // Only the metadata log needs the old boot note: partitions keep all their valid batches.
             held.restarted.as_ref().filter(|_| *path != metadata_path).map_or(Ok(()), |note| note.write(disk))
         };
         if !lost.contains(&path)
@@ -213,7 +212,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
     })
 }
 
-/// Adds a log dir whose disk has failed to those that the node does without. It needs that of the metadata log, and one for partitions.
+/// Takes a failed log dir offline. Fails if it holds the metadata log or is the last one for partitions.
 fn lose<'a>(
     node: &NodeConfig,
     lost: &mut Vec<&'a PathBuf>,
@@ -233,7 +232,7 @@ fn lose<'a>(
     Ok(())
 }
 
-/// What the edge has checked.
+/// The I/O layer has already validated the setting.
 fn producers_max(config: &StaticConfig) -> usize {
     let wanted = config.originals().get("corelog.producers.max").and_then(|text| text.trim().parse().ok());
     wanted.unwrap_or(LogConfig::default().producers_max)
@@ -244,10 +243,10 @@ fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> LogDirError {
     move |error| LogDirError::Unreadable(path, error)
 }
 
-/// A log dir and what lies in it.
+/// A log dir and its contents.
 type Listed<'a> = (&'a PathBuf, &'a LockedDir, dir::LogDir);
 
-/// Whether a node may start on its log dirs as the settings name them; if so, the partitions that lie there.
+/// Checks that the node may start on the configured log dirs, and returns their partitions.
 fn check(
     disk: &dyn Disk,
     node: &NodeConfig,
@@ -281,7 +280,7 @@ fn check(
     Ok(partitions)
 }
 
-/// Whether a metadata log that is new would stay so: there is no other node to fetch the old one from.
+/// Whether there is no other node from which a lost metadata log could be fetched.
 fn is_only_voter(disk: &dyn Disk, metadata_path: &Path, config: &RaftConfig) -> bool {
     let path = metadata_path.join(METADATA_DIR).join(snapshot::file_name(SnapshotId::BOOTSTRAP));
     let formatted = disk.read_all(&path, 1 << 20).ok().and_then(|bytes| snapshot::read(&bytes).ok()?.voters);
@@ -299,7 +298,7 @@ fn placed(found: &dir::LogDir) -> impl Iterator<Item = &PartitionDir> {
     found.partitions.iter().filter(is_placed)
 }
 
-/// All partition directories, unless one partition lies in two log dirs.
+/// Collects all partition directories. Fails if a partition exists in two log dirs.
 fn partitions(disk: &dyn Disk, dirs: &[&Listed<'_>]) -> Result<FoundPartitions, LogDirError> {
     let mut partitions = FoundPartitions::default();
     let (mut twin, mut count) = (None, 0);
@@ -319,7 +318,7 @@ fn partitions(disk: &dyn Disk, dirs: &[&Listed<'_>]) -> Result<FoundPartitions, 
 }
 
 impl MetadataLog {
-    /// That of a log dir.
+    /// Inspects the metadata log in `log_dir`.
     fn of(disk: &dyn Disk, log_dir: &Path) -> io::Result<Self> {
         let entries = match disk.list(&log_dir.join(METADATA_DIR)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::Absent),
@@ -333,8 +332,8 @@ impl MetadataLog {
     }
 }
 
-/// Says what does not belong into a log dir, and puts an empty file in the place of each checkpoint that cannot be read: it
-/// says as much, and Kafka does not start on the other. Log starts are looked for in the logs: deleted records must not come back.
+/// Warns about unexpected directories, and replaces corrupt checkpoint files, on which Kafka would not start,
+/// with empty ones. Log start offsets are recovered from the logs, so that deleted records do not reappear.
 fn mend(
     disk: &dyn Disk,
     path: &Path,

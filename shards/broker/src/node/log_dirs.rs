@@ -1,23 +1,23 @@
-//! The state of each log dir: one record a core, asked before anything is put into a dir or acknowledged from it.
+//! Each core's view of the log dirs. It is checked before every write and every acknowledgement.
 //!
-//! Invariant: a dir that has failed stays so until the node is started again.
+//! Invariant: a failed log dir stays offline until the node restarts.
 
-/// How it is with a log dir.
+/// The state of a log dir.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Condition {
-    /// It takes writes.
+    /// The log dir accepts writes.
     #[default]
     Online,
-    /// It had no room when last written to: writes are refused, everything else goes on.
+    /// The last write found no free space. Writes are rejected, and other operations continue.
     Full,
-    /// Out of service.
+    /// The log dir is offline.
     Failed,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Dir {
     condition: Condition,
-    /// Bytes that this core may still keep ahead of its logs' tails.
+    /// The bytes that this core may still preallocate.
     spare_bytes: u64,
 }
 
@@ -28,7 +28,7 @@ pub struct LogDirs {
 }
 
 impl LogDirs {
-    /// As they were found.
+    /// Log dirs that were unusable at startup begin as failed.
     #[must_use]
     pub fn new(found: &[super::LogDir]) -> Self {
         let conditions =
@@ -36,31 +36,30 @@ impl LogDirs {
         Self { dirs: conditions.map(|condition| Dir { condition, spare_bytes: 0 }).collect() }
     }
 
-    /// How it is with one.
     #[must_use]
     pub fn condition(&self, dir: u16) -> Condition {
         self.dirs[usize::from(dir)].condition
     }
 
-    /// Whether it is out of service.
     #[must_use]
     pub fn is_failed(&self, dir: u16) -> bool {
         self.condition(dir) == Condition::Failed
     }
 
-    /// Takes it out of service. Returns whether it was in.
+    /// Takes the log dir offline. Returns false if it already was.
     pub fn fail(&mut self, dir: u16) -> bool {
         std::mem::replace(&mut self.dirs[usize::from(dir)].condition, Condition::Failed) != Condition::Failed
     }
 
-    /// Whether a write found room; a failed dir stays failed. Returns whether that is news.
+    /// Records whether a write found free space. Returns whether the state changed; a failed log dir stays
+    /// failed.
     pub fn record_space(&mut self, dir: u16, has_room: bool) -> bool {
         let condition = if has_room { Condition::Online } else { Condition::Full };
         let before = &mut self.dirs[usize::from(dir)].condition;
         *before != Condition::Failed && std::mem::replace(before, condition) != condition
     }
 
-    /// The budget of what may be kept ahead of tails there.
+    /// This core's remaining preallocation budget in the log dir.
     pub fn spare_bytes(&mut self, dir: u16) -> &mut u64 {
         &mut self.dirs[usize::from(dir)].spare_bytes
     }

@@ -10,7 +10,8 @@ use crate::messages::effect::Effects;
 use crate::messages::log::Level;
 
 const WINDOW_MS: i64 = 10_000;
-/// Per message and window. Leadership of this many partitions of a shard can move at once and be logged in full.
+/// Per message and window. Leadership of this many partitions of a shard can move at once and be logged in
+/// full.
 const MESSAGES_COUNT_MAX: u64 = 200;
 
 #[derive(Default)]
@@ -42,7 +43,8 @@ impl LogLimiter {
         }
     }
 
-    /// Reports the suppressed messages if the window has ended. Called periodically, so that no count waits for the next message.
+    /// Reports the suppressed messages if the window has ended. Called periodically, so that no count waits
+    /// for the next message.
     pub fn maybe_end_window(&mut self, now: Mono, effects: &mut Effects) {
         if now < self.window_end {
             return;

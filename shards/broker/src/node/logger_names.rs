@@ -1,12 +1,12 @@
-//! The names of all loggers, sorted: ours, one per part of the program, and those that a broker of Kafka 4.4.0 has right after its start,
-//! with the packages that its own configuration of logs names.
+//! The sorted names of all loggers: one per Corelog component, those of a freshly started Kafka 4.4.0 broker,
+//! and the packages in Kafka's logging config.
 //!
-//! Beside each stands whose lines it is for: the beginning of a path in this crate, the whole crate where that is empty, and nobody
-//! where it is `-`. A level set for one of these is kept and shown.
+//! Each name has the source path prefix of the messages that it controls. An empty prefix matches the whole
+//! crate. `-` matches no messages, but the logger's level is still stored and described.
 //!
 //! Data only.
 
-/// Name, and whose lines it is for.
+/// Logger name and source path prefix.
 pub(super) const LOGGERS: [(&str, &str); 181] = [
     ("LogFutureTimestampLogger", "-"),
     ("broker", ""),

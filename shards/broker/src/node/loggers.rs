@@ -1,10 +1,11 @@
 //! The loggers of a node, as DescribeConfigs shows them and IncrementalAlterConfigs sets them (KIP-412).
 //!
-//! There are Kafka's, so that whoever sets one by its name can, one of our own per part of the program, and the root. What a core logs
-//! comes from `broker`: a line is as loud as the loudest of the loggers that it belongs to and that have a level, or as the root
-//! where none has one; what is louder is dropped before it leaves the core. Levels hold until the node stops and are the
-//! same on all cores. A logger without a level of its own has that of the nearest package above it. Lines of the node's other parts are bounded by the loudest of all loggers, or by the level that was chosen at
-//! the start where that is louder.
+//! There are Kafka's loggers, so that operators can use the familiar names, one per Corelog component, and
+//! the root. All messages of a core belong to `broker`. A message's threshold is the most verbose level set
+//! on any of its loggers, or else the root's; the core drops more verbose messages. A logger without a level
+//! inherits that of its nearest parent package. Levels are the same on all cores and last until the node
+//! stops. Code outside this crate uses the most verbose level of all loggers, or the startup level if that is
+//! more verbose.
 
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::CoreId;
@@ -13,10 +14,10 @@ use crate::messages::mesh::Mesh;
 use crate::node::Node;
 use crate::node::logger_names::LOGGERS;
 
-/// The logger whose level holds where another has none.
+/// The logger that provides the default level.
 pub const ROOT: &str = "root";
 
-/// Kafka's names of levels, from loud to quiet what must be said.
+/// Kafka's level names, from least to most verbose.
 const LEVELS: [(&str, Level); 6] = [
     ("FATAL", Level::Error),
     ("ERROR", Level::Error),
@@ -27,13 +28,13 @@ const LEVELS: [(&str, Level); 6] = [
 ];
 const INFO: u8 = 3;
 
-/// The level of each logger, by its place in Kafka's list of levels; none where the root's holds.
+/// The level of each logger, as an index into `LEVELS`. `None` inherits.
 #[derive(Clone, Debug)]
 pub struct Loggers {
     root: u8,
-    /// By the places in `LOGGERS`; that of the root is not used.
+    /// Indexed like `LOGGERS`. The root's entry is unused.
     levels: [Option<u8>; LOGGERS.len()],
-    /// Whether any is not as at the start.
+    /// Whether any level differs from its default.
     are_set: bool,
     /// Whether the audit log is at DEBUG; cached because every authorization asks.
     logs_grants: bool,
@@ -46,7 +47,7 @@ impl Default for Loggers {
 }
 
 impl Loggers {
-    /// Every logger and the level that holds for it.
+    /// Every logger and its effective level.
     pub fn all(&self) -> impl Iterator<Item = (&'static str, &'static str)> + '_ {
         let level = |name| LEVELS[usize::from(self.level(name).unwrap_or(self.root))].0;
         LOGGERS.iter().map(move |(name, _)| (*name, level(name)))
@@ -63,7 +64,7 @@ impl Loggers {
         }
     }
 
-    /// Sets a level, or takes it away.
+    /// Sets or clears a logger's level.
     pub fn set(&mut self, logger: u8, level: Option<u8>) {
         match self.levels.get_mut(usize::from(logger)) {
             Some(_) if LOGGERS[usize::from(logger)].0 == ROOT => self.root = level.unwrap_or(INFO),
@@ -79,23 +80,23 @@ impl Loggers {
         self.logs_grants
     }
 
-    /// The loudest level that holds for any of them.
+    /// The most verbose level of any logger.
     #[must_use]
     pub fn most(&self) -> Level {
         let most = self.levels.iter().flatten().fold(self.root, |most, level| most.max(*level));
         LEVELS[usize::from(most)].1
     }
 
-    /// The loudest that a line may be.
+    /// The threshold that applies to a message.
     fn level_of(&self, line: &LogLine) -> Level {
         let of_line = LOGGERS.iter().filter(|(_, lines)| line.place().starts_with(lines));
         let level = of_line.filter_map(|(name, _)| self.level(name)).max().unwrap_or(self.root);
         LEVELS[usize::from(level)].1
     }
 
-    /// Drops the lines of a turn that are not to be said.
+    /// Drops the log messages that are more verbose than their threshold.
     pub fn filter(&self, effects: &mut Effects) {
-        // As long as nobody has set anything, the level of the start alone decides, which may be louder.
+        // Until a level is set, only the startup level applies, which may be more verbose.
         if self.are_set {
             let is_said =
                 |effect: &Effect| !matches!(effect, Effect::Log(line) if line.level > self.level_of(line));
@@ -104,19 +105,19 @@ impl Loggers {
     }
 }
 
-/// The number of a logger.
+/// The logger's index in `LOGGERS`.
 #[must_use]
 pub fn number(logger: &str) -> Option<u8> {
     LOGGERS.binary_search_by(|(name, _)| (*name).cmp(logger)).ok().map(|at| at as u8)
 }
 
-/// The number of a level.
+/// The level's index in `LEVELS`.
 #[must_use]
 pub fn level(name: &str) -> Option<u8> {
     LEVELS.iter().position(|level| level.0 == name).map(|at| at as u8)
 }
 
-/// Sets a logger's level on all cores, or takes it away.
+/// Sets or clears a logger's level on all cores.
 pub fn set(node: &mut Node, logger: &str, level: Option<u8>, effects: &mut Effects) {
     let Some(logger) = number(logger) else { return };
     node.loggers.set(logger, level);
@@ -135,7 +136,7 @@ mod tests {
         loggers.set(number(name).expect("it is known"), level(wanted));
     }
 
-    /// Which of two lines of this file are said.
+    /// Logs a debug message and a warning, and returns the levels that pass the filter.
     fn said(loggers: &Loggers) -> Vec<Level> {
         let mut effects = Effects::default();
         effects.log(Level::Debug, "", Vec::new());

@@ -1,7 +1,7 @@
-//! What every request may look at on its core: who this node is, what it was configured with, and the metadata.
+//! The state that every request can read on its core: the node's identity, its config and the metadata.
 //!
-//! The metadata comes as (image, delta); beside the image each core keeps a table of topics with what a request needs
-//! at once (id, partition count, resolved config), changed only by deltas.
+//! Metadata arrives as an image with a delta. Each core also caches the id, partition count and resolved
+//! config of each topic, and updates them from the deltas.
 
 pub mod audit;
 pub mod authentication;
@@ -73,17 +73,15 @@ pub enum ListenerKind {
 pub struct Listener {
     /// Its name, upper case as Kafka keeps it.
     pub name: String,
-    /// Whom it serves.
     pub kind: ListenerKind,
     pub protocol: SecurityProtocol,
-    /// What clients are told, host and port; nothing of one that is not advertised.
+    /// The advertised host and port, if any.
     pub advertised: Option<(String, u16)>,
 }
 
-/// One of `log.dirs`, as it was found.
+/// One of `log.dirs`, as found at startup.
 #[derive(Clone, Debug)]
 pub struct LogDir {
-    /// Where it lies.
     pub path: PathBuf,
     /// Its id in `meta.properties`.
     pub id: Uuid,
@@ -91,17 +89,17 @@ pub struct LogDir {
     pub clean: bool,
     /// It holds neither replicas nor checkpoints, as after formatting.
     pub is_blank: bool,
-    /// Directories on their way to deletion when the last run ended, and whose they say they are.
+    /// Directories that the last run marked for deletion, with their partitions if known.
     pub leftovers: Vec<(Option<PartitionKey>, PathBuf)>,
     recovery_points: Map<(String, i32), Offset>,
     log_starts: Map<(String, i32), Offset>,
     high_watermarks: Map<(String, i32), Offset>,
-    /// How far a cleaner has come.
+    /// The log cleaner's checkpoints.
     cleaned: Map<(String, i32), Offset>,
 }
 
 impl LogDir {
-    /// A log dir with what was found in it.
+    /// Indexes the checkpoints and leftovers found in the log dir.
     #[must_use]
     pub fn new(path: PathBuf, id: Uuid, found: &log_dir::LogDir) -> Self {
         let table = |offsets: &Option<Vec<PartitionOffset>>| {
@@ -132,7 +130,7 @@ impl LogDir {
         }
     }
 
-    /// Whether it could not be used at the start. It is out of service, and the controller is not told of it.
+    /// Whether the log dir was unusable at startup. It is offline and is not registered with the controller.
     #[must_use]
     pub fn is_lost(&self) -> bool {
         self.id == metadata::topics::directory::LOST
@@ -150,7 +148,8 @@ impl LogDir {
         self.log_starts.get(&(topic.to_owned(), partition.0)).copied()
     }
 
-    /// Whether a partition was compacted one day, by `cleaner-offset-checkpoint`. Its topic's policy may have changed since.
+    /// Whether `cleaner-offset-checkpoint` shows that the partition was ever compacted. Its cleanup policy
+    /// may have changed since.
     #[must_use]
     pub fn was_compacted(&self, topic: &str, partition: PartitionIndex) -> bool {
         self.cleaned.contains_key(&(topic.to_owned(), partition.0))
@@ -169,25 +168,25 @@ impl LogDir {
     }
 }
 
-/// What does not change while the node runs, and the little that all shards share.
+/// The node's immutable settings, and the little mutable state that all shards share.
 pub struct Identity {
     /// `node.id`
     pub id: BrokerId,
     /// The cluster's id, as clients are shown it.
     pub cluster: String,
-    /// Those of the file, in its order. Others may come while the node runs: `Node::listener`.
+    /// The listeners of `server.properties`, in order. `Node::listener` also has those added at run time.
     pub listeners: Vec<Listener>,
     /// In the order of `log.dirs`.
     pub dirs: Vec<LogDir>,
     /// How many shards there are; the quorum's core has this number.
     pub shards: u16,
-    /// What memory the process may have, page cache included.
+    /// The process's memory limit, including the page cache.
     pub memory_bytes: u64,
     /// `corelog.producers.max`: how many producers a partition remembers.
     pub producers_max: usize,
     /// `server.properties`
     pub config: StaticConfig,
-    /// Partition directories that were there at the start.
+    /// The partition directories found at startup.
     pub found: FoundPartitions,
     /// The random id of this run of the broker.
     pub incarnation: Uuid,
@@ -195,12 +194,12 @@ pub struct Identity {
     pub controller_incarnation: Uuid,
     /// The broker epoch of the clean marker, -1 after an unclean stop.
     pub previous_epoch: BrokerEpoch,
-    /// Where `__cluster_metadata-0` lies.
+    /// The path of `__cluster_metadata-0`.
     pub metadata_dir: PathBuf,
-    /// Owed where the operating system was started anew since the metadata log was last whole: what was not synced may be missing
-    /// in any order.
+    /// The boot note to write after recovery, if the operating system has rebooted since the metadata log was
+    /// last intact. Unsynced writes may then be missing in any order.
     pub metadata_restarted: Option<BootNote>,
-    /// The settings of its log.
+    /// The config of the metadata log.
     pub metadata_log: LogConfig,
     /// `metadata.log.max.record.bytes.between.snapshots`
     pub snapshot_bytes_max: u64,
@@ -210,14 +209,14 @@ pub struct Identity {
     pub raft: raft::RaftConfig,
     /// The controller's settings; its bootstrap records come from the directory.
     pub controller: controller::Settings,
-    /// `corelog.client.telemetry`: clients are told that they may tell of themselves.
+    /// `corelog.client.telemetry`: the broker advertises the telemetry APIs (KIP-714).
     pub takes_telemetry: bool,
     /// Seeds the nonces of SASL.
     pub secret_seed: security::secret::Secret,
     pub slices: Slices,
     /// The replication throttles, by `Side`. All shards count in the same ones.
     pub throttles: [Bucket; 3],
-    /// `log.cleaner.io.max.bytes.per.second`, likewise.
+    /// `log.cleaner.io.max.bytes.per.second`, shared by all shards.
     pub cleaner_throttle: Bucket,
     pub retention_hold: retention_hold::RetentionHold,
     pub owners: Owners,
@@ -227,8 +226,8 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// How long the controller may reject a registration before the broker exits. After a kill it does so for one session, whatever
-    /// `initial.broker.registration.timeout.ms` says.
+    /// How long the controller may reject a registration before the broker exits. After a kill it does so for
+    /// one session, whatever `initial.broker.registration.timeout.ms` says.
     pub(crate) fn registration_timeout_ms(&self) -> i64 {
         let fixed = &self.config.fixed;
         let session_ms = i64::from(fixed.broker_session_timeout_ms);
@@ -254,38 +253,33 @@ impl Identity {
     }
 }
 
-/// A topic, as a request meets it.
+/// The cached metadata of a topic.
 #[derive(Debug)]
 pub struct TopicEntry {
-    /// Its name.
     pub name: Arc<str>,
-    /// Its id.
     pub id: Uuid,
-    /// How many partitions it has; they are numbered from 0.
+    /// The partition count.
     pub partitions: i32,
-    /// How many it had when this run of the broker first saw it.
+    /// The partition count when this run of the broker first saw the topic.
     pub initial_partitions: i32,
     /// All its configs, resolved.
     pub config: Arc<TopicConfig>,
-    /// What a Produce to it is checked against; version and time are the request's.
+    /// The validation rules for Produce. Each request supplies the version and the time.
     pub rules: ValidateRules,
-    /// Where this core counts what is done with it.
+    /// The topic's slot in this core's metrics.
     pub place: TopicSlot,
 }
 
-/// See the module's comment.
+/// One core's view of the node.
 pub struct Node {
-    /// This core.
     pub core: CoreId,
-    /// What does not change.
     pub identity: Arc<Identity>,
-    /// How it is with the log dirs.
     pub dirs: LogDirs,
-    /// What this core has to do at some time.
     pub timers: Wheel<Timer>,
     /// The newest metadata.
     pub image: Arc<Image>,
-    /// The image has every ACL that was committed before this run began. Until then only super users are authorized.
+    /// The image has every ACL that was committed before this run began. Until then only super users are
+    /// authorized.
     pub are_acls_loaded: bool,
     /// Grows whenever ACLs or topics change, which voids cached grants.
     pub acl_generation: u64,
@@ -298,7 +292,7 @@ pub struct Node {
     pub features_offset: Offset,
     /// The offset at which subscriptions to clients' metrics last changed.
     pub subscriptions_offset: Offset,
-    /// The file under the dynamic configs of this broker and of all brokers.
+    /// The static config, overlaid with the cluster-wide and per-broker dynamic configs.
     pub layers: Arc<Layers>,
     /// Seeded at construction.
     pub rng: Rng,
@@ -306,7 +300,6 @@ pub struct Node {
     pub broker_epoch: BrokerEpoch,
     /// Whether consumers are sent to a replica in their rack (`replica.selector.class`).
     pub selects_by_rack: bool,
-    /// What is logged.
     pub loggers: Loggers,
     pub authentication: Authentication,
     /// `None` on the quorum's core and in the simulator.
@@ -315,18 +308,16 @@ pub struct Node {
     opening: Option<Endpoint>,
     pub log_limiter: log_limiter::LogLimiter,
     pub group_events: group_events::GroupEvents,
-    /// By number: those of the file, and what was opened since.
+    /// Indexed by `ListenerId`: the static listeners, then those added at run time.
     listeners: Vec<Arc<Listener>>,
-    /// What clients may use, and have used.
     pub quotas: Quotas,
-    /// What this core has counted.
     pub metrics: Metrics,
-    /// Messages to other cores, or to this one itself; whoever runs the core takes them away after every event.
+    /// Messages to other cores or to this one. The shard drains them after every event.
     pub outbox: VecDeque<(CoreId, Mesh)>,
     pub pending_moves: Vec<PendingMove>,
     by_name: Map<Arc<str>, Arc<TopicEntry>>,
     by_id: Map<Uuid, Arc<TopicEntry>>,
-    /// The configs of every topic that has none of its own, which nearly all have in common.
+    /// The config shared by all topics without overrides, which is nearly all topics.
     plain_topic: Arc<TopicConfig>,
     next_token: u64,
 }
@@ -394,8 +385,7 @@ impl Node {
         &self.listeners[usize::from(id.0)]
     }
 
-    /// A listener was opened while the node runs. What clients are told stands in the file alone, so of this one it is nothing,
-    /// unless the file has it.
+    /// Registers a listener that was opened at run time. It is advertised only if the static config has it.
     pub fn listens(&mut self, id: ListenerId, name: &str) {
         let of_file = self.identity.listeners.iter().find(|listener| listener.name == name);
         let opening = self.opening.as_ref().filter(|endpoint| endpoint.name == name);
@@ -420,12 +410,13 @@ impl Node {
         Token::new(issuer, self.next_token)
     }
 
-    /// Says something to a core; to this one too.
+    /// Queues a message for a core, which may be this one.
     pub fn send(&mut self, to: CoreId, message: Mesh) {
         self.outbox.push_back((to, message));
     }
 
-    /// Whether nothing new is to lie in a log dir (`cordoned.log.dirs`, KIP-1066). Below the level that knows of it, none is.
+    /// Whether the log dir accepts no new replicas (`cordoned.log.dirs`, KIP-1066). Always false for older
+    /// metadata versions.
     #[must_use]
     pub fn is_cordoned(&self, dir: u16) -> bool {
         let is_known = self.image.metadata_version().has_cordoned_log_dirs();
@@ -434,19 +425,17 @@ impl Node {
         is_known && names().iter().any(|name| name == "*" || **path == **name)
     }
 
-    /// The topic of that name.
     #[must_use]
     pub fn topic_named(&self, name: &str) -> Option<&Arc<TopicEntry>> {
         self.by_name.get(name)
     }
 
-    /// The topic of that id.
     #[must_use]
     pub fn topic(&self, id: Uuid) -> Option<&Arc<TopicEntry>> {
         self.by_id.get(&id)
     }
 
-    /// Takes over newer metadata. Returns the topics that were there before and whose configs may have changed.
+    /// Applies a metadata update. Returns the existing topics whose configs may have changed.
     pub fn publish(&mut self, published: &MetadataUpdate) -> Vec<Arc<TopicEntry>> {
         self.image = Arc::clone(&published.image);
         let is_first = std::mem::replace(&mut self.metadata_offset, published.offset) == Offset::NONE;
@@ -487,7 +476,7 @@ impl Node {
                 if let Some(entry) = self.by_id.remove(&topic.topic.id) {
                     self.metrics.topics.leave(entry.place);
                 }
-                // A new topic may bear the name already.
+                // A recreated topic may already have this name.
                 if self.by_name.get(&topic.topic.name).is_some_and(|entry| entry.id == topic.topic.id) {
                     self.by_name.remove(&topic.topic.name);
                 }

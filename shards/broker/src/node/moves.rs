@@ -1,8 +1,9 @@
 //! Decides which connections should move to another shard. `api/requests/moves.rs` carries the moves out.
 //!
-//! Each request to a partition or a coordinator is a vote for the shard that owns it. When a connection has cast a window of votes
-//! for other shards and one shard has two thirds of all its votes, it moves there, unless that shard is busy and its own is not.
-//! A saturated shard sends its most active connections to idle shards, which then share the work of sockets, TLS and validation.
+//! Each request to a partition or a coordinator is a vote for the shard that owns it. When a connection has
+//! cast a window of votes for other shards and one shard has two thirds of all its votes, it moves there,
+//! unless that shard is busy and its own is not. A saturated shard sends its most active connections to idle
+//! shards, which then share the work of sockets, TLS and validation.
 //!
 //! Invariants:
 //! - each move doubles the connection's window, and the time until it may follow its votes again;

@@ -1,10 +1,12 @@
-//! Which shard owns a partition: a table that all shards share, indexed by a hash of the topic id plus the partition's index.
+//! Which shard owns a partition: a table that all shards share, indexed by a hash of the topic id plus the
+//! partition's index.
 //!
-//! The quorum fills the slots of this broker's new replicas before any shard hears of them (`quorum/placement.rs`). A slot that is
-//! still empty when a shard needs it takes the shard that the hash names. Partitions that share a slot share the owner.
+//! The quorum fills the slots of this broker's new replicas before it publishes them to the shards
+//! (`quorum/placement.rs`). A slot that is still empty on first use gets its shard from the hash. Partitions
+//! that share a slot share the owner.
 //!
-//! Invariant: a slot is written once in a run. So all shards agree on every owner, whatever image each holds, and no owner changes,
-//! not even after the topic is deleted.
+//! Invariant: a slot is written once in a run. So all shards agree on every owner, whatever image each holds,
+//! and no owner changes, not even after the topic is deleted.
 
 use std::sync::atomic::AtomicU16;
 use std::sync::atomic::Ordering::Relaxed;

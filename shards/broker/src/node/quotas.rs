@@ -1,13 +1,15 @@
-//! Client quotas (KIP-13, KIP-124): how much users and client ids have used, and how long whoever uses more has to wait.
+//! Client quotas (KIP-13, KIP-124): tracks the usage of users and client ids, and computes throttle times.
 //!
-//! What counts together, which quota is for whom and how a rate is measured are Kafka's: a user's client before a user, both before a
-//! client id, a name before the default; samples of `quota.window.size.seconds`, `quota.window.num` of them.
+//! Quota entities, precedence and sampling follow Kafka. A user and client id pair precedes a user, which
+//! precedes a client id, and a name precedes the default. A rate covers `quota.window.num` samples of
+//! `quota.window.size.seconds`.
 //!
-//! Where static quotas are configured, all clients share them, and those that are set for users and client ids hold for nobody.
+//! If static quotas are configured, all clients share them, and user and client id quotas are ignored.
 //!
-//! All shards count a payer's usage in one [`Meter`], and each decides alone and at once. The shard that first meets a payer creates
-//! the meter and sends it to the others; no message follows until the payer has been idle for a window. If two shards create one at the
-//! same time, every shard keeps the later one and moves the other's usage into it.
+//! All shards count an entity's usage in one [`Meter`], and each throttles without coordination. The shard
+//! that first sees an entity creates the meter and sends it to the others; no message follows until the
+//! entity has been idle for a window. If two shards create a meter at once, every shard keeps the later one
+//! and moves the other's usage into it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,32 +23,33 @@ use metadata::image::Image;
 use protocol::{Map, Mono};
 use storage::DiskSpace;
 
-/// About how many bytes the quotas of clients may take before they are looked up anew, and what one takes besides its names.
+/// The approximate size at which the quota cache is cleared, and the bytes per entry without its names.
 const LIMITS_SIZE_MAX: usize = 4 << 20;
 const LIMITS_ENTRY_SIZE: usize = 400;
-/// Usages that are counted. Further ones are not until some are over: whoever makes up client ids escapes their quotas anyway.
+/// The most meters. Further entities are not tracked until some expire; a client that invents client ids
+/// evades their quotas anyway.
 const USAGES_COUNT_MAX: usize = 100_000;
 
-/// A quota that a client has to keep to.
+/// The quota that applies to a client.
 #[derive(Clone, Debug)]
 struct Limit {
     payer: Payer,
     per_second: f64,
 }
 
-/// Quotas of all clients together.
+/// The static quotas, which all clients share.
 struct Together {
     quotas: StaticQuotas,
-    /// Who shares them.
+    /// The single entity that all usage is charged to.
     payer: Payer,
-    /// The log dirs with too little room for more.
+    /// The log dirs below the minimum free space.
     full_dirs: BTreeSet<u16>,
 }
 
 impl Together {
     fn per_second(&self, kind: QuotaKind) -> f64 {
         match kind {
-            // As little as can be counted.
+            // This is the lowest possible quota.
             QuotaKind::Produce if !self.full_dirs.is_empty() => 1.0,
             QuotaKind::Produce => self.quotas.produce.max(1.0),
             QuotaKind::Fetch => self.quotas.fetch.max(1.0),
@@ -55,33 +58,33 @@ impl Together {
     }
 }
 
-/// Those of a client, by their kinds.
+/// A client's quotas, indexed by `QuotaKind`.
 type Limits = [Option<Limit>; QuotaKind::ALL.len()];
 
-/// See the module's comment.
+/// A shard's cached quotas and their meters.
 pub struct Quotas {
     window: Window,
     core: CoreId,
-    /// The kinds that anybody has a quota for. Mostly none, and then nothing is counted.
+    /// Whether any quota of each kind exists. Usually none does, and usage is not tracked.
     are_set: [bool; QuotaKind::ALL.len()],
-    /// In place of all others.
+    /// Static quotas, which replace all others.
     together: Option<Box<Together>>,
-    /// Whether there was ever a quota: whoever has to wait since then is still let go on.
+    /// Whether a quota has ever existed, so that throttled clients are still unmuted after its removal.
     have_been: bool,
     /// By user and client id.
     limits: Map<Arc<str>, Map<Arc<str>, Limits>>,
     limits_size: usize,
     usages: Map<(QuotaKind, Payer), Arc<Meter>>,
-    /// When those that are over are looked for next.
+    /// When idle meters are next removed.
     forget_at: Mono,
-    /// How often something was used on this core and not counted, for want of room.
+    /// How often usage went untracked because the meter limit was reached.
     pub uncounted: u64,
     /// Meters that the other shards do not have yet.
     pub(crate) created: Vec<QuotaMeter>,
 }
 
 impl Quotas {
-    /// None is set but the static ones.
+    /// Starts with only the static quotas, if any.
     #[must_use]
     pub fn new(core: CoreId, window: Window, quotas: Option<StaticQuotas>) -> Self {
         let payer = Payer { user: "".into(), client_id: "".into() };
@@ -110,7 +113,7 @@ impl Quotas {
         }
     }
 
-    /// It is known how much room there is where a log dir lies, or that it cannot be said.
+    /// Records a log dir's free space; `None` if it could not be measured.
     pub fn on_free_space(&mut self, dir: u16, room: Option<DiskSpace>) {
         let Some(together) = &mut self.together else { return };
         let is_full = match (together.quotas.least_free, room) {
@@ -127,7 +130,7 @@ impl Quotas {
         self.together_changed();
     }
 
-    /// Quotas have changed. Who has used how much is still known.
+    /// Clears the cache after a quota change. Recorded usage is kept.
     pub fn changed(&mut self, image: &Image) {
         if self.together.is_some() {
             return;
@@ -139,19 +142,19 @@ impl Quotas {
             QuotaKind::ALL.map(|kind| image.quotas.values().any(|quotas| quotas.contains_key(kind.key())));
     }
 
-    /// Whether some client may have to wait for what it has used.
+    /// Whether any client may be throttled.
     #[must_use]
     pub fn may_throttle(&self) -> bool {
         self.have_been
     }
 
-    /// Whether anybody has a quota of that kind.
+    /// Whether any quota of this kind exists.
     #[must_use]
     pub fn are_set(&self, kind: QuotaKind) -> bool {
         self.are_set[kind as usize]
     }
 
-    /// A client uses so much. How many milliseconds it has to wait before it goes on.
+    /// Records a client's usage. Returns its throttle time in milliseconds.
     pub fn charge(
         &mut self,
         image: &Image,
@@ -180,7 +183,7 @@ impl Quotas {
         wait_ms.min(longest) as i32
     }
 
-    /// Whether a usage can be counted. Once in a window those that are over are forgotten.
+    /// Whether the entity has or may get a meter. Removes idle meters once per window.
     fn has_room(&mut self, now: Mono, key: &(QuotaKind, Payer)) -> bool {
         if self.forget_at <= now {
             self.usages.retain(|_, meter| {
@@ -193,7 +196,7 @@ impl Quotas {
         self.usages.len() < USAGES_COUNT_MAX || key.1.client_id.is_empty() || self.usages.contains_key(key)
     }
 
-    /// More than this at once is more than the client's quota allows whatever it does.
+    /// The largest amount that the client can use at once without being throttled.
     pub fn burst_max(&mut self, image: &Image, kind: QuotaKind, client: (&str, &str)) -> f64 {
         let samples = self.window.samples_count as f64 - 1.0;
         let most = self.limit(image, kind, client).map(|limit| limit.per_second * samples);
@@ -209,14 +212,14 @@ impl Quotas {
             }
             let own = self.usages.entry(key).or_insert_with(|| Arc::clone(meter));
             if own.is_retired() || own.origin < meter.origin {
-                // This shard adds nothing to the old one from here on, and each of the others empties it in its turn.
+                // This shard stops using the old meter. Each other shard drains it again when it switches.
                 let amount = std::mem::replace(own, Arc::clone(meter)).take(now);
                 meter.add(now, amount);
             }
         }
     }
 
-    /// The quota that a client has to keep to, if there is one.
+    /// The quota that applies to the client, if any.
     fn limit(&mut self, image: &Image, kind: QuotaKind, (user, client_id): (&str, &str)) -> Option<Limit> {
         if !self.are_set(kind) {
             return None;
@@ -269,7 +272,8 @@ mod tests {
         Mono(ms * 1_000_000)
     }
 
-    /// A quota of 100 a second over 11 samples: 1,000 may be used at once, and 1,100 make an excess of a tenth of ten seconds.
+    /// A quota of 100 a second over 11 samples: 1,000 may be used at once, and 1,100 make an excess of a
+    /// tenth of ten seconds.
     #[test]
     fn whoever_uses_more_waits_until_the_rate_is_right_again() {
         let image = image(&[(&[("user", None)], 100.0)]);
@@ -338,7 +342,7 @@ mod tests {
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 1000.0), 0);
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("v", "d"), at(0), 100.0), 1000);
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("e", "c"), at(0), 1e9), 0);
-        // A log dir without room lets nobody write, until it has some.
+        // A full log dir throttles all producers until it has free space again.
         let room = |free_bytes| Some(DiskSpace { total_bytes: 1000, free_bytes });
         quotas.on_free_space(1, room(100));
         quotas.on_free_space(0, room(900));

@@ -1,4 +1,4 @@
-//! What of newer metadata is for the edge: the limits of connections, and the listeners.
+//! Passes metadata changes to the I/O layer: connection limits and listeners.
 
 use std::sync::Arc;
 
@@ -11,10 +11,10 @@ use crate::messages::log::Level;
 use crate::messages::security::SecurityUpdate;
 use crate::node::{Listener, Node};
 
-/// The type of a quota's entity that is an address.
+/// The quota entity type for IP addresses.
 const IP: &str = "ip";
 
-/// Has the edge follow the configs and quotas of newer metadata.
+/// Sends changed dynamic configs and connection quotas to the I/O layer.
 pub fn reconfigure_io(before: &Arc<Layers>, node: &Node, delta: &Delta, effects: &mut Effects) {
     let layers = &node.layers;
     let is_other = !Arc::ptr_eq(before, layers);
@@ -44,7 +44,8 @@ impl Node {
                 self.authentication.error.clone()
             }
             SecurityUpdate::ListenerOpening(endpoint, props) => {
-                // The first image may still be on its way to this shard, and must not undo the listener's settings.
+                // The first image may still be on its way to this shard, and must not undo the listener's
+                // settings.
                 if self.metadata_offset == Offset::NONE && !self.authentication.is_resolved {
                     self.on_security_update(SecurityUpdate::Resolved(Arc::clone(&props)), effects);
                 }
@@ -73,7 +74,7 @@ fn log_sasl_error(error: Option<&String>, effects: &mut Effects) {
     }
 }
 
-/// Says what cannot be followed of changed configs.
+/// Warns about dynamic configs that cannot be applied.
 fn tell_ignored(layers: &Arc<Layers>, effects: &mut Effects) {
     if let Some(error) = &layers.ignored {
         let why = vec![("error", error.message.clone())];

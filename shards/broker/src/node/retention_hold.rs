@@ -1,5 +1,5 @@
-//! The time by which stored data expires. It is the wall clock, unless the node's supervisor doubts that clock
-//! and has set a limit. Everything else, including new timestamps, uses the wall clock.
+//! The time by which stored data expires. It is the wall clock, unless the node's supervisor doubts that
+//! clock and has set a limit. Everything else, including new timestamps, uses the wall clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -1,7 +1,8 @@
 //! The SCRAM credentials of delegation tokens on one core. A job derives each at the token's first login.
 //!
 //! Invariants:
-//! - there are entries only for tokens of the image, so an unauthenticated client can cause one job per token and hash at most;
+//! - there are entries only for tokens of the image, so an unauthenticated client can cause one job per token
+//!   and hash at most;
 //! - a credential counts only while its token is in the image.
 
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
-//! One connection to another node: it is dialed when there is something to ask, learns the peer's versions, authenticates,
-//! and carries one request at a time.
+//! One connection to another node. It connects on the first request, negotiates API versions, authenticates,
+//! and has one request in flight at a time.
 //!
 //! Invariants:
-//! - requests leave in the order in which they were asked;
-//! - `PeerError::Disconnected` is the error of a request that has left, `Unreachable` of one that has not;
-//! - a connection on which an answer is late or wrong is closed, so no answer is ever taken for another request's.
+//! - requests are sent in submission order;
+//! - a request fails with `PeerError::Disconnected` if it was sent, and with `Unreachable` if it was not;
+//! - a late or invalid response closes the connection, so no response is ever matched to the wrong request.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,16 +22,16 @@ use crate::messages::log::Level;
 use crate::messages::peer::{Address, DialError, LinkKind, PeerError, PeerRequest};
 use crate::node::Node;
 
-/// Requests that may wait for their turn.
+/// The most queued requests per link.
 const QUEUED_COUNT_MAX: usize = 4096;
-/// How long a peer is left alone after a failure.
+/// The back-off after a connection failure.
 const RECONNECT_BACKOFF_MS: i64 = 50;
-/// The same after a failed authentication, which is costly for the peer and seldom transient.
+/// The back-off after a failed authentication, which is costly for the peer and seldom transient.
 const AUTHENTICATION_BACKOFF_MS: i64 = 1_000;
-/// A link without a connection is forgotten when nobody has asked for so long.
+/// A disconnected link is dropped after this long without a request.
 const UNUSED_MS: i64 = 60_000;
 
-/// A request, and who waits for its answer.
+/// A request and the return address for its response.
 pub struct Call {
     pub core: CoreId,
     pub token: Token,
@@ -45,14 +45,14 @@ impl Call {
     }
 }
 
-/// How long a link waits, and for how much.
+/// A link's timeouts and size limit.
 pub struct Limits {
-    /// For a request's turn, and as long again for its answer.
+    /// The timeout in the queue, and again for the response.
     pub request_ms: i64,
-    /// For a connection; doubled with every failure in a row (KIP-601).
+    /// The connection setup timeout. It doubles with every consecutive failure (KIP-601).
     pub setup_ms: i64,
     pub setup_ms_max: i64,
-    /// Answers are read whatever clients hold of the node's memory.
+    /// Bounds a response, which is read even when clients have exhausted the request memory.
     pub frame_size_max: usize,
 }
 
@@ -87,7 +87,7 @@ enum State {
     },
 }
 
-/// See the module's comment.
+/// The connection state and the request queue for one peer and API.
 pub struct Link {
     address: Arc<Address>,
     kind: LinkKind,
@@ -100,9 +100,9 @@ pub struct Link {
     versions: Versions,
     queue: VecDeque<Call>,
     correlation_id: i32,
-    /// Since the last answer.
+    /// The failures since the last response.
     failures_count: u32,
-    /// One of those failures was of the authentication.
+    /// At least one of those failures was an authentication failure.
     is_rejected: bool,
 }
 
@@ -152,7 +152,7 @@ impl Link {
         }
     }
 
-    /// Does what can be done now. Says when it is to be called again at the latest.
+    /// Expires requests, connects and sends. Returns the link's next deadline.
     pub fn advance(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) -> Mono {
         let request_ms = self.limits.request_ms;
         let expiry = |call: &Call| call.asked_at.after_ms(request_ms);
@@ -169,11 +169,12 @@ impl Link {
                 }
                 State::Idle { conn } => match self.queue.pop_front() {
                     Some(call) => self.send(now, conn, call, effects),
-                    // It was a look at a node that somebody wants to make a voter.
+                    // The link only served to check a new voter for AddRaftVoter.
                     None if self.api == ApiKey::ApiVersions => self.disconnect(now, effects),
                     None => break Mono::NEVER,
                 },
-                // The edge keeps the time. A slow name server may take longer, and what it finds serves the next request.
+                // The I/O layer enforces the timeout. A slow DNS lookup may exceed it, and its result then
+                // serves the next request.
                 State::Dialing { .. } => break Mono::NEVER,
                 State::Greeting { deadline, .. }
                 | State::Authenticating { deadline, .. }
@@ -247,7 +248,7 @@ impl Link {
 
     pub fn on_closed(&mut self, now: Mono, effects: &mut Effects) {
         match self.state {
-            // Either side closes what has been idle for long.
+            // Either side may close an idle connection.
             State::Idle { .. } => self.disconnect(now, effects),
             _ => self.fail(now, "the connection was closed", effects),
         }
@@ -363,7 +364,7 @@ impl Link {
         self.disconnect(now.after_ms(RECONNECT_BACKOFF_MS), effects);
     }
 
-    /// What waits fails too: by now it may be for another peer.
+    /// Queued requests fail too, since their destination may have changed.
     fn disconnect(&mut self, retry_at: Mono, effects: &mut Effects) {
         effects.list.extend(self.conn().map(|conn| Effect::Close { conn }));
         if let State::InFlight { call, .. } = std::mem::replace(&mut self.state, State::Down { retry_at }) {

@@ -1,13 +1,14 @@
 //! The connections that a core has to other nodes.
 //!
-//! At the end of a pass the `Effect::PeerRequest`s that are for other nodes are taken out of the effects, and each is put on the link
-//! to its peer. A node serves the requests of one connection one after the other, so every API has a link of its own: no vote
-//! waits behind a fetch, no heartbeat behind a client's request. Nothing is tried again here: whoever asks knows whether
-//! that is safe, and whom to ask next.
+//! At the end of a pass, each `Effect::PeerRequest` for another node moves to the link to that peer. A node
+//! handles a connection's requests serially, so every API has its own link: no Vote waits for a Fetch, and no
+//! heartbeat for a forwarded request. Links never retry; only the requester knows whether that is safe and
+//! which peer to use.
 //!
 //! Invariants:
-//! - every request that is taken ends in exactly one `Effect::PeerResponse`, at the latest when its time is up;
-//! - a connection that was dialed here stays known until it is `Closed`, so none of its events reaches the clients' room.
+//! - every accepted request gets exactly one `Effect::PeerResponse`, at the latest when it times out;
+//! - an outgoing connection stays registered until it is `Closed`, so its events never reach the code for
+//!   client connections.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,26 +23,26 @@ use crate::messages::job::JobResult;
 use crate::messages::peer::{Address, LinkKind, Peer, PeerError, PeerRequest};
 use crate::node::Node;
 
-/// Links of a core at most. Whoever reaches the controller's listener can name addresses.
+/// The most links per core. Any client of the controller listener can supply addresses.
 const LINKS_COUNT_MAX: usize = 4096;
 
-/// The answer to a vote, and the like.
+/// The size limit for Vote and other small Raft responses.
 const SMALL_SIZE_MAX: usize = 16 << 10;
-/// How much larger than a request any other answer may be: a fetch brings many batches.
+/// How far other responses may exceed `socket.request.max.bytes`, since a fetch returns many batches.
 const EXCESS_SIZE_MAX: usize = 128 << 20;
 
-/// Who is at the other end of a link.
+/// The peer of a link.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Remote {
-    /// A broker in one of its runs, by its broker epoch.
+    /// One incarnation of a broker.
     Broker(BrokerId, BrokerEpoch),
-    /// The same for `__remote_log_metadata`, whose fetches must not wait behind those of replicas.
+    /// A broker as the leader of `__remote_log_metadata`, whose fetches must not wait for replica fetches.
     TierMetadata(BrokerId, BrokerEpoch),
     Voter,
     ActiveController,
 }
 
-/// Names a link.
+/// Identifies a link.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct Route {
     remote: Remote,
@@ -49,11 +50,11 @@ struct Route {
     address: Arc<Address>,
 }
 
-/// See the module's comment.
+/// All outgoing links of a core.
 pub struct Links {
     links: BTreeMap<Route, Link>,
     routes: Map<ConnId, Option<Route>>,
-    /// No link has anything due before.
+    /// No link has an earlier deadline.
     deadline: Mono,
 }
 
@@ -64,7 +65,7 @@ impl Default for Links {
 }
 
 impl Links {
-    /// Ends a pass: what was asked of other nodes in it is sent, or waits for its link.
+    /// Sends or queues the requests that this pass has issued to other nodes.
     #[inline]
     pub fn finish(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
         if effects.list.iter().any(is_for_another_node) {
@@ -72,7 +73,7 @@ impl Links {
         }
     }
 
-    /// Passes a request of a core of this node on to the active controller. The answer goes straight to that core.
+    /// Forwards a local core's request to the active controller. The response goes directly to that core.
     pub fn forward(
         &mut self,
         now: Mono,
@@ -101,7 +102,7 @@ impl Links {
         }
     }
 
-    /// Takes such an event.
+    /// Handles an event for which [`Self::owns`] is true.
     pub fn handle(&mut self, now: Mono, node: &mut Node, event: Event, effects: &mut Effects) {
         let link = match event {
             Event::Dialed { token, result } => {
@@ -146,8 +147,8 @@ impl Links {
         self.deadline = self.deadline.min(deadline);
     }
 
-    /// The metadata says something new of brokers. Nobody waits any longer for one that is fenced or has been started again: it may
-    /// be frozen, or its machine gone.
+    /// Closes the links to fenced or restarted brokers. The old process may be frozen or its machine down, so
+    /// their requests fail at once.
     pub fn on_brokers_changed(&mut self, node: &Node, effects: &mut Effects) {
         self.close(effects, |route| match route.remote {
             Remote::Broker(id, _) => broker(node, id).is_none_or(|(remote, _)| remote != route.remote),
@@ -158,12 +159,12 @@ impl Links {
         });
     }
 
-    /// The same for a controller that is active no more.
+    /// Closes the links to the previous active controller.
     pub fn on_controller_changed(&mut self, effects: &mut Effects) {
         self.close(effects, |route| route.remote == Remote::ActiveController);
     }
 
-    /// Runs what is due.
+    /// Runs timeouts and reconnects, and drops unused links.
     pub fn tick(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
         if self.deadline <= now {
             self.links.retain(|_, link| !link.is_unused(now));
@@ -204,7 +205,7 @@ impl Links {
         let call = Call { core, token, request, asked_at: now };
         let api = match ApiKey::try_from(call.request.key) {
             Ok(_) if call.request.client.is_some() => ApiKey::Envelope,
-            // A broker's session has one connection from its first moment.
+            // Registration and heartbeats share one connection.
             Ok(ApiKey::BrokerRegistration) => ApiKey::BrokerHeartbeat,
             // A broker without file descriptors cannot connect, and has to report its replicas all the same.
             Ok(ApiKey::AssignReplicasToDirs) => ApiKey::BrokerHeartbeat,
@@ -235,7 +236,7 @@ impl Links {
         self.deadline = self.deadline.min(link.advance(now, node, effects));
     }
 
-    /// None where the link has given the connection up.
+    /// Returns `None` if the link has already dropped the connection.
     fn link_of(&mut self, conn: ConnId) -> Option<&mut Link> {
         let route = self.routes.get(&conn)?.as_ref()?;
         self.links.get_mut(route).filter(|link| link.conn() == Some(conn))
@@ -248,7 +249,7 @@ impl Links {
     }
 }
 
-/// The controller is asked through the quorum's core of this node.
+/// Requests to the controller go through this node's quorum core instead.
 fn is_for_another_node(effect: &Effect) -> bool {
     matches!(
         effect,
@@ -256,7 +257,7 @@ fn is_for_another_node(effect: &Effect) -> bool {
     )
 }
 
-/// Where a broker that is not fenced listens for other brokers.
+/// The inter-broker endpoint of an unfenced broker.
 fn broker(node: &Node, id: BrokerId) -> Option<(Remote, Arc<Address>)> {
     let (epoch, address) = endpoint(node, id, &node.layers.node.inter_broker_listener)?;
     Some((Remote::Broker(id, epoch), address))
@@ -278,7 +279,7 @@ fn limits(node: &Node, remote: Remote, api: ApiKey) -> Limits {
     let request_ms = match (remote, api) {
         (Remote::Voter, _) => node.identity.raft.request_timeout_ms,
         (Remote::Broker(..), ApiKey::Fetch) => i64::from(fixed.replica_socket_timeout_ms),
-        // There is time for another try before the session is over.
+        // This leaves time for a retry before the session expires.
         (_, ApiKey::BrokerHeartbeat) => i64::from(fixed.broker_session_timeout_ms) / 2,
         _ => i64::from(fixed.request_timeout_ms),
     };

@@ -1,6 +1,7 @@
-//! A link's SASL authentication to another node: SaslHandshake v1, then SaslAuthenticate v2 until the mechanism is done.
+//! A link's SASL authentication to another node: SaslHandshake v1, then SaslAuthenticate v2 until the
+//! mechanism is done.
 //!
-//! It only makes and reads request bodies; the link sends them and keeps the time.
+//! This module only encodes and decodes bodies. The link sends them and enforces the timeouts.
 
 use bytes::Bytes;
 use protocol::client::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
@@ -43,7 +44,7 @@ pub enum Next {
     Derive(LoginState, Salting, Secret),
     /// Runs this in a job, and passes the result to [`LoginState::on_step`].
     Step(LoginState, Box<dyn FnOnce() -> LoginStep + Send>),
-    /// The session lasts so many milliseconds, or without end if that is 0.
+    /// The session lifetime in milliseconds; 0 for unlimited.
     Done(i64),
 }
 

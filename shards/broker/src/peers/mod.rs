@@ -1,8 +1,8 @@
-//! The peer seam: how a core speaks to the controller and to other brokers.
+//! Requests from a core to the controller and to other brokers.
 //!
-//! Only the protocol's own messages pass here, encoded, so that the other end may be a lane of this process or a
-//! socket to another node, ours or Kafka's. A room asks and hears one answer. `links` finds the way to other nodes, `link` is one
-//! connection, and `wire` decides which version goes out on it.
+//! All messages are encoded in Kafka's protocol, so the peer may be a core of this process, a Corelog node or
+//! a Kafka node. Each request gets one response. `links` routes requests, `link` is one connection, and
+//! `wire` selects the version.
 
 mod link;
 pub mod links;
@@ -19,7 +19,8 @@ use crate::messages::ids::{Issuer, Token};
 use crate::messages::peer::{Peer, PeerRequest};
 use crate::node::Node;
 
-/// Asks a peer with a message of this node's own, for itself or for a client; the answer comes as `Event::PeerResponse` with the token.
+/// Sends a request on behalf of this node or a client. The response arrives as `Event::PeerResponse` with the
+/// returned token.
 pub fn send<'m, Q: Request<'m>>(
     node: &mut Node,
     issuer: Issuer,
@@ -41,7 +42,7 @@ pub fn send<'m, Q: Request<'m>>(
     Ok(token)
 }
 
-/// Reads the answer to a message that went out by [`send`].
+/// Decodes the response to a request from [`send`].
 pub fn read<'m, Q: Request<'m>>(body: &'m [u8]) -> Result<Q::Response<'m>, DecodeError> {
     Q::Response::decode(&mut Reader::new(body), Q::MAX_VERSION)
 }

@@ -1,7 +1,8 @@
-//! Requests to other nodes as frames, and their answers back.
+//! Frames requests to other nodes and parses their responses.
 //!
-//! Rooms ask in one version and read the answer in the same. For an older peer both are rewritten here; a request that says
-//! something the older version cannot is not sent. A client's request goes in an Envelope (KIP-590).
+//! A caller encodes its request and decodes the response in one version. Both are converted here for an older
+//! peer; a request that the older version cannot express is not sent. A client's request is wrapped in an
+//! Envelope (KIP-590).
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -17,7 +18,7 @@ use protocol::{ApiKey, ErrorCode, Message, Reader, Request, client};
 use crate::messages::client::Client;
 use crate::messages::peer::{PeerError, PeerRequest};
 
-/// What an answer must fit.
+/// The header fields that a response must match.
 #[derive(Clone, Copy, Debug)]
 pub struct Sent {
     key: ApiKey,
@@ -25,12 +26,12 @@ pub struct Sent {
     correlation_id: i32,
 }
 
-/// What a peer serves.
+/// The API versions that a peer supports.
 #[derive(Default)]
 pub struct Versions(Vec<ApiVersion>);
 
 impl Versions {
-    /// Reads the answer to [`put_api_versions`].
+    /// Decodes the response to [`put_api_versions`].
     pub fn read(sent: Sent, frame: &Bytes) -> Option<Self> {
         let body = sent.body_of(frame)?;
         let response = ApiVersionsResponse::decode(&mut Reader::new(&body), sent.version).ok()?;
@@ -62,7 +63,8 @@ pub fn put_sasl(out: &mut Vec<u8>, key: ApiKey, version: i16, client_id: &str, b
     sent.put_frame(out, client_id, body).map(|()| sent)
 }
 
-/// Appends a request. `None` where the peer cannot be asked that; what was appended is to be cut off then.
+/// Appends a request frame. Returns `None` if the peer does not support it; the caller must then truncate
+/// `out`.
 pub fn put_request(
     out: &mut Vec<u8>,
     versions: &Versions,
@@ -80,7 +82,8 @@ pub fn put_request(
     Some(sent)
 }
 
-/// What a frame says to whoever has asked. `None` where it is no answer to that request.
+/// Extracts the result from a response frame. Returns `None` if the frame is malformed or belongs to another
+/// request.
 pub fn read_response(sent: Sent, request: &PeerRequest, frame: &Bytes) -> Option<Result<Bytes, PeerError>> {
     let body = if request.client.is_some() {
         let outer = sent.envelope().body_of(frame)?;
@@ -152,7 +155,7 @@ enum Side {
     Response,
 }
 
-/// A body in another version.
+/// Converts a body to another version.
 fn convert(key: ApiKey, side: Side, body: Bytes, from: i16, to: i16) -> Option<Bytes> {
     if from == to {
         return Some(body);
@@ -172,7 +175,7 @@ fn convert(key: ApiKey, side: Side, body: Bytes, from: i16, to: i16) -> Option<B
             })*
         };
     }
-    // Below these versions the same is said in other fields.
+    // Older versions carry the same data in different fields.
     by_api! {
         add_partitions_to_txn::AddPartitionsToTxnRequest from 4,
         add_raft_voter::AddRaftVoterRequest from 0,
@@ -215,7 +218,7 @@ mod tests {
 
     use super::*;
 
-    /// Puts a request to a peer that serves it up to that version.
+    /// Encodes a request for a peer that supports up to `max_version`.
     fn send<'a, Q: Request<'a>>(request: &Q, max_version: i16) -> Option<(Sent, PeerRequest)> {
         let (key, version) = (Q::KEY.code(), Q::MAX_VERSION);
         let request = PeerRequest { key, version, body: encode(request, version).unwrap(), client: None };

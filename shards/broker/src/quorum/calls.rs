@@ -1,4 +1,4 @@
-//! What raft asks of other nodes, over the peer seam, and their answers. Raft itself times calls out and tries again.
+//! Sends Raft's requests to other nodes and delivers the responses. Raft handles timeouts and retries itself.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, Token};
 use crate::messages::peer::{Address, Peer, PeerError, PeerRequest};
 
-/// A request of raft that is not answered yet.
+/// A Raft request in flight.
 pub(super) struct Call {
     call: CallToken,
     key: ApiKey,
@@ -38,7 +38,7 @@ impl Quorum {
         }
         let (key, version) = key_and_version(&request);
         let mut body = Vec::new();
-        // An observer waits for no sync, so nothing else holds it back when its disk takes nothing.
+        // An observer does not wait for syncs, so this is its only back-pressure when the disk stalls.
         let is_held = key == ApiKey::Fetch && running.writes.is_backed_up();
         if is_held || encode_request(&mut body, version, &request).is_err() {
             running.raft.handle(now, RaftEvent::CallFailed { call }, &mut self.raft_effects);
@@ -51,7 +51,7 @@ impl Quorum {
         effects.push(Effect::PeerRequest { token, peer, request: Box::new(request) });
     }
 
-    /// The answer to something that this core has asked for itself.
+    /// Handles the response to one of this core's own requests.
     pub(super) fn answered(
         &mut self,
         now: Now,

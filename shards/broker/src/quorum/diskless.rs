@@ -1,7 +1,7 @@
 //! Follows the committed metadata in memory while a broker cannot write its metadata log.
 //!
-//! Otherwise the broker would never learn of the topic deletion or the lower retention that frees its disk. It
-//! polls the quorum leader without a replica id, so its requests acknowledge nothing, and Raft's state is
+//! Otherwise the broker would never learn of the topic deletion or the lower retention that frees its disk.
+//! It polls the quorum leader without a replica id, so its requests acknowledge nothing, and Raft's state is
 //! untouched. Once the log can be written, Raft fetches the same records and takes over again.
 //!
 //! Invariants:
@@ -131,7 +131,7 @@ impl Diskless {
         Ok(fetched.diverging.is_none() && (at > 0 || fetched.high_watermark <= self.position.end))
     }
 
-    /// Likewise.
+    /// Handles a FetchSnapshot response. The result is as for `on_fetched`.
     fn on_snapshot(&mut self, fetched: &FetchedSnapshot) -> Result<bool, String> {
         let (Some((id, mut bytes)), SnapshotBytes::Bytes(chunk)) = (self.download.take(), &fetched.bytes)
         else {

@@ -1,8 +1,8 @@
-//! Requests of clients that another broker hands on to the controller, wrapped in an Envelope (KIP-590).
+//! Client requests that another broker forwards to the controller in an Envelope (KIP-590).
 //!
-//! The outer request says who the client is; the inner one is served like any other, and its answer goes back inside the
-//! outer one's. What is wrong with the wrapping is the outer answer's error; what is wrong with the request, the inner's.
-//! Only what a broker forwards may be wrapped.
+//! The Envelope identifies the client. The inner request is handled like any other, and its response is
+//! wrapped in the Envelope response. An invalid Envelope gets an outer error, and a failed request an inner
+//! one. Only forwardable APIs are accepted.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -23,7 +23,7 @@ use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
 
 impl Quorum {
-    /// Serves what is in an envelope.
+    /// Authorizes an Envelope and starts its inner request.
     pub(super) fn open_envelope(
         &mut self,
         now: Now,
@@ -48,7 +48,8 @@ impl Quorum {
             Ok((Origin::Envelope { request, head, inner, client: Box::new(client) }, inner, body))
         });
         let done = opened.and_then(|(origin, inner, body)| {
-            // The broker retries on NOT_CONTROLLER, so its client does not notice that the ACLs are still loading.
+            // The broker retries on NOT_CONTROLLER, so its client does not notice that the ACLs are still
+            // loading.
             let is_early = origin.client(&self.connections).is_some_and(|it| it.is_too_early(&self.node));
             if !self.is_active() || is_early {
                 return Err(ErrorCode::NotController);
@@ -64,7 +65,7 @@ impl Quorum {
         }
     }
 
-    /// Answers an envelope with the answer to what was in it.
+    /// Wraps the inner response in an Envelope response.
     pub(super) fn wrap(
         &mut self,
         request: RequestRef,
@@ -80,7 +81,7 @@ impl Quorum {
         let mut answer = Vec::with_capacity(body.len() + 16);
         reply::begin(&mut answer, inner);
         answer.extend_from_slice(&body);
-        // The frame's length belongs to the outer answer alone.
+        // The inner response has no size prefix.
         let data = answer.split_off(4);
         self.seal(request, head, Some(data), ErrorCode::None, effects);
     }
@@ -99,7 +100,7 @@ impl Quorum {
     }
 }
 
-/// The client that the other broker speaks for.
+/// Decodes the principal and address of the original client.
 fn client(envelope: &EnvelopeRequest<'_>, listener: ListenerId) -> Result<Client, ErrorCode> {
     let principal = envelope.request_principal.as_deref().and_then(|bytes| {
         let mut reader = Reader::new(bytes);
@@ -118,7 +119,7 @@ fn client(envelope: &EnvelopeRequest<'_>, listener: ListenerId) -> Result<Client
     })
 }
 
-/// What is asked inside, and its body.
+/// Returns the header and the body of the inner request.
 fn inner<'a>(data: &'a [u8], client: &mut Client) -> Result<(RequestHead, &'a [u8]), ErrorCode> {
     let header = RequestHeader::decode(&mut Reader::new(data)).map_err(|_| ErrorCode::InvalidRequest)?;
     if !ApiKey::try_from(header.key).is_ok_and(|key| key.info().forwarded) {

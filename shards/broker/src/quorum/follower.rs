@@ -1,11 +1,12 @@
-//! What raft wants done to files before anything else may happen: a vote written down, the log cut back to agree with the
-//! leader's, a snapshot received and put in the log's place.
+//! The Raft effects that block all later ones: persisting a vote, truncating the log to match the leader's,
+//! and installing a snapshot.
 //!
-//! Each is one job, and can be done again: one that finds no space is, a little later. Any other failure ends the node.
+//! Each is one idempotent job, which is retried after a back-off if the disk is full. Any other failure is
+//! fatal.
 //!
 //! Invariants:
-//! - The log is cut or replaced only while nothing is written to it, synced or read.
-//! - A snapshot gets its name only when it has been read whole.
+//! - The log is truncated or replaced only while no write, sync or read is in flight.
+//! - A snapshot gets its final name only after it has been read back completely.
 
 use std::cell::Cell;
 use std::io;
@@ -30,16 +31,16 @@ use crate::messages::quorum::{QuorumJobResult, RaftWorkResult};
 /// An estimate of the index and epoch files that a truncation rewrites.
 const TRUNCATION_BYTES: u64 = 64 << 10;
 
-/// Whether the log's files must rest before it begins.
+/// Whether the effect must wait until the log has no I/O in flight.
 pub(super) fn rewrites_log(effect: &RaftEffect) -> bool {
     matches!(effect, RaftEffect::Truncate { .. } | RaftEffect::ResetLog { .. })
 }
 
 impl Quorum {
-    /// Begins the job; behind it everything waits.
+    /// Starts the effect's job and blocks all later effects.
     pub(super) fn perform(&mut self, now: Now, effect: RaftEffect, effects: &mut Effects) {
         if rewrites_log(&effect) {
-            // What the log owes comes first in the same lane.
+            // The log's pending file work must run first on the same job queue.
             self.work(effects);
         }
         let Some(running) = &mut self.running else { return };
@@ -107,15 +108,16 @@ impl Quorum {
             Err(IoFailure::Full(_)) if self.stopping && running.is_rewriting => {
                 return self.job_done(now, QuorumJobResult::Closed, effects);
             }
-            // A broker has promised nothing in it.
+            // A broker-only node does not vote, so it can continue without `quorum-state`.
             Err(IoFailure::Full(shortage)) if is_vote && !self.identity.raft.controller => {
-                // Nor can it connect to the new leader then.
+                // Without file descriptors, the broker cannot connect to the new leader either.
                 if shortage == Shortage::Descriptors {
                     self.stall.on_failure("no file descriptors to connect to the quorum leader");
                 }
             }
             Err(IoFailure::Full(_)) => {
-                // A leader writes none of these. Raft's word that it is over waits behind this.
+                // A leader has none of these effects, and Raft's notification of the lost leadership is
+                // queued after this one.
                 running.control(now, controller::Event::Resigned, &mut self.controller_effects);
                 running.out.push_front(effect);
                 running.unblock_at = Some(now.mono.after_ms(RETRY_MS));
@@ -164,7 +166,7 @@ fn perform(
         RaftEffect::SnapshotWrite { id, position, bytes } => {
             disk.open(&part(id), OpenMode::Write)?.write_at(bytes, *position)?;
         }
-        // What stays is removed at the next start.
+        // The next start removes a leftover file.
         RaftEffect::SnapshotAbandon { id } => drop(disk.remove_file(&part(id))),
         RaftEffect::SnapshotFinish { id } => {
             let bytes = disk.read_all(&part(id), store::FILE_BYTES_MAX)?;
@@ -172,7 +174,7 @@ fn perform(
                 let why = format!("the leader's metadata snapshot {} is corrupt", snapshot::file_name(*id));
                 return Ok(RaftWorkResult::BadSnapshot(why));
             }
-            // A sync that has failed is never tried again, whatever the reason was.
+            // A failed sync is never retried, whatever its error.
             disk.open(&part(id), OpenMode::Write)?.sync_all().map_err(io::Error::other)?;
             disk.rename(&part(id), &whole(id))?;
             disk.sync_dir(dir)?;

@@ -1,10 +1,10 @@
-//! Where a request for the controller goes that a core of this node has: to this node's own while that is active, otherwise to the
-//! leader that raft knows. While it knows none, requests wait for a moment.
+//! Routes the local cores' controller requests: to this node's controller while it is active, and otherwise
+//! to the Raft leader. Requests wait briefly while no leader is known.
 //!
 //! Invariants:
 //! - No request waits for a controller that raft has seen replaced.
-//! - No request leaves before this node has caught up with the metadata log once. A registration changes the broker epoch and so
-//!   voids the clean shutdown marker, which a start that cannot catch up must keep.
+//! - No request leaves before this node has caught up with the metadata log once. A registration changes the
+//!   broker epoch and so voids the clean shutdown marker, which a start that cannot catch up must keep.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,7 +16,8 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{CoreId, Token};
 use crate::messages::peer::{Address, PeerError, PeerRequest};
 
-/// How many requests wait for a controller at most, and how long. Then whoever has asked decides anew.
+/// How many requests may wait for a controller, and for how long. After that they fail, and the requester may
+/// retry.
 const DEFERRED_COUNT_MAX: usize = 1024;
 const DEFERRED_MS_MAX: i64 = 2000;
 
@@ -36,7 +37,7 @@ struct Deferred {
     request: Box<PeerRequest>,
 }
 
-/// See the module's comment.
+/// The active controller's location and the requests that wait for it.
 #[derive(Default)]
 pub struct Forwarding {
     active: Active,
@@ -45,7 +46,7 @@ pub struct Forwarding {
 }
 
 impl Forwarding {
-    /// When a request has waited long enough.
+    /// When the oldest deferred request times out.
     pub fn deadline(&self) -> Mono {
         self.deferred.front().map_or(Mono::NEVER, |deferred| deferred.until)
     }
@@ -74,7 +75,7 @@ impl Quorum {
         self.forward(now, effects);
     }
 
-    /// Lets go what has waited for a controller, in the order in which it came.
+    /// Dispatches or expires the deferred requests, in arrival order.
     pub(super) fn forward(&mut self, now: Now, effects: &mut Effects) {
         self.forwarding.has_caught_up |= self.is_caught_up();
         let active = self.active(now.mono);

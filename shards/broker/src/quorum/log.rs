@@ -1,13 +1,13 @@
-//! The metadata log as files: appends in order, syncs behind them, space kept ahead, segments given up.
+//! File I/O of the metadata log: ordered appends, syncs, preallocation and segment deletion.
 //!
-//! Knows neither records nor votes; what is in a batch was decided before.
+//! This module does not interpret records or votes.
 //!
 //! Invariants:
-//! - What raft appended is written in that order or not at all: one write is under way at a time, so that nothing lies behind
-//!   what is missing wherever the process is killed. A sync covers everything appended before it.
-//! - A full disk loses nothing and is no failure: the writes wait for space, and with them the sync that every answer rests
-//!   on. Raft is not told, because nothing that it has said depends on the writes yet.
-//! - Any other failed write, and any failed sync, ends the node: what is on the disk is not known any more.
+//! - Batches are written in append order, with one write in flight, so a kill never leaves a gap. A sync
+//!   covers all earlier appends.
+//! - A full disk loses nothing and is not fatal. Writes wait for space, and so does the sync that every
+//!   response depends on. Raft is not notified, because it has not acknowledged those writes yet.
+//! - Any other failed write and any failed sync is fatal, since the content of the disk is then unknown.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,27 +31,27 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::quorum::QuorumJobResult;
 
-/// How long to wait for space before what could not be written is tried again.
+/// The back-off after a write has found the disk full.
 pub(super) const RETRY_MS: i64 = 500;
-/// Space kept ahead of the log's end, so that a disk that others have filled does not stop the quorum at once: hours of an
-/// idle node. It is asked for again when half of it is used.
+/// The space preallocated after the log's end, so that a full disk does not stop the quorum at once. It lasts
+/// an idle node for hours, and is extended when half of it is used.
 const RESERVE_BYTES: u64 = 4 << 20;
-/// It is asked for in pieces, because a nearly full disk refuses a large one whole: what it has must still be kept, or the
-/// next start finds no room for its vote.
+/// Preallocation uses small pieces, because a nearly full disk rejects a large one entirely. The remaining
+/// space must still be claimed, or the next start cannot persist its vote.
 const RESERVE_PIECE_BYTES: u64 = 128 << 10;
 
-/// Batches on their way into the log, in its order.
+/// The batches that have yet to be written, in log order.
 #[derive(Default)]
 pub(super) struct Writes {
     waiting: VecDeque<Write>,
-    /// How many of them, from the first on, are under way: one behind the other in one file.
+    /// The count of leading batches in flight. They are contiguous in one file.
     under_way: usize,
-    /// When what found the disk full is tried again.
+    /// When to retry after a full disk.
     pub(super) retry_at: Option<Mono>,
     pub(super) is_full: bool,
     /// The last failed write has requested space from the reserve (`space`).
     has_tried_reserve: bool,
-    /// Of all that waits.
+    /// The total bytes in `waiting`.
     size: usize,
 }
 
@@ -60,7 +60,7 @@ impl Writes {
         self.waiting.is_empty()
     }
 
-    /// Whether so much waits that no more is to be fetched.
+    /// Whether the backlog is so large that fetching must pause.
     pub(super) fn is_backed_up(&self) -> bool {
         self.size > raft::BATCH_BYTES_MAX
     }
@@ -73,7 +73,7 @@ struct Write {
     bytes: Bytes,
 }
 
-/// How far space is kept in which segment.
+/// The end of the preallocated space in a segment.
 #[derive(Default)]
 pub(super) struct Reserve {
     segment: Offset,
@@ -105,7 +105,7 @@ impl Quorum {
         self.write_next(effects);
     }
 
-    /// Writes what waits and lies one behind the other, unless a write is under way or has found the disk full.
+    /// Writes the next contiguous batches, unless a write is in flight or backing off.
     pub(super) fn write_next(&mut self, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let writes = &mut running.writes;
@@ -122,7 +122,7 @@ impl Quorum {
         effects.push(Effect::Append { token, file, position, buffers });
     }
 
-    /// Keeps space ahead of what is to be written at `position`.
+    /// Preallocates space after `position`.
     fn keep_space(&mut self, file: &FileRef, position: u64, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let segment = running.log.active_base();
@@ -155,7 +155,7 @@ impl Quorum {
                     running.log.written(last.end);
                 }
                 if writes.waiting.is_empty() && std::mem::take(&mut writes.is_full) {
-                    // Its preallocations have failed meanwhile.
+                    // Preallocations have failed while the disk was full.
                     running.reserve = Reserve::default();
                     effects.log(Level::Info, "metadata log is writable again", Vec::new());
                 }
@@ -170,7 +170,7 @@ impl Quorum {
                         (FileRef::clone(&first.file), first.position, writes.size as u64);
                     self.allocate_from_reserve(file, position, len, effects);
                 } else {
-                    // Space that is freed goes to the reserve first, so every other retry asks there.
+                    // Freed space refills the reserve first, so every second retry uses the reserve.
                     writes.has_tried_reserve = false;
                     self.on_append_blocked(lack, effects);
                 }
@@ -185,7 +185,7 @@ impl Quorum {
         self.retry_pending_reads(effects);
         self.write_next(effects);
         self.maybe_sync(effects);
-        // An observer has no syncs that this could follow.
+        // File work normally starts after a sync, but an observer never syncs.
         if !self.identity.raft.controller {
             self.work(effects);
         }
@@ -283,7 +283,7 @@ impl Quorum {
         }
     }
 
-    /// Starts what the log owes.
+    /// Starts the log's pending file work.
     pub(super) fn work(&mut self, effects: &mut Effects) {
         let Some(running) = self.running.as_mut().filter(|running| !running.is_rewriting) else { return };
         while let Some(work) = running.log.next_work() {
@@ -310,7 +310,7 @@ impl Quorum {
         }
     }
 
-    /// Removes the renamed segments whose time has come.
+    /// Removes the renamed segments whose deletion delay has passed.
     pub(super) fn remove_segments(&mut self, now: Now, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let mut due: Vec<DeleteSegments> = Vec::new();
@@ -328,7 +328,7 @@ impl Quorum {
         }
     }
 
-    /// Ends the log cleanly; then this core has stopped.
+    /// Closes the log cleanly and then stops this core.
     pub(super) fn close(&mut self, effects: &mut Effects) {
         let Some(running) = &mut self.running else {
             effects.push(Effect::Stopped);
@@ -341,7 +341,7 @@ impl Quorum {
             return;
         }
         self.closing = true;
-        // What found no space was never answered for.
+        // Batches that found no space were never acknowledged.
         let back = (!writes.waiting.is_empty()).then(|| running.log.roll_back());
         let finish = running.log.close();
         let identity = Arc::clone(&self.identity);
@@ -354,7 +354,7 @@ impl Quorum {
             for (_, dir) in markers::marked_dirs(&identity).filter(|_| restores_markers) {
                 let _ = write_clean_shutdown(disk, &dir.path, epoch.0);
             }
-            // What could not be done is done by the recovery at the next start.
+            // If this fails, recovery repairs the log at the next start.
             let _ = back
                 .map_or(Ok(()), |back| perform::roll_back(disk, &back))
                 .and_then(|()| perform::finish(disk, &finish));

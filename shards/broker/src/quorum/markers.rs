@@ -1,7 +1,7 @@
 //! Removes the clean shutdown markers, as the last step before the shards may open logs.
 //!
-//! A start that ends earlier, by an error or a kill, has touched no partition. Its markers stay, and with them the broker's place among
-//! the eligible leader replicas (KIP-966).
+//! A start that ends earlier, by an error or a kill, has touched no partition. Its markers stay, and with
+//! them the broker's place among the eligible leader replicas (KIP-966).
 //!
 //! Invariant: no shard gets an image while a log dir that is in service has its marker.
 
@@ -50,7 +50,7 @@ impl Quorum {
         results: &[(u16, IoResult<()>)],
         effects: &mut Effects,
     ) {
-        // `close` writes them again.
+        // `close` restores the markers.
         if self.stopping {
             return;
         }

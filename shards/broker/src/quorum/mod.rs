@@ -1,12 +1,12 @@
-//! The quorum's core: the metadata log, its state machine above, and what the shards are told of it.
+//! The quorum's core: the metadata log, the controller, and the publication of metadata to the shards.
 //!
-//! Joins four rooms: `raft` decides what is in the log, `storage` lays it out, `metadata` makes records of requests and
-//! images of records, and `connections` serve the controller's listener. It decides only their order.
+//! It only sequences four components: `raft` decides the log's content, `storage` stores it, `metadata` turns
+//! requests into records and records into images, and `connections` serves the controller listener.
 //!
 //! Invariants:
-//! - Effects of `raft` are performed in order; behind one that must be durable first, the others wait.
-//! - An image is published before any answer that rests on it leaves, on the same lanes.
-//! - What a shard is told was committed.
+//! - Raft effects are performed in order. An effect that must be durable blocks the later ones.
+//! - An image is published before any response that depends on it, on the same channels.
+//! - Shards see only committed metadata.
 
 mod calls;
 mod diskless;
@@ -63,24 +63,24 @@ use crate::node::{Identity, Node};
 use crate::peers::links::Links;
 use crate::report::{Report, ReportRequest};
 
-/// Lines of the log that strangers can cause: so many in so long.
+/// The rate limit on log messages that remote nodes can trigger: a count per window.
 const STRANGER_LINES_MAX: u32 = 10;
 const STRANGER_LINES_MS: i64 = 60_000;
 
-/// Whom an answer of the controller is for.
+/// The destination of a controller response.
 enum Origin {
     /// A core of this process, for itself or for a client.
     Core { core: CoreId, token: Token, client: Option<Box<Client>> },
     /// A connection of the controller's listener.
     Conn { request: RequestRef, head: RequestHead },
-    /// The same, with a client's request wrapped in an envelope by another broker.
+    /// A connection on which another broker has forwarded a client's request in an Envelope.
     Envelope { request: RequestRef, head: RequestHead, inner: RequestHead, client: Box<Client> },
     /// This core itself.
     Own,
 }
 
 impl Origin {
-    /// The client whose request it is; `None` where a node asks for itself over the peer seam.
+    /// The requesting client; `None` for this node's own requests.
     fn client<'a>(&'a self, connections: &'a Connections) -> Option<&'a Client> {
         match self {
             Self::Core { client, .. } => client.as_deref(),
@@ -91,11 +91,11 @@ impl Origin {
     }
 }
 
-/// What a write, a sync or a read was for.
+/// The purpose of a file operation in flight.
 enum Operation {
     Append,
     Sync(SyncToken, SyncPlan),
-    /// Of the log, for an answer to another replica.
+    /// A log read for another replica's Fetch.
     Read(Box<crate::messages::quorum::PendingRead>),
 }
 
@@ -116,43 +116,43 @@ struct Running {
     blocked: bool,
     writes: log::Writes,
     reserve: log::Reserve,
-    /// When the first of them is tried again, which has found no space.
+    /// When to retry the first effect in `out` after a full disk.
     unblock_at: Option<Mono>,
-    /// A job cuts the log or replaces it: nothing else may touch its files.
+    /// A job is truncating or replacing the log and has exclusive use of its files.
     is_rewriting: bool,
-    /// From raft's wish for a sync to the end of it.
+    /// Set from Raft's sync request until the sync completes.
     is_syncing: bool,
     sync: Option<SyncToken>,
-    /// One that found no descriptor, and when it is tried again.
+    /// A sync that lacked a file descriptor, and its retry time.
     late_sync: Option<(Mono, SyncToken, SyncPlan)>,
     policy: Policy,
     snapshotting: bool,
     is_snapshot_due: bool,
-    /// From old to new.
+    /// Oldest first.
     snapshots: Vec<SnapshotFile>,
-    /// The last one that this run has written: when, and its size.
+    /// The time and size of the last snapshot written in this run.
     snapshot: Option<(Timestamp, u64)>,
-    /// How many this run has read.
+    /// The count of snapshots loaded in this run.
     snapshots_read: u64,
-    /// How often this run has heard of a new leader.
+    /// The count of new leaders observed in this run.
     leaders_seen: u64,
     retention_at: Mono,
     /// Renamed segments that are removed later.
     removals: Vec<(Mono, DeleteSegments)>,
-    /// Answers that wait until their records are written.
+    /// Fetch responses that wait until their records are written.
     pending_reads: Vec<crate::messages::quorum::PendingRead>,
     last_timestamp: Timestamp,
-    /// Whether the controller has led in this run; from then on it is asked things.
+    /// Whether the controller has been active in this run. Only then are requests routed to it.
     has_led: bool,
-    /// Whether the image is known to be of this run's time; see `publish`.
+    /// Whether the image is known to be no older than this run; see `publish`.
     is_current: bool,
     /// Whether an image has had the registration of this run's broker.
     was_registered: bool,
-    /// The other node that has last answered as the leader, and when.
+    /// The last other node that responded as the leader, and when.
     last_heard: Option<(BrokerId, Mono)>,
     /// The previous leader, while the session of its broker is shortened.
     predecessor: Option<BrokerId>,
-    /// The highest that a leader has reported in a Fetch response.
+    /// The largest high watermark that a leader has reported in a Fetch response.
     leader_high_watermark: Option<Offset>,
 }
 
@@ -162,7 +162,8 @@ impl Running {
         self.raft.role() == RoleName::Leader && self.raft.leader_and_epoch().epoch == epoch
     }
 
-    /// Hands an event to the controller, whose records go behind those that the quorum has written itself.
+    /// Passes an event to the controller, preceded by the log end offset, since Raft appends control records
+    /// of its own.
     fn control(&mut self, now: Now, event: controller::Event<'_>, made: &mut Vec<controller::Effect>) {
         if let controller::Event::Request { request, .. } = &event {
             let may_raise = matches!(request, controller::Request::UpdateFeatures(_))
@@ -175,7 +176,7 @@ impl Running {
     }
 }
 
-/// Counts the lines of the log that others can cause as often as they like.
+/// Rate-limits the log messages that remote nodes can trigger.
 #[derive(Default)]
 struct StrangerLines {
     since: Mono,
@@ -183,7 +184,7 @@ struct StrangerLines {
 }
 
 impl StrangerLines {
-    /// Whether one more may be written.
+    /// Counts a message and returns whether it may be logged.
     fn allows(&mut self, now: Mono) -> bool {
         if now >= self.since.after_ms(STRANGER_LINES_MS) {
             *self = Self { since: now, count: 0 };
@@ -193,7 +194,7 @@ impl StrangerLines {
     }
 }
 
-/// See the module's comment.
+/// The state machine of the quorum's core.
 pub struct Quorum {
     node: Node,
     identity: Arc<Identity>,
@@ -210,11 +211,12 @@ pub struct Quorum {
     ready: VecDeque<ConnId>,
     running: Option<Box<Running>>,
     started: bool,
-    /// When the directory is read, again if the disk was full.
+    /// When to load the metadata directory, or to retry that after a full disk.
     find_at: Mono,
     stopping: bool,
     closing: bool,
-    /// The disk has no room for what all else waits behind. Raft hears of no request and no time meanwhile, or its effects would pile up.
+    /// A blocking effect has found the disk full. Meanwhile Raft gets no requests or ticks, or its effects
+    /// would pile up.
     is_full: bool,
     stranger_lines: StrangerLines,
     calls: Map<Token, calls::Call>,
@@ -277,8 +279,8 @@ impl Quorum {
         self.drive(now, effects);
     }
 
-    /// Goes on until neither state machine has anything more to say. Nothing that comes from outside reaches them meanwhile:
-    /// what the controller proposes goes where it saw the log end.
+    /// Performs the effects of Raft and the controller until neither has more. No outside event intervenes,
+    /// so the controller's records land at the log end offset that it saw.
     fn drive(&mut self, now: Now, effects: &mut Effects) {
         loop {
             let Some(running) = &mut self.running else { return };
@@ -315,7 +317,7 @@ impl Quorum {
                 let Some((origin, version)) = self.pending_requests.remove(&token.0) else { return };
                 let mut has_resigned = false;
                 response.each_error_code(&mut |code| has_resigned |= code == ErrorCode::NotController.code());
-                // The broker that has passed a client's request on tries the next controller.
+                // The forwarding broker retries with the next controller.
                 match origin {
                     Origin::Core { core, token, client: Some(_) } if has_resigned => {
                         let result = Err(PeerError::Disconnected);
@@ -337,7 +339,8 @@ impl Quorum {
         }
     }
 
-    /// The controller goes by where its records lie: where they do not, it must not lead.
+    /// Resigns unless the records were appended at `base`, since the controller's state depends on their
+    /// offsets.
     fn proposed(
         &mut self,
         now: Now,
@@ -350,7 +353,7 @@ impl Quorum {
         if proposed.is_ok_and(|proposed| proposed.first == base) {
             return;
         }
-        // A quorum on its way out takes none, nor does a leader that was deposed a moment ago.
+        // The failure is expected during shutdown and just after a loss of leadership.
         if !self.stopping && running.leads(epoch) {
             let what = vec![("epoch", epoch.to_string()), ("offset", base.to_string())];
             effects.log(
@@ -384,7 +387,7 @@ impl Quorum {
                 {
                     self.stall.on_failure("the leader's records do not continue this node's metadata log");
                 }
-                // Whoever reaches the listener may name a leader.
+                // Any client of the listener can claim a leader, so that is only a warning.
                 let level = match fault {
                     Fault::InconsistentLeader { .. } => Level::Warn,
                     _ => Level::Error,
@@ -445,7 +448,7 @@ impl Quorum {
         self.maybe_register(now, effects);
     }
 
-    /// What is due by the clock and no state machine's affair.
+    /// Runs the timers that belong to neither Raft nor the controller.
     fn run_periodic_tasks(&mut self, now: Now, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         if running.unblock_at.take_if(|at| *at <= now.mono).is_some() {
@@ -472,7 +475,8 @@ impl Quorum {
         }
     }
 
-    /// A leader resigns, and stays to vote until it has a successor or an election's time is over. Anybody else just goes.
+    /// A leader resigns, and keeps voting until it has a successor or the election times out. Any other node
+    /// stops at once.
     fn stop(&mut self, now: Now, effects: &mut Effects) {
         let Some(running) = &self.running else {
             self.stopping = true;
@@ -490,7 +494,7 @@ impl Quorum {
         }
     }
 
-    /// Once, however often it is tried.
+    /// Logs a full disk once, however many retries follow.
     fn log_full(&mut self, effects: &mut Effects) {
         if !std::mem::replace(&mut self.is_full, true) {
             let what = "metadata log dir is full; the quorum starts when space is free";
@@ -501,7 +505,7 @@ impl Quorum {
     fn job_done(&mut self, now: Now, done: QuorumJobResult, effects: &mut Effects) {
         match done {
             QuorumJobResult::Loaded(Ok(found)) => self.begin(now, found, effects),
-            // Opening a log may write what is missing beside it.
+            // Opening a log may rebuild missing files, which needs space.
             QuorumJobResult::Loaded(Err(IoFailure::Full(_))) => {
                 self.started = false;
                 self.find_at = now.mono.after_ms(log::RETRY_MS);
@@ -540,7 +544,7 @@ impl Machine for Quorum {
             event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
             Event::Dialed { token, result } => self.probed(now, token, result, effects),
             Event::PeerResponse { token, result } => self.answered(now, token, result, effects),
-            // Its own stay as they are.
+            // Controller listeners do not change at run time.
             Event::ListenerAdded { .. } | Event::Security(_) => {}
             Event::Accepted { conn, listener, address } => {
                 self.connections.accept(now.mono, &self.node, (conn, listener, address), effects);
@@ -581,7 +585,7 @@ impl Machine for Quorum {
                 self.ready.push_back(conn);
             }
             Event::PeerRequest { from, token, request } => self.asked(now, from, token, request, effects),
-            // The broker needs its controller to the last: this core stops when the shards say that they have.
+            // The broker needs its controller until the end, so this core stops after the shards.
             Event::Mesh { message: Mesh::Stop, .. } => self.stop(now, effects),
             Event::Mesh { message: Mesh::SetLogLevel { logger, level }, .. } => {
                 self.node.loggers.set(logger, level);
@@ -622,7 +626,7 @@ impl Machine for Quorum {
     }
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
-        // What has waited for the log's files to rest.
+        // Some effects have waited for the log's I/O to complete.
         self.drive(now, effects);
         self.pump(now, effects);
         self.check_space(now, effects);
@@ -692,7 +696,7 @@ impl Quorum {
     }
 }
 
-/// Starts a job whose end comes to `Quorum::job_done`.
+/// Starts a file job whose result goes to `Quorum::on_job`.
 fn job(effects: &mut Effects, work: impl FnOnce(&dyn Disk) -> QuorumJobResult + Send + 'static) {
     effects.job(JobQueue::File, move |disk| JobResult::Quorum(Box::new(work(disk))));
 }

@@ -1,6 +1,6 @@
-//! The metadata log as it lies in its directory, read before a node starts on it or without one ever starting.
+//! Reads the metadata log from its directory without a running node.
 //!
-//! Reads and changes nothing. What cannot be read is left to the recovery, which says what is wrong with it.
+//! This module never writes. Recovery diagnoses any unreadable data.
 
 use std::io;
 use std::path::Path;
@@ -24,7 +24,7 @@ pub struct Found {
 }
 
 impl Found {
-    /// Reads a metadata log's directory; there may be none.
+    /// Reads the metadata log's directory. A missing directory counts as empty.
     pub fn read(disk: &dyn Disk, path: &Path) -> io::Result<Self> {
         let entries = match disk.list(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
@@ -37,7 +37,7 @@ impl Found {
         let read = |name: &str| disk.read_all(&path.join(name), FILE_BYTES_MAX);
         let mut snapshots: Vec<SnapshotId> = snapshots.collect();
         snapshots.sort_unstable_by_key(|id| (id.end, id.epoch));
-        // One that ends in the middle says nothing of the topics behind that. The recovery passes over it too.
+        // An incomplete snapshot lacks topics, so it is skipped, as in recovery.
         let mut snapshot = None;
         while snapshot.is_none()
             && let Some(id) = snapshots.pop()
@@ -54,7 +54,7 @@ impl Found {
         Ok(Self { snapshot, segments })
     }
 
-    /// Everything that was read, as it lay there.
+    /// The raw bytes of the snapshot and the segments.
     pub fn bytes(&self) -> impl Iterator<Item = &[u8]> {
         self.snapshot.iter().map(|(_, bytes)| bytes).chain(&self.segments).map(Vec::as_slice)
     }
@@ -67,7 +67,7 @@ impl Found {
             .is_some_and(|batch| batch.base_offset().0 > self.snapshot.as_ref().map_or(0, |(id, _)| id.end.0))
     }
 
-    /// The cluster as far as it can be read, and why not further.
+    /// Replays as much metadata as possible. Returns the image and the error that stopped the replay, if any.
     #[must_use]
     pub fn image(&self) -> (Image, Option<String>) {
         let mut replay = Replay::new(Image::empty());

@@ -1,11 +1,13 @@
 //! Spreads this broker's replicas evenly over its shards, as they first appear in the images for the shards.
 //!
-//! Replicas that are their partition's preferred leader and the others are spread separately, since leaders do more work. The preferred
-//! leader counts, not the current one, because a broker that starts leads nothing. Knows nothing of traffic, and never moves a partition.
+//! Replicas that are their partition's preferred leader and the others are spread separately, since leaders
+//! do more work. The preferred leader counts, not the current one, because a broker that starts leads
+//! nothing. Knows nothing of traffic, and never moves a partition.
 //!
-//! A follower's shard has one connection to each leader, which can move only if the leader has those partitions on one shard too.
-//! So every broker computes the same plan for the leaders of all brokers, and follows it where that keeps its own shards even.
-//! Plans agree among brokers that have as many shards, and have seen the same topics come and go or started on the same image.
+//! A follower's shard has one connection to each leader, which can move only if the leader has those
+//! partitions on one shard too. So every broker computes the same plan for the leaders of all brokers, and
+//! follows it where that keeps its own shards even. Plans agree among brokers that have as many shards, and
+//! have seen the same topics come and go or started on the same image.
 
 use metadata::delta::{Delta, TopicDelta};
 use metadata::topics::Partition;
@@ -14,8 +16,8 @@ use protocol::{BrokerId, Map};
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::node::owners::Owners;
 
-/// How many more slots a shard may get than the one with the fewest. A slot outlives its partition and binds later ones, so the shard
-/// that is the emptiest while topics come and go must not collect them all.
+/// How many more slots a shard may get than the one with the fewest. A slot outlives its partition and binds
+/// later ones, so the shard that is the emptiest while topics come and go must not collect them all.
 const SLOTS_LEAD_MAX: u32 = 64;
 
 /// The plan is followed until a shard has this share of the mean of replicas.
@@ -37,7 +39,8 @@ struct Plan {
     shards: Map<PartitionKey, u16>,
     /// By preferred leader and shard.
     counts: Map<BrokerId, Vec<u32>>,
-    /// By shard. Among equals the plan keeps these even, and with them the brokers that have a replica of most partitions.
+    /// By shard. Among equals the plan keeps these even, and with them the brokers that have a replica of
+    /// most partitions.
     totals: Vec<u32>,
 }
 
@@ -48,14 +51,15 @@ enum Rank {
 }
 
 impl Placement {
-    /// Of a broker without replicas.
+    /// Starts without any replicas.
     #[must_use]
     pub fn new(broker: BrokerId, shards: u16) -> Self {
         let shards = usize::from(shards.max(1));
         Self { broker, counts: vec![[0; 2]; shards], slots: vec![0; shards], plan: Plan::default() }
     }
 
-    /// Gives an owner to each new replica. Takes every delta that the shards get, in the same order and before they do.
+    /// Gives an owner to each new replica. Takes every delta that the shards get, in the same order and
+    /// before they do.
     pub fn place(&mut self, owners: &Owners, delta: &Delta) {
         let mut new = Vec::new();
         for topic in &delta.topics {
@@ -86,8 +90,8 @@ impl Placement {
         }
     }
 
-    /// One topic may be all the traffic, so its replicas go to different shards even where one shard has far fewer than the others.
-    /// Among equals the shard of the hash comes first.
+    /// One topic may be all the traffic, so its replicas go to different shards even where one shard has far
+    /// fewer than the others. Among equals the shard of the hash comes first.
     fn spread(&mut self, owners: &Owners, keys: &[PartitionKey], rank: Rank, planned_count_max: u32) {
         let shards = self.counts.len();
         let mut of_topic = vec![0u32; shards];

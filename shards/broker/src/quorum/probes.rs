@@ -1,11 +1,13 @@
 //! Detects that a broker's process has exited, long before its session times out.
 //!
-//! The kernel closes the connections of a dead process and refuses new ones to its ports. So the broker's listeners are dialed when
-//! its connections to this controller close, and after an election. Nothing is sent. A broker that is frozen or cut off refuses
-//! nothing, and is left to its session.
+//! The kernel closes the connections of a dead process and refuses new ones to its ports. So the broker's
+//! listeners are dialed when its connections to this controller close, and after an election. Nothing is
+//! sent. A broker that is frozen or cut off refuses nothing, and is left to its session.
 //!
-//! A refusal may also come from a proxy or firewall in front of a live broker. A broker is fenced only if all of these hold:
-//! - This node has reached the same incarnation at the refusing address before. Every controller tries, since it may lead next.
+//! A refusal may also come from a proxy or firewall in front of a live broker. A broker is fenced only if all
+//! of these hold:
+//! - This node has reached the same incarnation at the refusing address before. Every controller tries, since
+//!   it may lead next.
 //! - Every probed listener that was ever reached refuses.
 //! - The broker has no open connection on which it has sent a heartbeat or a metadata Fetch.
 //! - After an election, it has had time to find the new controller.
@@ -26,8 +28,8 @@ use crate::messages::log::Level;
 use crate::messages::peer::{Address, DialError};
 use crate::node::{Identity, Node};
 
-/// The pauses between the dials of one series. A dying process may close its listener last, and Kafka opens its listeners a moment
-/// after it is unfenced.
+/// The pauses between the dials of one series. A dying process may close its listener last, and Kafka opens
+/// its listeners a moment after it is unfenced.
 const PAUSES_MS: [i64; 5] = [25, 75, 200, 700, 3_000];
 /// A registration may name any number of listeners.
 const LISTENERS_COUNT_MAX: usize = 8;
@@ -58,7 +60,7 @@ struct Listener {
     is_refusing: bool,
     dial: Option<Token>,
     next: Mono,
-    /// Those left of the current series.
+    /// The remaining pauses of the current series.
     pauses_ms: &'static [i64],
 }
 
@@ -139,8 +141,8 @@ impl Probes {
         }
     }
 
-    /// This controller has become active. The broker beside its predecessor is the likely casualty and is dialed at once. Any other may
-    /// wait out a request to the old leader before it looks for the new one.
+    /// This controller has become active. The broker beside its predecessor is the likely casualty and is
+    /// dialed at once. Any other may wait out a request to the old leader before it looks for the new one.
     pub(super) fn on_elected(&mut self, now: Mono, predecessor: Option<BrokerId>, request_timeout_ms: i64) {
         let later = now.after_ms(request_timeout_ms.saturating_mul(3) / 2);
         for (id, probe) in &mut self.0 {
@@ -171,7 +173,8 @@ impl Probes {
     }
 }
 
-/// Only a node that is a broker itself knows the inter-broker listener; on a controller the setting is usually at its default.
+/// Only a node that is a broker itself knows the inter-broker listener; on a controller the setting is
+/// usually at its default.
 fn addresses(identity: &Identity, broker: &Broker) -> Vec<Address> {
     let node = &identity.config.node;
     let inter_broker = broker.endpoint(&node.inter_broker_listener).filter(|_| node.is_broker);
@@ -183,7 +186,8 @@ fn addresses(identity: &Identity, broker: &Broker) -> Vec<Address> {
         .collect()
 }
 
-/// An earlier run of this node's own broker needs no dial: it has ended, since this run has locked its log dirs.
+/// An earlier run of this node's own broker needs no dial: it has ended, since this run has locked its log
+/// dirs.
 pub(super) fn own_earlier_run(identity: &Identity, image: &Image) -> Option<controller::Event<'static>> {
     let broker = image.brokers.get(&identity.id)?;
     let is_earlier = broker.incarnation != identity.incarnation

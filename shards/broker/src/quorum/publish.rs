@@ -1,8 +1,8 @@
-//! From committed records to the images that this core and the shards go by.
+//! Applies committed records and publishes the images to this core and the shards.
 //!
-//! Invariant: the first image that shards get is no older than this run. An older one could make them lead what has moved
-//! on, or set partitions aside that it does not know yet. The proof is this run's own registration in it; a node that is
-//! the whole cluster needs none.
+//! Invariant: the shards' first image is no older than this run. An older one could make them lead partitions
+//! that have a new leader, or treat new partitions as strays. An image is current if it has this run's
+//! registration; a single-node cluster needs no such proof.
 
 use std::sync::Arc;
 
@@ -53,7 +53,7 @@ impl Quorum {
         })
     }
 
-    /// Applies what is committed, tells the shards, then lets answers go.
+    /// Applies the committed batches, publishes the image, and then releases the controller's responses.
     pub(super) fn committed(&mut self, now: Now, end: Offset, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         running.log.on_high_watermark(end.min(running.log.end()));
@@ -73,12 +73,14 @@ impl Quorum {
             self.publish_from_log(now, image, delta, effects);
         }
         let Some(running) = &mut self.running else { return };
-        // This run's own registration proves that the image has caught up with the high watermark of its start.
+        // This run's own registration proves that the image has caught up with the high watermark of its
+        // start.
         self.node.are_acls_loaded = self.node.are_acls_loaded
             || self.registration.is_in(&self.identity, &self.node.image)
             || (running.is_current && running.raft.high_watermark().is_some_and(|known| known <= end));
         let has_credentials = self.node.image.metadata_version().has_scram();
-        // If the log's tail was truncated, the high watermark may stay below its old end long after the image has caught up.
+        // If the log's tail was truncated, the high watermark may stay below its old end long after the image
+        // has caught up.
         let has_caught_up = self.node.are_acls_loaded;
         self.node
             .authentication
@@ -155,7 +157,8 @@ impl Quorum {
 
     fn send_to_shards(&mut self, update: MetadataUpdate, effects: &mut Effects) {
         self.placement.place(&self.identity.owners, &update.delta);
-        // A NoOp record only advances the offset, which shard 0 reports in its heartbeats. The others may sleep on.
+        // A NoOp record only advances the offset, which shard 0 reports in its heartbeats. The others may
+        // sleep on.
         let count =
             if matches!(self.feed, Feed::Live) && update.delta.is_empty() { 1 } else { self.identity.shards };
         let update = Arc::new(update);
@@ -165,7 +168,8 @@ impl Quorum {
     }
 }
 
-/// Whether another process has just registered under this broker's id. What the image says of that id is not about these logs then.
+/// Whether another process has just registered with this broker's id. The image's replicas for that id then
+/// do not describe these logs.
 fn is_replaced(identity: &Identity, before: Option<&Broker>, after: Option<&Broker>) -> bool {
     after.is_some_and(|after| {
         after.incarnation != identity.incarnation

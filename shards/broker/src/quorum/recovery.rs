@@ -1,7 +1,7 @@
-//! From the metadata log's directory to state machines that go on where the last run ended.
+//! Restores Raft and the controller from the metadata log's directory.
 //!
-//! A snapshot at offset 0 is the bootstrap records of a formatted directory, which the controller writes into an empty
-//! log; any other is the state before the log's first batch that matters.
+//! A snapshot at offset 0 holds the bootstrap records of a formatted directory, which the controller appends
+//! to an empty log. Any other snapshot is the state from which the log is replayed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -41,29 +41,31 @@ impl Quorum {
         });
     }
 
-    /// Without a restart of the system since, and after a clean stop anyway, writes have reached the file in order: damage with sound
-    /// batches behind it was acknowledged. A broker-only node has acknowledged nothing: it truncates the log there and fetches the rest again.
+    /// After a clean shutdown, or without a reboot, writes have reached the file in order. A corrupt batch
+    /// followed by valid ones was then acknowledged. A broker-only node has acknowledged nothing, so it
+    /// truncates there and fetches the rest again.
     fn last_run(&self) -> store::LastRun {
         let dirs = &self.identity.dirs;
         let in_order = self.identity.metadata_restarted.is_none() && self.identity.raft.controller;
         match dirs.iter().find(|dir| self.path.parent() == Some(&dir.path)) {
             Some(dir) => store::LastRun { in_order, unsynced: !dir.clean },
-            // One of its own has no marker: the same run has written to the others.
+            // A separate metadata dir has no clean shutdown marker, so the markers of the log dirs decide.
             None => {
                 store::LastRun { in_order, unsynced: dirs.is_empty() || !dirs.iter().all(|dir| dir.clean) }
             }
         }
     }
 
-    /// The cluster that it would begin with by what lies in its directory; if it would not, why. For a look at a directory that nobody
-    /// starts on: `disk` keeps what is written to it for itself.
+    /// Dry-runs recovery. Returns the image that the node would start with, or the startup error. `disk` must
+    /// keep its writes away from the real directory.
     pub fn examine(identity: Arc<Identity>, disk: &dyn Disk, now: Now) -> Result<Image, String> {
         let mut quorum = Self::new(identity, Rng::new(1));
         let last_run = quorum.last_run();
         let found = store::find(disk, &quorum.path, &quorum.identity.metadata_log, last_run, now);
         let found = found.map_err(|error| format!("{}: {error}", quorum.path.display()))?;
         let mut running = quorum.recover(now, found, &mut Effects::default())?;
-        // A start applies them when they are committed, which the only voter does with all that it has, and ends at one that does not fit.
+        // A sole voter commits and applies its whole log at startup, and exits at a batch that does not
+        // apply.
         for batch in &running.unapplied {
             apply(&mut running.replay, &batch.bytes, &mut running.last_timestamp)?;
         }
@@ -71,7 +73,7 @@ impl Quorum {
         Ok(running.replay.image().clone())
     }
 
-    /// The directory is read: the state machines begin.
+    /// Starts Raft and the controller from the loaded directory.
     pub(super) fn begin(
         &mut self,
         now: Now,
@@ -192,7 +194,7 @@ impl Quorum {
         {
             let before = raft::quorum_state::static_voters(found.quorum_state.as_deref().unwrap_or_default());
             check_new_voters(&before, raft.voters())?;
-            // No refusal: the others may have raised the version since its log ends.
+            // This is only a warning: the quorum may have upgraded `kraft.version` after this log's end.
             if raft.voters().list().is_empty() {
                 effects.log(
                     Level::Warn,
@@ -203,7 +205,7 @@ impl Quorum {
             }
         }
         if let Some(error) = unread_state {
-            // The only voter may go on without its vote, since nobody else has one; and a broker has none.
+            // A sole voter cannot vote for another node, and a broker does not vote, so both may continue.
             if self.identity.raft.controller && !raft.voters().is_only(me) {
                 return Err(format!(
                     "{} cannot be read ({error}), and without it this controller could vote twice in one election. Remove \
@@ -259,7 +261,7 @@ impl Quorum {
     }
 }
 
-/// A node that cannot lead and knows nobody to ask would wait for ever.
+/// Fails a node that can neither lead nor find another controller, since it would wait forever.
 fn check_voters(voters: &VoterSet, me: ReplicaKey, is_used: bool) -> Result<(), String> {
     match voters.list() {
         _ if voters.is_only(me) => Ok(()),
@@ -280,7 +282,8 @@ fn check_voters(voters: &VoterSet, me: ReplicaKey, is_used: bool) -> Result<(), 
     }
 }
 
-/// New static voters that are a majority by themselves would elect a leader with an empty log, which this node would follow.
+/// New static voters that are a majority by themselves would elect a leader with an empty log, which this
+/// node would follow.
 fn check_new_voters(before: &[BrokerId], voters: &VoterSet) -> Result<(), String> {
     let new_count = voters.list().iter().filter(|voter| !before.contains(&voter.key.id)).count();
     if before.is_empty() || 2 * new_count <= voters.list().len() {
@@ -295,7 +298,7 @@ fn check_new_voters(before: &[BrokerId], voters: &VoterSet) -> Result<(), String
     ))
 }
 
-/// The cluster as a snapshot has it.
+/// Builds the image of a snapshot.
 pub(super) fn image_of(id: SnapshotId, contents: &Contents<'_>) -> Result<Image, String> {
     let mut replay = Replay::default();
     for record in decode_all(contents.records.iter().copied())? {
@@ -311,7 +314,8 @@ pub(super) fn image_of(id: SnapshotId, contents: &Contents<'_>) -> Result<Image,
     Ok(replay.image().clone())
 }
 
-/// The SCRAM credentials that the log has if all of it is committed, or those of the bootstrap records if it has no metadata yet.
+/// The SCRAM credentials that the log has if all of it is committed, or those of the bootstrap records if it
+/// has no metadata yet.
 fn uncommitted(
     applied: &Replay,
     unapplied: &VecDeque<UnappliedBatch>,

@@ -1,5 +1,5 @@
-//! The registration of this controller in the metadata log: once a run, from the level on that has such records. It is asked
-//! for again until it is read there.
+//! Registers this controller once per run, if the metadata version supports it. The request is retried until
+//! the registration appears in the metadata log.
 
 use metadata::controller::{self, Request};
 use metadata::image::Image;
@@ -15,10 +15,10 @@ use crate::messages::peer::Peer;
 use crate::node::{Identity, ListenerKind};
 use crate::peers;
 
-/// How long the record may take to show after an answer.
+/// How long to wait for the record after a response, before retrying.
 const RETRY_MS: i64 = 1_000;
 
-/// How far it is.
+/// The progress of the controller registration.
 #[derive(Default)]
 pub(super) struct Registration {
     is_done: bool,
@@ -29,7 +29,7 @@ pub(super) struct Registration {
 }
 
 impl Registration {
-    /// Whether it stands in this image, or has stood in an earlier one.
+    /// Whether this image or an earlier one has contained the registration.
     pub(super) fn is_in(&mut self, identity: &Identity, image: &Image) -> bool {
         self.is_done |= has_registered(identity, image);
         self.is_done
@@ -43,8 +43,8 @@ impl Registration {
 }
 
 impl Quorum {
-    /// A duplicate of the active controller's node finds no controller that could reject its registration. It exits as any other
-    /// duplicate does.
+    /// A duplicate of the active controller's node finds no controller that could reject its registration. It
+    /// exits as any other duplicate does.
     pub(super) fn check_duplicate_of_leader(&mut self, now: Now, at: &Standing, effects: &mut Effects) {
         let Some(running) = &self.running else { return };
         let since = &mut self.registration.duplicate_since;
@@ -61,13 +61,13 @@ impl Quorum {
         }
     }
 
-    /// Where this controller leads, what brokers ask comes behind its registration, as with Kafka.
+    /// As in Kafka, an active controller registers itself before it handles broker requests.
     pub(super) fn maybe_register(&mut self, now: Now, effects: &mut Effects) {
         let Some(running) = self.running.as_mut().filter(|_| self.identity.raft.controller) else { return };
         let (identity, registration) = (&*self.identity, &mut self.registration);
         let level = running.replay.image().metadata_version();
         let state = running.controller.state();
-        // A log that was empty has its level only once what the controller has put into it is committed.
+        // An empty log has a metadata version only once the bootstrap records are committed.
         running.has_led |= state.is_some_and(|state| state.metadata_version() == level);
         if !level.has_controller_registration() || registration.is_in(identity, running.replay.image()) {
             return;

@@ -1,8 +1,9 @@
-//! What other replicas of the metadata log ask, and tools that look at the quorum: votes, fetches, pieces of snapshots,
-//! the quorum's description and changes of its voters.
+//! Incoming Raft requests from other replicas and tools: Vote, Fetch, FetchSnapshot, DescribeQuorum and voter
+//! changes.
 //!
-//! `raft` decides the answers and `raft::wire` knows their versions; this reads the records and snapshot bytes that an
-//! answer only names, without ever stalling the core. An answer whose records are not written yet waits for them.
+//! `raft` decides the responses and `raft::wire` encodes them. This module reads the records and snapshot
+//! bytes that a response refers to, without blocking the core. A response waits until its records are
+//! written.
 
 use bytes::Bytes;
 use metadata::controller;
@@ -25,15 +26,15 @@ use crate::messages::ids::Issuer;
 use crate::messages::io::{IoFailure, IoResult, io_result};
 use crate::messages::quorum::{PendingRead, QuorumJobResult};
 
-/// Most bytes of one answer, beside a first batch that is larger. Whoever asks gets the rest with the next; many who take
-/// no answer hold as much each.
+/// The size limit of a response; its first batch may exceed it. This bounds the memory of each fetcher that
+/// does not read its response.
 const ANSWER_BYTES_MAX: i32 = 1 << 20;
-/// Answers that wait until their records are written; the next one says that there are none yet.
+/// The most responses that wait for their records to be written. Further ones return no records.
 const PENDING_READS_MAX: usize = 4096;
-/// Look-ups for one answer; one is enough unless the log changes meanwhile.
+/// The most index lookups per response. One is enough unless the log changes meanwhile.
 const LOOKUPS_MAX: u8 = 4;
 
-/// A request that raft has not answered yet, or whose bytes are being read.
+/// A request that waits for Raft's response or for a read.
 pub(super) struct RaftRequest {
     origin: Origin,
     key: ApiKey,
@@ -59,7 +60,7 @@ fn rejected_fetch(body: &[u8], version: i16, error_code: i16) -> FetchResponse<'
 }
 
 impl Quorum {
-    /// Hands a request to raft. Gives the origin back if the body cannot be read.
+    /// Passes a request to Raft. Returns the origin if the body cannot be decoded.
     pub(super) fn start_raft_request(
         &mut self,
         now: Now,
@@ -113,7 +114,7 @@ impl Quorum {
         }
     }
 
-    /// Raft has decided an answer.
+    /// Sends Raft's response, after reading any bytes that it refers to.
     pub(super) fn respond(&mut self, token: RequestToken, response: Response, effects: &mut Effects) {
         let read = match &response {
             Response::Fetch(fetched) => matches!(fetched.records, Records::Read(_)),
@@ -137,7 +138,7 @@ impl Quorum {
         self.reply(origin, written.map(|()| body), effects);
     }
 
-    /// Starts the next read that an answer needs.
+    /// Starts the next read that a response needs.
     fn read(&mut self, reading: PendingRead, effects: &mut Effects) {
         match &reading.response {
             Response::Fetch(fetched) => {
@@ -213,7 +214,7 @@ impl Quorum {
         }
     }
 
-    /// The bytes of an answer are there, or cannot be had.
+    /// Completes a response with the result of its read.
     pub(super) fn read_done(
         &mut self,
         mut reading: PendingRead,
@@ -239,7 +240,7 @@ impl Quorum {
         self.deliver(reading.token, &reading.response, effects);
     }
 
-    /// Answers whose records have been written meanwhile.
+    /// Retries the responses that have waited for their records to be written.
     pub(super) fn retry_pending_reads(&mut self, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         for reading in std::mem::take(&mut running.pending_reads) {
@@ -248,7 +249,7 @@ impl Quorum {
     }
 }
 
-/// What takes to ask it of the cluster.
+/// The operation on the cluster that the API requires.
 fn needed(key: ApiKey) -> AclOperation {
     match key {
         ApiKey::DescribeQuorum => AclOperation::Describe,

@@ -1,4 +1,4 @@
-//! How this node stands in the quorum, for whoever looks at it.
+//! Reports this node's quorum state to the admin server and the simulator.
 
 use std::sync::Arc;
 
@@ -9,7 +9,8 @@ use super::Quorum;
 use crate::report::{CoreReport, QuorumReport};
 
 impl Quorum {
-    /// For the simulator, which holds the nodes against one another: the consensus once it runs, and what was published last.
+    /// The Raft state and the last published image, once the quorum runs. The simulator compares them across
+    /// nodes.
     #[must_use]
     pub fn state(&self) -> Option<(&Raft, &Arc<Image>)> {
         self.running.as_ref().map(|running| (&running.raft, &self.node.image))
@@ -40,7 +41,7 @@ impl Quorum {
     }
 }
 
-/// As Kafka's metrics name it.
+/// The role's name in Kafka's metrics.
 fn state_of(role: RoleName) -> &'static str {
     match role {
         RoleName::Unattached => "unattached",

@@ -1,4 +1,4 @@
-//! The controller's requests: from the cores of this process over the peer seam, and from its own listener.
+//! Handles controller requests from the cores of this process and from the controller listener.
 
 use bytes::Bytes;
 use metadata::controller;
@@ -20,12 +20,12 @@ use crate::messages::quorum::QuorumJobResult;
 use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
 
-/// Bytes of requests that start in one pass, and what the smallest counts for.
+/// The most request bytes that start in one pass, and the minimum that a request counts for.
 const PUMPED_SIZE_MAX: usize = 64 << 10;
 const REQUEST_SIZE_MIN: usize = 512;
 
 impl Quorum {
-    /// Sends an answer where it belongs; `Err` where no bytes can be made of it.
+    /// Sends a response to its origin. `body` is an error if the response could not be encoded.
     pub(super) fn reply(
         &mut self,
         origin: Origin,
@@ -51,7 +51,8 @@ impl Quorum {
         }
     }
 
-    /// Hands a request to raft or the controller. Gives the origin back if it is for neither or cannot be read.
+    /// Passes a request to Raft or the controller. Returns the origin if the request is unsupported or
+    /// malformed.
     pub(super) fn request(
         &mut self,
         now: Now,
@@ -78,7 +79,7 @@ impl Quorum {
         let token = self.next_request;
         let made = &mut self.controller_effects;
         let (client, node) = (origin.client(&self.connections), &self.node);
-        // A node that asks for itself may do everything.
+        // This node's own requests are always authorized.
         let allows = |operation, resource, name: &str| {
             client.is_none_or(|client| match is_optional(key, operation, resource) {
                 true => client.allows_quietly(node, operation, resource, name),
@@ -119,7 +120,8 @@ impl Quorum {
         Ok(())
     }
 
-    /// Rejects a request that arrives before the ACLs are loaded. Returns the origin if the body cannot be decoded.
+    /// Rejects a request that arrives before the ACLs are loaded. Returns the origin if the body cannot be
+    /// decoded.
     fn reject_early(
         &mut self,
         origin: Origin,
@@ -137,8 +139,8 @@ impl Quorum {
         Ok(())
     }
 
-    /// Starts what may start, a request of each connection in turn: what an answer lets start goes to the end of the row. So
-    /// much in one pass, since brokers must be heard between requests that take long.
+    /// Starts queued requests, round-robin over the connections. The work per pass is bounded, so that slow
+    /// requests do not starve broker heartbeats.
     pub(super) fn pump(&mut self, now: Now, effects: &mut Effects) {
         let mut size = 0;
         while size < PUMPED_SIZE_MAX
@@ -173,7 +175,7 @@ impl Quorum {
         self.conclude(request, outcome, effects);
     }
 
-    /// Sends an answer, or closes the connection where there is none.
+    /// Sends the response, or closes the connection if there is none.
     pub(super) fn conclude(&mut self, request: RequestRef, outcome: api::Outcome, effects: &mut Effects) {
         let may_go_on = match outcome {
             api::Outcome::Responded(from) => self.connections.respond(request, Reply::Bytes, from, effects),
@@ -184,7 +186,7 @@ impl Quorum {
         }
     }
 
-    /// Serves a request; `None` when the answer comes by another way.
+    /// Dispatches a request. Returns `None` if its handler sends the response separately.
     fn serve(
         &mut self,
         now: Now,

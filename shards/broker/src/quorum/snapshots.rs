@@ -1,7 +1,7 @@
-//! Snapshots of the metadata: made when enough was written or enough time has passed, and given up by retention.
+//! Writes metadata snapshots after enough bytes or time, and deletes them by retention.
 //!
-//! `raft::snapshot` knows when one is due, what is in it and which ones stay; this performs it. A snapshot that cannot be
-//! written costs nothing but the log it would have replaced.
+//! `raft::snapshot` has the policy and the format; this module does the I/O. A failed snapshot only means
+//! that the log is kept longer.
 
 use std::io;
 
@@ -19,11 +19,11 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::quorum::QuorumJobResult;
 
-/// How often retention by time is looked at; Kafka's interval.
+/// The interval of the retention check, as in Kafka.
 pub(super) const RETENTION_CHECK_MS: i64 = 60_000;
 
 impl Quorum {
-    /// Begins a snapshot of the state before `end`, which is the newest one there is.
+    /// Starts a snapshot of the current image, which covers the offsets before `end`.
     pub(super) fn snapshot(&mut self, now: Now, end: Offset, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let Some(id) = running.raft.snapshot_id(end) else { return };
@@ -31,7 +31,8 @@ impl Quorum {
             return;
         }
         (running.snapshotting, running.is_snapshot_due) = (true, false);
-        // A start takes the log before a snapshot's end for synced, and others may have committed it without this node.
+        // Recovery assumes that the log is synced up to a snapshot's end, but other voters may have committed
+        // it without this node.
         let is_alone = running.raft.voters().is_only(self.identity.raft.key());
         let unsynced =
             (!is_alone).then(|| names::segment_path(&self.path, running.log.active_base(), names::LOG));
@@ -48,7 +49,7 @@ impl Quorum {
             let level = image.metadata_version();
             for record in image.to_records() {
                 let mut value = Vec::new();
-                // What it left out would be gone with the log before it.
+                // A skipped record would be lost once the log before the snapshot is deleted.
                 record.encode(level, &mut value).map_err(|_| io::ErrorKind::InvalidData)?;
                 writer.append(now, [Bytes::from(value)]);
             }
@@ -86,11 +87,12 @@ impl Quorum {
         }
     }
 
-    /// Gives up what retention does not keep: snapshots, and the log before the oldest that stays.
+    /// Deletes expired snapshots and the log before the oldest remaining one.
     pub(super) fn retain(&mut self, now: Now, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         running.retention_at = now.mono.after_ms(RETENTION_CHECK_MS);
-        // Nobody is told whether space could be kept: what was refused is asked for again, the rest costs nothing.
+        // Preallocation does not report failures, so it is repeated. That is free for ranges that are already
+        // allocated.
         running.reserve = Reserve::default();
         let settings = self.identity.config.settings();
         let keep = retain_from(
@@ -105,11 +107,11 @@ impl Quorum {
         }
     }
 
-    /// Removes what lies before a snapshot.
+    /// Deletes the snapshots and segments before a snapshot.
     pub(super) fn delete_prefix(&mut self, now: Now, snapshot: SnapshotId, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         running.snapshots.retain(|file| file.id.end >= snapshot.end);
-        // A snapshot ends where something was committed, so the high watermark lies behind it.
+        // A snapshot covers only committed records, so its end is not above the high watermark.
         let _ = running.log.delete_records(snapshot.end);
         running.log.delete_old_segments(now);
         let path = self.path.clone();

@@ -1,8 +1,9 @@
 //! Keeps the quorum able to commit the records that free space, however long its disks have been full.
 //!
 //! A controller that has used up its preallocated space appends into the reserve of its log dir
-//! (`Disk::use_reserve`), and is *short* until the disk has free space again. While any voter is short, the active
-//! controller writes no NoOp records. If no majority has space, it also rejects the changes that can wait.
+//! (`Disk::use_reserve`), and is *short* until the disk has free space again. While any voter is short, the
+//! active controller writes no NoOp records. If no majority has space, it also rejects the changes that can
+//! wait.
 //!
 //! KRaft has no field for this state, so a short follower shows it by the `MaxWaitMs` of its Fetch requests.
 
@@ -99,7 +100,7 @@ impl Quorum {
         if !is_free {
             self.space.check_at = Some(now.mono.after_ms(CHECK_INTERVAL_MS));
         } else if let Some(running) = &mut self.running {
-            // Its preallocations have failed meanwhile.
+            // Preallocations have failed while the disk was full.
             running.reserve = Reserve::default();
             self.space.is_short = false;
             effects.log(Level::Info, "the metadata log has disk space again", Vec::new());

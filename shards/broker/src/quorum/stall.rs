@@ -1,15 +1,17 @@
 //! Takes a broker out of service while its node cannot follow the metadata log.
 //!
-//! The causes are local: a full or hung disk, no file descriptors, records from the leader that cannot be appended. The controller
-//! moves this broker's leaderships sooner or later, and the shards would never learn of it. So they get an image in which the broker
-//! is fenced and leads no replicated partition, and the heartbeats ask the controller to make that true.
+//! The causes are local: a full or hung disk, no file descriptors, records from the leader that cannot be
+//! appended. The controller moves this broker's leaderships sooner or later, and the shards would never learn
+//! of it. So they get an image in which the broker is fenced and leads no replicated partition, and the
+//! heartbeats ask the controller to make that true.
 //!
 //! A full disk is a stall only while the broker cannot follow in memory either (`diskless`).
 //! A quorum that is down or unreachable is no stall: brokers keep serving then, as Kafka's do.
 //!
 //! Invariants:
 //! - The only voter never steps down, because no metadata is committed without it. Nor does the only broker.
-//! - The shards get the real image again only when it shows this broker fenced. No partition is led twice in one leader epoch.
+//! - The shards get the real image again only when it shows this broker fenced. No partition is led twice in
+//!   one leader epoch.
 
 use std::sync::Arc;
 
@@ -25,12 +27,13 @@ use crate::messages::ids::CoreId;
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 
-/// How long a lack of space or descriptors is tolerated: two retries. Any other stall may last a broker session.
+/// How long a lack of space or descriptors is tolerated: two retries. Any other stall may last a broker
+/// session.
 const SHORTAGE_MS: i64 = 1_100;
 
 #[derive(Default)]
 pub(super) struct Stall {
-    /// Since when the node has waited for itself without applying a record.
+    /// Since when a local cause has kept the node from applying records.
     since: Option<Mono>,
     /// A failure other than a pending disk operation. It ends with the next applied record.
     failure: Option<&'static str>,
@@ -122,8 +125,8 @@ impl Quorum {
     }
 }
 
-/// A partition without other replicas keeps its leader: no other broker can take it over. Leader epochs stay, so that clients
-/// prefer what the controller decides.
+/// A partition without other replicas keeps its leader: no other broker can take it over. Leader epochs stay,
+/// so that clients prefer what the controller decides.
 fn without_leaderships(image: &Image, id: BrokerId) -> Image {
     let led =
         image.partitions().filter(|(.., partition)| partition.leader == id && partition.replicas.len() > 1);

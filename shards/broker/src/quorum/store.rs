@@ -1,6 +1,7 @@
-//! The metadata log's directory: found at the start, snapshots written, what retention gave up removed.
+//! File operations on the metadata log's directory: loading it at startup, and writing and deleting
+//! snapshots.
 //!
-//! Straight-line file work for job threads; decides nothing.
+//! These blocking functions run in jobs and contain no policy.
 
 use std::io;
 use std::path::Path;
@@ -19,26 +20,28 @@ use storage::{Disk, Loaded, LogConfig, OpenMode, names};
 pub const QUORUM_STATE: &str = "quorum-state";
 /// No metadata file is larger than this.
 pub(super) const FILE_BYTES_MAX: u64 = 2 << 30;
-/// The control records that begin a snapshot lie within this.
+/// An upper bound on the size of a snapshot's leading control records.
 const HEAD_BYTES_MAX: u64 = 1 << 20;
 
 /// A snapshot's name and content.
 type Snapshot = (SnapshotId, Bytes);
 
-/// How the run before may have left the log.
+/// The state in which the previous run may have left the log.
 #[derive(Clone, Copy, Debug)]
 pub struct LastRun {
-    /// Writes have reached the file in order: damage with sound batches behind it is no torn tail and stays as it is.
+    /// Writes reached the file in order. Corruption followed by valid batches is then not a torn tail, and is
+    /// not truncated.
     pub in_order: bool,
-    /// What is read may not lie on the disk although a sync of it succeeds: one has failed, after which the kernel takes
-    /// what it could not write for written. It is written again.
+    /// The tail must be rewritten. After a failed sync the kernel marks unwritten pages as clean, so readable
+    /// data may not be on disk even if a new sync succeeds.
     pub unsynced: bool,
 }
 
-/// What a failed sync can have left behind: more is not written between two.
+/// The most bytes written between two syncs, and so the most that a failed sync can affect.
 const UNSYNCED_BYTES_MAX: u64 = 16 << 20;
 
-/// Reads the directory, making it if it is not there. The log is always recovered, clean marker or not, as Kafka does.
+/// Loads the directory, and creates it if it is missing. As in Kafka, the log is recovered even after a clean
+/// shutdown.
 pub fn find(
     disk: &dyn Disk,
     path: &Path,
@@ -66,7 +69,7 @@ pub fn find(
             config: config.clone(),
             now: now.wall,
             clean: false,
-            // What a snapshot was made of had been synced: damage before its end is no torn tail.
+            // The log was synced up to the snapshot's end, so corruption before it is not a torn tail.
             recovery_point: whole.last().map_or(Offset::ZERO, |(id, _)| id.end),
             log_start: None,
             holes_above_recovery_point: last_run.in_order,
@@ -119,7 +122,7 @@ pub fn find(
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         Err(error) => return Err(error),
     };
-    // Before the log preallocates what is free.
+    // This must happen before the log preallocates the free space.
     disk.refill_reserve(path);
     Ok(StoredMetadata {
         loaded,
@@ -134,8 +137,8 @@ pub fn find(
     })
 }
 
-/// Takes the newest snapshot out of `whole`. If that is damaged, or ends in the middle, and the log has what is in it, an older
-/// one takes its place, or none; otherwise the recovery says what is wrong with it.
+/// Takes the newest snapshot out of `whole`. If it is corrupt or incomplete and the log still has its
+/// records, falls back to an older snapshot or to none. Otherwise recovery reports the error.
 fn newest_snapshot(
     disk: &dyn Disk,
     path: &Path,
@@ -143,7 +146,7 @@ fn newest_snapshot(
     log: Option<&Loaded>,
 ) -> io::Result<(Option<Snapshot>, Option<SnapshotId>)> {
     let read = |id| disk.read_all(&path.join(snapshot::file_name(id)), FILE_BYTES_MAX).map(Bytes::from);
-    // The bootstrap snapshot counts for an empty log alone.
+    // The bootstrap snapshot matters only for an empty log.
     let is_sound = |id: SnapshotId, bytes: &[u8]| {
         id == SnapshotId::BOOTSTRAP || snapshot::read(bytes).is_ok_and(|contents| contents.is_complete)
     };
@@ -169,7 +172,7 @@ fn newest_snapshot(
     Ok((Some((newest, bytes)), None))
 }
 
-/// Writes the end of the log over itself and syncs it. A disk without room is left as it is.
+/// Rewrites the log's tail in place and syncs it. Gives up without an error if the disk is full.
 fn write_again(disk: &dyn Disk, path: &Path, loaded: &Loaded) -> io::Result<()> {
     let mut left = UNSYNCED_BYTES_MAX;
     for segment in loaded.segments.iter().rev() {
@@ -187,7 +190,7 @@ fn write_again(disk: &dyn Disk, path: &Path, loaded: &Loaded) -> io::Result<()> 
     Ok(())
 }
 
-/// What the header of a snapshot says; of one without a header, the beginning of time, so that retention takes it first.
+/// The timestamp in a snapshot's header; 0 without a header, so that retention deletes that snapshot first.
 fn timestamp_of(disk: &dyn Disk, path: &Path, id: SnapshotId) -> io::Result<Timestamp> {
     let file = disk.open(&path.join(snapshot::file_name(id)), OpenMode::Read)?;
     let mut head = vec![0; file.len()?.min(HEAD_BYTES_MAX) as usize];
@@ -203,7 +206,7 @@ fn timestamp_of(disk: &dyn Disk, path: &Path, id: SnapshotId) -> io::Result<Time
         .unwrap_or(Timestamp(0)))
 }
 
-/// Writes a whole snapshot under its name. Answers its size.
+/// Writes a snapshot atomically and returns its size.
 pub fn write_snapshot(disk: &dyn Disk, path: &Path, id: SnapshotId, bytes: &[u8]) -> io::Result<u64> {
     let part = path.join(snapshot::part_file_name(id));
     let file = disk.open(&part, OpenMode::Truncate)?;
@@ -215,7 +218,8 @@ pub fn write_snapshot(disk: &dyn Disk, path: &Path, id: SnapshotId, bytes: &[u8]
     Ok(bytes.len() as u64)
 }
 
-/// Leaves an empty log that begins at `start`, where a snapshot ends. Interrupted, it leaves a shorter log without a gap.
+/// Leaves an empty log that begins at `start`, where a snapshot ends. Interrupted, it leaves a shorter log
+/// without a gap.
 pub(super) fn reset_log(disk: &dyn Disk, path: &Path, start: Offset) -> io::Result<()> {
     remove_snapshots(disk, path, start)?;
     let mut files: Vec<String> = disk.list(path)?.into_iter().map(|entry| entry.name).collect();

@@ -1,10 +1,11 @@
-//! Topics whose older records lie in remote storage (KIP-405), looked for before a broker starts without tiered storage.
+//! Finds tiered topics (KIP-405) before a broker starts without tiered storage.
 //!
-//! Of such a topic the log dir holds the newest segments only, while its log start and its leader epochs are those of the
-//! remote ones. A node that knows no remote storage would draw both up to what it finds, and Kafka deletes the remote segments
-//! that lie outside of them later. Only the metadata tells such a topic: between two checkpoints any log looks like this.
+//! The log dir holds only the newest segments of such a topic, while its log start offset and leader epochs
+//! cover the remote ones too. Without tiered storage the broker would advance both to the local segments, and
+//! Kafka would later delete the remote segments before them. Only the metadata identifies a tiered topic:
+//! between two checkpoints any log can look like this.
 //!
-//! Reads and changes nothing. What cannot be read is left to the recovery, which says what is wrong with it.
+//! This module never writes. Recovery diagnoses any unreadable data.
 
 use std::io;
 use std::path::Path;
@@ -18,11 +19,11 @@ const KEY: &str = "remote.storage.enable";
 /// The topics in remote storage, by name; `path` is the metadata log's directory.
 pub fn topics(disk: &dyn Disk, path: &Path) -> io::Result<Vec<String>> {
     let found = Found::read(disk, path)?;
-    // Nearly always the end of it: nobody has ever set the key.
+    // In the common case the key was never set, and no replay is needed.
     if !found.bytes().any(names_the_key) {
         return Ok(Vec::new());
     }
-    // What follows a fault cannot be known here.
+    // Records after a corrupt batch are ignored here.
     let (image, _) = found.image();
     let is_tiered = |topic: &str| {
         let value = image.topic_config(topic).and_then(|config| config.get(KEY));

@@ -1,9 +1,9 @@
-//! What the rooms of a core say to one another, and to other cores.
+//! Delivers messages between the modules of a shard, and to and from other cores.
 //!
-//! Partitions never call whoever has asked them: they put their answers down, and `deliver` takes them where they belong, for as long as anything new
-//! comes of it. What is for another core leaves as a message, and comes in there by `on_mesh`.
+//! Partitions never call their requesters. They queue responses, which `deliver` routes until all queues are
+//! empty. A message for another core becomes an effect and arrives there in `on_mesh`.
 //!
-//! Invariant: every `Mesh::PartitionRequest` that comes in is answered exactly once.
+//! Invariant: every incoming `Mesh::PartitionRequest` gets exactly one response.
 
 use std::sync::Arc;
 
@@ -19,11 +19,11 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::turn::Turn;
 
-/// For so many messages the outbox keeps its memory.
+/// The outbox is shrunk when its capacity exceeds this many messages.
 const OUTBOX_KEPT_MAX: usize = 64;
 
 impl Shard {
-    /// Something has happened to a client's connection.
+    /// Calls a handler of `Requests` for a connection event.
     pub(super) fn tell_requests(
         &mut self,
         now: Now,
@@ -35,7 +35,7 @@ impl Shard {
         what(requests, &mut turn, conn);
     }
 
-    /// Takes away what the partitions have to say until they have nothing more to say.
+    /// Routes queued responses, fired watches and messages until none is left.
     pub(super) fn deliver(&mut self, now: Now, effects: &mut Effects) {
         while !self.partitions.responses.is_empty()
             || !self.partitions.fired.is_empty()
@@ -173,7 +173,7 @@ impl Shard {
         }
     }
 
-    /// Sends what the node has to say to other cores; what it says to this one is heard at once.
+    /// Drains the outbox. Messages to this core are handled at once.
     fn post(&mut self, now: Now, effects: &mut Effects) {
         for _ in 0..self.node.outbox.len() {
             let Some((to, message)) = self.node.outbox.pop_front() else { break };

@@ -1,9 +1,10 @@
-//! Dead letters (KIP-1191): records that were rejected, or have reached the delivery count limit, are produced to the group's
-//! dead-letter topic between their states *archiving* and *archived*.
+//! Dead letters (KIP-1191): records that were rejected, or have reached the delivery count limit, are
+//! produced to the group's dead-letter topic between their states *archiving* and *archived*.
 //!
-//! A share-partition has one batch of letters in flight. A job builds it, and it is produced with `acks=all` to whichever broker
-//! leads the letter's partition. A letter may be written twice if a response or the leader is lost. A transaction marker is
-//! delivered like a record, and so can reach the limit too; it is archived without a letter.
+//! A share-partition has one batch of letters in flight. A job builds it, and it is produced with `acks=all`
+//! to whichever broker leads the letter's partition. A letter may be written twice if a response or the
+//! leader is lost. A transaction marker is delivered like a record, and so can reach the limit too; it is
+//! archived without a letter.
 //!
 //! Invariant: deliveries do not wait for the dead-letter topic without end. Records are archived without
 //! letters, which is logged and counted, only if the topic is unusable or an outage has filled the window's
@@ -113,8 +114,9 @@ impl SharePartition {
         }
     }
 
-    /// The partition has located the records of the letters. A new leader's high watermark may still be below them, and a remote read
-    /// may have failed. Both are retried until the source timeout; the letters are then written without keys and values.
+    /// The partition has located the records of the letters. A new leader's high watermark may still be below
+    /// them, and a remote read may have failed. Both are retried until the source timeout; the letters are
+    /// then written without keys and values.
     pub fn on_dead_letter_plan(&mut self, turn: &mut Turn<'_>, result: FetchResult) {
         if let (Some(end), Some(attempt)) = (result.corrupt_end(), &mut self.dead_letters) {
             // The records after the corrupt ones are left for the next batch.
@@ -339,7 +341,8 @@ struct LetterWriter {
 }
 
 impl LetterWriter {
-    /// `source` begins with the batch of the first letter. Letters beyond it are left for the next batch, unless it is unreadable.
+    /// `source` begins with the batch of the first letter. Letters beyond it are left for the next batch,
+    /// unless it is unreadable.
     fn finish(mut self, source: &[u8]) -> LetterBatch {
         let (mut scratch, mut read_end) = (Scratch::default(), None);
         for batch in

@@ -1,10 +1,12 @@
 //! The ShareFetch requests that wait on this shard's share-partitions.
 //!
-//! Each share-partition queues its fetches, and acquires for the oldest one when records become available. Only fetches that get
-//! records are woken, however many wait. A request for partitions of several shards cannot let each of them acquire, or it would
-//! exceed its limits: it leaves probes, and returns for the records.
+//! Each share-partition queues its fetches, and acquires for the oldest one when records become available.
+//! Only fetches that get records are woken, however many wait. A request for partitions of several shards
+//! cannot let each of them acquire, or it would exceed its limits: it leaves probes, and returns for the
+//! records.
 //!
-//! Invariant: a pending fetch is in the queue of each of its share-partitions that has not failed, and has a timer.
+//! Invariant: a pending fetch is in the queue of each of its share-partitions that has not failed, and has a
+//! timer.
 
 use std::sync::Arc;
 
@@ -18,13 +20,14 @@ use crate::messages::share::{Demand, FetchId, FetchRequest, Records, ShareRespon
 use crate::messages::timer::Timer;
 use crate::turn::Turn;
 
-/// A fetch outlasts its deadline while a load or a read that began less than this long ago is in flight. Otherwise a client that
-/// does not wait would never get cold records.
+/// A fetch outlasts its deadline while a load or a read that began less than this long ago is in flight.
+/// Otherwise a client that does not wait would never get cold records.
 const BUSY_GRACE_MS: i64 = 500;
 const BUSY_POLL_MS: i64 = 5;
 /// After this long the next fetch is served, in case a woken probe does not return.
 const PROBE_RETURN_MS: i64 = 2;
-/// A fetch looks at no further partition once it waits for so many reads of logs: they will have records for it.
+/// A fetch looks at no further partition once it waits for so many reads of logs: they will have records for
+/// it.
 const READS_COUNT_MAX: usize = 4;
 
 pub struct PendingFetch {
@@ -108,7 +111,8 @@ impl Shares {
         }
     }
 
-    /// Serves the pending fetches of a share-partition after any change, and starts what that change has made due.
+    /// Serves the pending fetches of a share-partition after any change, and starts what that change has made
+    /// due.
     pub(super) fn serve(&mut self, turn: &mut Turn<'_>, token: Token) {
         let mut index = 0;
         while let Some(partition) = self.partitions.get_mut(&token)
@@ -164,7 +168,8 @@ impl Shares {
         self.serve(turn, created);
     }
 
-    /// Completes a fetch whose session has closed. Errors would make its request try the other partitions again.
+    /// Completes a fetch whose session has closed. Errors would make its request try the other partitions
+    /// again.
     pub(super) fn abort_fetch(&mut self, turn: &mut Turn<'_>, id: FetchId) {
         self.fetches.entry(id).and_modify(|fetch| fetch.errors.clear());
         self.cancel_fetch(turn, id);

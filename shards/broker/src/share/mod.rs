@@ -1,10 +1,10 @@
-//! The partition leader's side of share groups (KIP-932): the share-partitions of this shard's partitions, and on one shard
-//! the share sessions.
+//! The partition leader's side of share groups (KIP-932): the share-partitions of this shard's partitions,
+//! and on one shard the share sessions.
 //!
-//! `window` is the state machine of a share-partition, `partition` ties it to the log (`source`) and to the share coordinator,
-//! `fetches` queues the requests that wait for records, and `dead_letters` writes rejected records to their topic. This module
-//! knows no connection and no encoding of a client's request. `salvage` handles corrupt batches, and `stored`
-//! a state that an administrator has replaced.
+//! `window` is the state machine of a share-partition, `partition` ties it to the log (`source`) and to the
+//! share coordinator, `fetches` queues the requests that wait for records, and `dead_letters` writes rejected
+//! records to their topic. This module knows no connection and no encoding of a client's request. `salvage`
+//! handles corrupt batches, and `stored` a state that an administrator has replaced.
 //!
 //! Invariants:
 //! - a share-partition is loaded by its first fetch, and only while this broker leads the partition;

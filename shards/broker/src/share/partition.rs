@@ -1,4 +1,5 @@
-//! One share-partition on its leader: loads its state, acquires from the log, and writes transitions to the share coordinator.
+//! One share-partition on its leader: loads its state, acquires from the log, and writes transitions to the
+//! share coordinator.
 //!
 //! Invariants:
 //! - it lives in one leader epoch;
@@ -33,8 +34,9 @@ use crate::turn::Turn;
 const RETRY_BACKOFF_MS: i64 = 200;
 /// A share-partition without requests for this long is unloaded.
 const IDLE_MS: i64 = 600_000;
-/// After this long without requests, the next fetch loads the state again. The group may have become empty meanwhile although a
-/// session stayed open, and its offsets may have been altered or deleted. It is well below a member's session timeout.
+/// After this long without requests, the next fetch loads the state again. The group may have become empty
+/// meanwhile although a session stayed open, and its offsets may have been altered or deleted. It is well
+/// below a member's session timeout.
 const STALE_MS: i64 = 10_000;
 
 pub struct SharePartition {
@@ -48,7 +50,8 @@ pub struct SharePartition {
     pub salvage: Option<Box<Salvage>>,
     /// Pending fetches, oldest first.
     pub fetches: VecDeque<FetchId>,
-    /// The group's last session on this broker has closed. Its offsets may be altered now, so the state is unloaded once stored.
+    /// The group's last session on this broker has closed. Its offsets may be altered now, so the state is
+    /// unloaded once stored.
     pub is_abandoned: bool,
     /// It is listed for a write at the end of the pass.
     pub is_listed: bool,
@@ -480,7 +483,8 @@ impl SharePartition {
         Ok(())
     }
 
-    /// Pending fetches keep waiting: the Java client treats a coordinator's error in a ShareFetch response as fatal.
+    /// Pending fetches keep waiting: the Java client treats a coordinator's error in a ShareFetch response as
+    /// fatal.
     fn back_off(&mut self, turn: &mut Turn<'_>) {
         self.stage = if self.is_active() { Stage::Active } else { Stage::Unloaded };
         self.retry_at = turn.now.mono.after_ms(RETRY_BACKOFF_MS);

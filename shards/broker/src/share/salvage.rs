@@ -1,8 +1,8 @@
 //! Gets a share-partition past corrupt batches, since a share consumer cannot seek.
 //!
-//! The leader finds how far neither its log nor remote storage has the records, and then fetches them from the
-//! other replicas, as a consumer would. What a replica returns is delivered from memory. An error does not show
-//! where a replica's own hole ends, so the offsets are tried one by one.
+//! The leader finds how far neither its log nor remote storage has the records, and then fetches them from
+//! the other replicas, as a consumer would. What a replica returns is delivered from memory. An error does
+//! not show where a replica's own hole ends, so the offsets are tried one by one.
 //!
 //! Invariant: offsets are skipped only when every copy has been seen to lack them. A replica or a store that
 //! does not respond makes the share-partition wait.

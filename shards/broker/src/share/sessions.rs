@@ -1,10 +1,11 @@
 //! The share sessions of a broker (KIP-932): one per group and member, with its epoch and its partitions.
 //!
-//! One shard keeps them all, so a request may come on any connection of any shard. A session ends when its client closes it or
-//! when the connection that opened it closes. Whether the member belongs to the group is not checked, as in Kafka.
+//! One shard keeps them all, so a request may come on any connection of any shard. A session ends when its
+//! client closes it or when the connection that opened it closes. Whether the member belongs to the group is
+//! not checked, as in Kafka.
 //!
-//! Invariant: the sessions, and the partitions in all of them together, are bounded, and one group cannot keep
-//! the others from either.
+//! Invariant: the sessions, and the partitions in all of them together, are bounded, and one group cannot
+//! keep the others from either.
 
 use std::sync::Arc;
 
@@ -118,8 +119,8 @@ impl Sessions {
         Ok(SessionState { holder, generation, partitions, added, fetch_count, lock_duration_ms })
     }
 
-    /// Makes room for a new session of a group with fewer than `members_max`, at the cost of a group that has more
-    /// sessions than it can have members. That group loses its least recently used one.
+    /// Makes room for a new session of a group with fewer than `members_max`, at the cost of a group that has
+    /// more sessions than it can have members. That group loses its least recently used one.
     pub fn evict_for(&mut self, request: &SessionRequest, members_max: usize) -> Option<Closed> {
         let own = self.groups.get(&request.group);
         if request.update.is_none()
@@ -157,7 +158,8 @@ impl Sessions {
     }
 }
 
-/// The partitions after an incremental request, and those that it has added. A partition that is in both lists is forgotten.
+/// The partitions after an incremental request, and those that it has added. A partition that is in both
+/// lists is forgotten.
 fn apply(before: Arc<[PartitionKey]>, update: &SessionUpdate) -> (Arc<[PartitionKey]>, Vec<PartitionKey>) {
     let is_kept = |key: &PartitionKey| update.forgotten.binary_search(key).is_err();
     let is_new = |key: &PartitionKey| before.binary_search(key).is_err();

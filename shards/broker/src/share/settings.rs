@@ -1,7 +1,7 @@
 //! The configs of a share group that its partitions' leaders follow.
 //!
-//! They change only with the group's own configs and with `share.version`: the broker settings that give their
-//! defaults and bounds are read-only.
+//! They change only with the group's own configs and with `share.version`: the broker settings that give
+//! their defaults and bounds are read-only.
 
 use std::sync::Arc;
 

@@ -1,8 +1,10 @@
-//! Where the batches of a share-partition lie. Acquiring needs their boundaries; their bytes go out by `sendfile`.
+//! Where the batches of a share-partition lie. Acquiring needs their boundaries; their bytes go out by
+//! `sendfile`.
 //!
-//! The log remembers the boundaries of its recent batches. Older ones are scanned by a job, as are those near an aborted
-//! transaction, whose producers have to be known. The scan of a cold range checks its CRCs and leaves it in the page cache.
-//! The shard never reads a file. Records from remote storage come as bytes, which are kept while they are delivered.
+//! The log remembers the boundaries of its recent batches. Older ones are scanned by a job, as are those near
+//! an aborted transaction, whose producers have to be known. The scan of a cold range checks its CRCs and
+//! leaves it in the page cache. The shard never reads a file. Records from remote storage come as bytes,
+//! which are kept while they are delivered.
 
 use std::io;
 
@@ -26,8 +28,8 @@ use crate::turn::Turn;
 /// The bytes of one read plan, and so of one partition in a response, unless a single batch is larger.
 const PLAN_BYTES_MAX: u32 = 2 << 20;
 const SCAN_BATCHES_COUNT_MAX: usize = 4096;
-/// A scan is twice as large as the one before if that was used up, and otherwise this small. So a consumer that takes a little from
-/// each of many partitions does not have much more read than it gets.
+/// A scan is twice as large as the one before if that was used up, and otherwise this small. So a consumer
+/// that takes a little from each of many partitions does not have much more read than it gets.
 const SCAN_BYTES_MIN: u32 = 256 << 10;
 /// Headers in the page cache are read in blocks of this size.
 const BLOCK_BYTES: usize = 4096;
@@ -86,7 +88,8 @@ pub enum Located {
 }
 
 impl Origin {
-    /// Obtains a read plan or remote records, for records and for dead letters alike. `None` if it comes later, as a response for `purpose`.
+    /// Obtains a read plan or remote records, for records and for dead letters alike. `None` if it comes
+    /// later, as a response for `purpose`.
     pub fn plan(self, turn: &mut Turn<'_>, purpose: Purpose, params: FetchParams) -> Option<FetchResult> {
         let response = match self.ask(turn, purpose, PartitionRequest::Fetch(params)) {
             Some(ShardResponse::Fetch(result)) if result.is_remote() => {
@@ -328,8 +331,8 @@ fn mark_aborted(log: &Log, from: Offset, batches: &mut [BatchPosition]) {
     }
 }
 
-/// Lists the batches that the remote store has returned and checked. As for a consumer, an aborted transaction lasts from its first
-/// offset to its producer's next marker.
+/// Lists the batches that the remote store has returned and checked. As for a consumer, an aborted
+/// transaction lasts from its first offset to its producer's next marker.
 fn scan_remote(bytes: &Bytes, from: Offset, aborted: &[AbortedTransaction]) -> Vec<BatchPosition> {
     let mut aborted: Vec<_> = aborted.iter().map(|txn| (Offset(txn.first_offset), txn.producer_id)).collect();
     aborted.sort_unstable_by(|a, b| b.cmp(a));

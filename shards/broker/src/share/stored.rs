@@ -1,8 +1,8 @@
 //! Detects that the stored state of a loaded share-partition was replaced.
 //!
-//! No request tells a leader that a group's offsets were altered or deleted, and a group that is created again
-//! may have any state epoch. So the leader reads the state again and compares it with what it has written:
-//! before it serves a session that is new on the partition, and periodically while it is in use.
+//! No request tells a leader that a group's offsets were altered or deleted, and a group that is created
+//! again may have any state epoch. So the leader reads the state again and compares it with what it has
+//! written: before it serves a session that is new on the partition, and periodically while it is in use.
 
 use coordinator::share_state::PartitionState;
 use protocol::Mono;

@@ -1,15 +1,16 @@
-//! The state machine of a share-partition: the offsets from its start offset on, with their states, locks and delivery counts.
+//! The state machine of a share-partition: the offsets from its start offset on, with their states, locks and
+//! delivery counts.
 //!
-//! It knows no log, request or coordinator. State is kept per range of like offsets, never per record. A transition that has to be
-//! stored is first queued, then written, and takes effect when the write commits.
+//! It knows no log, request or coordinator. State is kept per range of like offsets, never per record. A
+//! transition that has to be stored is first queued, then written, and takes effect when the write commits.
 //!
 //! Invariants:
 //! - the ranges cover `start..end` without holes, and the first one is not done;
 //! - an offset with a pending transition is neither acquired nor acknowledged (KAFKA-18084);
 //! - no offset is delivered more often than the delivery count limit;
-//! - an offset is delivered for the first time only if it, or its batch, begins within the window's size from the end of
-//!   the backlog, and never more than `OVERSHOOT_COUNT_MAX` offsets beyond it. The *backlog* is the leading
-//!   offsets that are done or wait for their dead letters.
+//! - an offset is delivered for the first time only if it, or its batch, begins within the window's size from
+//!   the end of the backlog, and never more than `OVERSHOOT_COUNT_MAX` offsets beyond it. The *backlog* is
+//!   the leading offsets that are done or wait for their dead letters.
 
 use coordinator::share_state::{BATCHES_COUNT_MAX, StateBatch};
 use protocol::{ErrorCode, Mono, Offset};
@@ -20,8 +21,8 @@ use crate::messages::share::{
 
 /// The upper bound of `share.partition.max.record.locks`.
 const SIZE_MAX: i64 = 10_000;
-/// How far a large batch is acquired beyond the window's size. Each offset can become a state batch of its own, and a write that
-/// the share coordinator rejects would make the same records come again without end.
+/// How far a large batch is acquired beyond the window's size. Each offset can become a state batch of its
+/// own, and a write that the share coordinator rejects would make the same records come again without end.
 const OVERSHOOT_COUNT_MAX: i64 = 20_000;
 /// The bounds of the backlog. Each of its ranges is one state batch.
 const BACKLOG_RANGES_COUNT_MAX: usize = 2_500;
@@ -54,7 +55,8 @@ struct Range {
     state: State,
     pending: Pending,
     delivery_count: i16,
-    /// How many offsets were first delivered together with these. Records that keep failing are delivered in fractions of it.
+    /// How many offsets were first delivered together with these. Records that keep failing are delivered in
+    /// fractions of it.
     span: u16,
     /// A client rejected them; otherwise dead letters are due to the delivery count.
     is_rejected: bool,
@@ -165,7 +167,8 @@ impl Range {
 }
 
 impl Window {
-    /// The stored state. Offsets between the stored ranges were never acknowledged, and are available (KAFKA-18494).
+    /// The stored state. Offsets between the stored ranges were never acknowledged, and are available
+    /// (KAFKA-18494).
     #[must_use]
     pub fn load(start: Offset, stored: &[StateBatch], limits: &Limits) -> Self {
         let mut window = Self { start, ranges: Vec::new(), has_unwritten: false };
@@ -215,8 +218,8 @@ impl Window {
         free.map(|range| range.first).or(Some(self.end()).filter(|end| *end < bound))
     }
 
-    /// Acquires from `batches`, which are all batches of the log from offset `from` on, as far as they go. Offsets that are in no
-    /// batch or in an aborted one are archived.
+    /// Acquires from `batches`, which are all batches of the log from offset `from` on, as far as they go.
+    /// Offsets that are in no batch or in an aborted one are archived.
     pub fn acquire(
         &mut self,
         now: Mono,
@@ -294,7 +297,8 @@ impl Window {
         Ok(must_write)
     }
 
-    /// Releases the records of a closed session. Its locks end now, so that they expire if a write is rolled back.
+    /// Releases the records of a closed session. Its locks end now, so that they expire if a write is rolled
+    /// back.
     pub fn release_all(&mut self, now: Mono, holder: Holder, limits: &Limits) {
         for range in &mut self.ranges {
             if matches!(range.state, State::Acquired { holder: other, .. } if other == holder) {
@@ -365,7 +369,8 @@ impl Window {
         self.has_unwritten
     }
 
-    /// Takes the queued transitions for a write. The next write begins after [`Self::commit`] or [`Self::roll_back`].
+    /// Takes the queued transitions for a write. The next write begins after [`Self::commit`] or
+    /// [`Self::roll_back`].
     pub fn begin_write(&mut self) -> Update {
         self.has_unwritten = false;
         let (mut batches, mut complete_count) = (Vec::<StateBatch>::new(), 0);
@@ -411,7 +416,8 @@ impl Window {
         self.normalize();
     }
 
-    /// The write has failed: its records are acquired or available as before. Those whose dead letters are out stay queued.
+    /// The write has failed: its records are acquired or available as before. Those whose dead letters are
+    /// out stay queued.
     pub fn roll_back(&mut self) {
         for range in &mut self.ranges {
             let Pending::Writing(stored) = range.pending else { continue };
@@ -508,7 +514,8 @@ impl Window {
         }
     }
 
-    /// Applies a change to each of some ascending, disjoint intervals. Only the ranges around them are rebuilt.
+    /// Applies a change to each of some ascending, disjoint intervals. Only the ranges around them are
+    /// rebuilt.
     fn edit<T: Copy>(
         &mut self,
         edits: impl DoubleEndedIterator<Item = (Offset, Offset, T)> + Clone,
@@ -617,8 +624,9 @@ impl<'a> Selection<'a> {
 
     /// How many offsets of an available range are taken.
     ///
-    /// From half the delivery count limit on, records are delivered apart from others and in groups that halve each time, and the
-    /// last attempt is made alone. So one bad record does not take its batch with it into the archive.
+    /// From half the delivery count limit on, records are delivered apart from others and in groups that
+    /// halve each time, and the last attempt is made alone. So one bad record does not take its batch with it
+    /// into the archive.
     fn take_count(&mut self, range: &Range) -> i64 {
         let (count, limit) = (range.delivery_count, self.limits.delivery_count);
         let threshold = ((limit + 1) / 2).max(2);

@@ -1,9 +1,9 @@
-//! A range of a partition's file that may have to come from a disk: asked for, checked and handed on in small pieces.
+//! A range of a segment that may not be in the page cache. It is read, checked and sent in small pieces.
 //!
-//! Knows no connection. Invariants:
-//! - `sent <= asked <= end`; the pieces hold exactly what lies between the first two;
-//! - a batch's last byte is handed on only when its checksum fits and the next header does not contradict its offsets;
-//!   one that the range cuts is not checked.
+//! This module does not depend on connections. Invariants:
+//! - `sent <= requested <= end`, and the pieces hold exactly the bytes from `sent` to `requested`;
+//! - a batch's last byte is released only if its CRC matches and the next header is consistent with its
+//!   offsets. A partial batch at the end of the range is not checked.
 
 use std::collections::VecDeque;
 
@@ -19,11 +19,9 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::IoResult;
 
-/// See the module's comment.
+/// The progress of one partition's cold read.
 pub struct ColdRange {
-    /// Whose bytes they are.
     pub key: PartitionKey,
-    /// The file they lie in.
     pub segment: SegmentId,
     /// `None` for records from remote storage, which are in memory and checked.
     file: Option<FileRef>,
@@ -31,25 +29,25 @@ pub struct ColdRange {
     asked: u64,
     sent: u64,
     end: u64,
-    /// The first batch is no longer than this.
+    /// An upper bound on the size of the first batch.
     first_len: u32,
     checker: Checker,
     pieces: VecDeque<(Token, Piece)>,
-    /// The range ends before a batch that is unsound.
+    /// The range was shortened to end before a corrupt batch.
     is_cut: bool,
 }
 
 enum Piece {
-    /// So many bytes are being read.
+    /// A read of this many bytes is in flight.
     Asked(u32),
-    /// They have come, or fewer.
+    /// The bytes that were read, and the requested length. The read may have been short.
     Came(Bytes, u32),
-    /// They are sound.
+    /// The bytes have passed the CRC check.
     Checked(Bytes),
 }
 
 impl ColdRange {
-    /// The first `len` bytes of what answers a fetch from `from`; all of it lies below `end`.
+    /// Covers the first `len` bytes of the plan for fetch offset `from`. All its offsets are below `end`.
     #[must_use]
     pub fn new(key: PartitionKey, plan: &ReadRange, len: u32, from: Offset, end: Offset) -> Box<Self> {
         let end = end.min(Offset(plan.segment.base.0.saturating_add(plan.segment_span.into())));
@@ -95,36 +93,36 @@ impl ColdRange {
         self.file.is_some()
     }
 
-    /// How much is still to be handed on.
+    /// The bytes that remain to be sent.
     #[must_use]
     pub fn len(&self) -> u32 {
         (self.end - self.sent) as u32
     }
 
-    /// Whether all was handed on.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.sent == self.end
     }
 
-    /// Whether all was asked for.
+    /// Whether reads have been issued for the whole range.
     #[must_use]
     pub fn is_requested(&self) -> bool {
         self.asked == self.end
     }
 
-    /// How much was asked for and not handed on.
+    /// The bytes that were requested from the disk and not yet sent.
     #[must_use]
     pub fn held(&self) -> u32 {
         (self.asked - self.sent) as u32
     }
 
-    /// Asks for the next bytes, `most` at most; says for how many.
+    /// Issues the next read, of at most `most` bytes. Returns its length.
     pub fn request_next(&mut self, token: Token, most: u32, effects: &mut Effects) -> u32 {
         let len = (self.end - self.asked).min(u64::from(most)) as u32;
         let position = self.asked;
         self.asked += u64::from(len);
-        // The header behind a piece confirms the offsets before it; behind the last one it tells where the next fetch begins.
+        // The header after a piece confirms the offsets before it. After the last piece, it locates the start
+        // of the next fetch.
         let behind = HEADER_BYTES as u32;
         let file = self.file.clone().expect("a range in memory has nothing left to ask for");
         effects.push(Effect::Read { token, file, position, len: len + behind });
@@ -132,8 +130,8 @@ impl ColdRange {
         len
     }
 
-    /// Takes what was read; false if it was not asked for here. A read that failed brought nothing: who owns the partition
-    /// finds out why.
+    /// Stores the result of a read. Returns false if the token belongs to another range. A failed read counts
+    /// as empty; the owning shard diagnoses it.
     pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
         let asked = self.pieces.iter_mut().find(|(other, _)| *other == token);
         let Some((_, piece @ Piece::Asked(_))) = asked else { return false };
@@ -143,13 +141,13 @@ impl ColdRange {
         true
     }
 
-    /// Whether the next bytes are there.
+    /// Whether the next piece has been read.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         matches!(self.pieces.front(), Some((_, Piece::Came(..) | Piece::Checked(_))))
     }
 
-    /// Hands on the next bytes if they are there and sound.
+    /// Checks and returns the next piece, if it has been read.
     pub fn take(&mut self) -> Option<Result<Bytes, CorruptBatch>> {
         if !self.is_ready() {
             return None;
@@ -157,7 +155,7 @@ impl ColdRange {
         let bytes = match self.pieces.pop_front()?.1 {
             Piece::Asked(_) => return None,
             Piece::Checked(bytes) => bytes,
-            // The file has ended too soon.
+            // The file ends before the range does.
             Piece::Came(bytes, len) if bytes.len() < len as usize => {
                 let checked = self.checker.take(&bytes);
                 return Some(Err(checked.err().unwrap_or(self.checker.here())));
@@ -168,7 +166,8 @@ impl ColdRange {
                     return Some(Err(unsound));
                 }
                 let is_last = self.sent + u64::from(len) == self.end;
-                // As far as it takes to know the batch that is cut, or the next. What is broken there is met by its reader.
+                // Parses just enough to locate the partial batch or the next one. The next fetch detects any
+                // corruption there.
                 for byte in behind.chunks(1) {
                     if !is_last || self.checker.is_placed() || self.checker.take(byte).is_err() {
                         break;
@@ -181,14 +180,14 @@ impl ColdRange {
         Some(Ok(bytes))
     }
 
-    /// Checks the first bytes before anything is said of them: the range ends where they stop being sound. False if that is at
-    /// once.
+    /// Checks the first piece before the response is encoded, and shortens the range to end before a corrupt
+    /// batch. Returns false if the first batch is corrupt.
     pub fn open(&mut self) -> bool {
         let begin = self.sent;
         let Some((token, Piece::Came(bytes, _))) = self.pieces.front() else { return false };
         let (token, bytes) = (*token, bytes.clone());
         let mut taken = self.take();
-        // A damaged length may reach beyond the file. The batch would be sent cut, and so unchecked, again and again.
+        // A corrupt length may point beyond the file. Every fetch would then send a partial, unchecked batch.
         if self.checker.position() == begin
             && self.checker.spot(self.segment).is_some_and(|first| first.size > self.first_len)
         {
@@ -214,13 +213,13 @@ impl ColdRange {
         self.is_cut
     }
 
-    /// Once all is handed on: the positions of the whole batches, which are valid.
+    /// The positions of the whole, valid batches. Call it after the range has been sent.
     #[must_use]
     pub fn checked(&self) -> std::ops::Range<u32> {
         self.begin as u32..self.checker.position().min(self.end) as u32
     }
 
-    /// Once all is handed on: where the reader's next fetch begins.
+    /// Where the client's next fetch starts. Call it after the range has been sent.
     #[must_use]
     pub fn behind(&self) -> Option<Outcome> {
         let spot = self.checker.spot(self.segment).filter(|_| !self.is_cut)?;

@@ -1,14 +1,18 @@
-//! What makes a follower's fetch cost what has changed, however many partitions its session has.
+//! Makes the cost of a follower's fetch depend on the partitions that changed, not on the size of its
+//! session.
 //!
-//! A partition of which there was nothing to give falls asleep when the fetch is answered: its watch stays with its owner, in the name
-//! of the session, and the next fetches have no row for it. When that watch fires or the follower names the partition it wakes, and a
-//! fetch that is parked gets its row then. Now and then all are asked, which is how their owners know that the follower is there:
-//! half a second after a change of the metadata, then ever more seldom, and at least four times in `replica.lag.time.max.ms`.
+//! When a partition returns no records, the fetch session marks it idle and leaves a watch on the owning
+//! shard. Later fetches skip it until the watch fires or the follower names it; a pending fetch then gains an
+//! entry for it. A periodic sweep reads all partitions, which shows their owners that the follower is alive.
+//! A sweep runs half a second after a metadata change, then at growing intervals, and at least four times per
+//! `replica.lag.time.max.ms`.
 //!
-//! A follower can add nothing to a fetch that is parked. So when this broker begins to lead something, followers are answered at once,
-//! and for a while soon again: the first `acks=all` does not wait for `replica.fetch.wait.max.ms`.
+//! A follower cannot add partitions to a pending fetch. So when this broker becomes a leader, it completes
+//! follower fetches at once and shortens their waits for a while. The first `acks=all` produce then does not
+//! wait for `replica.fetch.wait.max.ms`.
 //!
-//! Invariant: a partition sleeps only on the core that holds its session, and only with a watch or word that this has fired on its way.
+//! Invariant: a partition is idle only on the shard that holds its session, and only while it has a watch or
+//! the watch's notification is in flight.
 
 use std::collections::BTreeSet;
 
@@ -27,17 +31,18 @@ use crate::node::Node;
 /// The shortest time between two sweeps, unless `replica.lag.time.max.ms` is very short.
 const SWEEP_MS: i64 = 500;
 const SWEEP_MS_MAX: i64 = 8_000;
-/// For so long after this broker has begun to lead something, no follower waits longer than that.
+/// For this long after the broker becomes a leader, follower fetches wait at most `EXPEDITED_WAIT_MS`.
 pub const EXPEDITE_MS: i64 = 1_000;
 pub(super) const HURRIED_WAIT_MS: i64 = 25;
-/// How long a new high watermark waits for records to travel with. Sent alone, it doubles the fetches of a steady producer.
+/// How long a new high watermark waits for records to travel with. Sent alone, it doubles the fetches of a
+/// steady producer.
 const HW_LINGER_MS: i64 = 50;
 
 impl FollowerSession {
-    /// A fetch begins. The places that it has rows for; `None` for all.
+    /// Starts a fetch. Returns the slots of the partitions to read, or `None` for all.
     pub fn begin(&mut self, now: Mono, node: &Node, request: RequestRef) -> Option<BTreeSet<u64>> {
         let awake = std::mem::take(&mut self.awake);
-        // One that was never answered has not said which of its rows stay awake.
+        // A previous fetch that never completed has not recorded which partitions stay active.
         if self.parked.replace(request).is_none() && now < self.sweep_at {
             return Some(awake);
         }
@@ -47,18 +52,18 @@ impl FollowerSession {
         None
     }
 
-    /// Begins again with the shortest time between sweeps.
+    /// Resets the sweep interval to its minimum.
     pub fn sweep_soon(&mut self, now: Mono) {
         (self.sweep_at, self.sweep_ms) = (self.sweep_at.min(now.after_ms(SWEEP_MS)), 0);
     }
 }
 
-/// Whether there is nothing more to be said of a row until its watch fires.
+/// Whether the partition has nothing to return until its watch fires.
 pub(super) fn is_quiet(row: &FetchEntry) -> bool {
     row.watching && row.answer.as_ref().is_some_and(|it| it.error == ErrorCode::None && it.plan.is_none())
 }
 
-/// A member of the session of a parked fetch has woken.
+/// Adds a woken partition to the pending fetch of its session.
 pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, place: u64) -> Outcome {
     let Some(member) = cx.fetch_sessions.get(fetch.session).and_then(|session| session.take_awake(place))
     else {
@@ -66,7 +71,7 @@ pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, place: u64) -> Outcom
     };
     let entry = cx.node.topic(member.topic.id).or_else(|| cx.node.topic_named(&member.topic.name));
     let Some(key) = key_in(entry, member.partition) else {
-        // It is deleted, which the next sweep says.
+        // The partition was deleted. The next sweep returns the error.
         return proceed(cx, fetch);
     };
     let topic = fetch.topic(&member.topic.name, member.topic.id, place_of(entry));
@@ -76,13 +81,14 @@ pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, place: u64) -> Outcom
     retry_partition(cx, fetch, row)
 }
 
-/// A parked fetch waits no longer.
+/// Ends the wait of a pending fetch.
 pub fn expedite(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
     let now = cx.now.mono;
     shorten(cx, fetch, now)
 }
 
-/// A follower's fetch without records stays pending, for at most [`HW_LINGER_MS`] if it has a newer high watermark.
+/// A follower's fetch without records stays pending, for at most [`HW_LINGER_MS`] if it has a newer high
+/// watermark.
 pub(super) fn park(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
     // Consumers may read from the follower only with a replica selector (KIP-392).
     let deadline = cx.now.mono.after_ms(if cx.node.selects_by_rack { 0 } else { HW_LINGER_MS });
@@ -100,7 +106,7 @@ fn shorten(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, deadline: Mono) -> Outcom
     proceed(cx, fetch)
 }
 
-/// Whether followers have more to fetch from a broker than before.
+/// Whether the delta gives followers new partitions to fetch from broker `own`.
 #[must_use]
 pub fn leads_more(delta: &Delta, own: BrokerId) -> bool {
     delta.topics.iter().flat_map(|topic| &topic.partitions).any(|change| {

@@ -1,15 +1,16 @@
 //! Fetch, versions 4 to 18.
 //!
-//! The fetch waits on its connection's core; the owners are asked for plans, never for bytes. Header fields and file
-//! ranges leave in order, the ranges straight from the page cache where they are resident. So does an older range whose CRCs were
-//! checked in this run, if the kernel confirms that it is cached. Of what is cold the first piece is
-//! read before anything is said, and the CRC of its batches checked: a batch that is broken ends the row before it. As the
-//! first one it sends the row back to its owner, who measures the damage and answers again: KAFKA_STORAGE_ERROR inside the
-//! hole. The rest is read while the answer is sent (`stream`). Records in remote storage come as bytes (`remote`).
+//! A fetch waits on its connection's shard. The owning shards return read plans, never bytes. Header fields
+//! and file ranges are sent in order, recent ranges straight from the page cache. So is an older range whose
+//! CRCs were checked in this run, if the kernel confirms that it is cached. For a cold range, the first piece
+//! is read and its CRCs are checked before the response is encoded, and the partition's records end before a
+//! corrupt batch. If the first batch is corrupt, the owning shard measures the hole and plans again; an
+//! offset inside the hole gets KAFKA_STORAGE_ERROR. The rest is read while the response is sent (`stream`).
+//! Records from remote storage arrive as bytes (`remote`).
 //!
-//! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13 topic ids;
-//! 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark.
-//! A follower's fetch is one like any other here, but that no client's quota holds for it, and for `idle_partitions`.
+//! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13
+//! topic ids; 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark. A follower's fetch
+//! takes the same path, except that it is exempt from client quotas and uses `idle_partitions`.
 
 pub mod cold;
 pub mod idle_partitions;
@@ -46,12 +47,11 @@ use crate::node::{Node, TopicEntry};
 use crate::partitions::Partitions;
 use crate::turn::Turn;
 
-/// First reads of one fetch at most: rows can be very small.
+/// Limits the initial reads of one fetch, since a partition's range can be very small.
 const READS_MAX: u32 = 64;
-/// A consumer whose fetch has no room to wait is throttled, or it would ask again at once.
+/// A consumer whose fetch has no memory budget to wait is throttled, or it would retry at once.
 const NO_ROOM_THROTTLE_MS: i32 = 50;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = FetchRequestView::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -73,7 +73,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     begin(cx, &request, &opening)
 }
 
-/// Goes on with a request whose session another core held.
+/// Resumes a request whose session was held by another shard.
 pub fn on_session_borrowed(
     cx: &mut Cx<'_>,
     body: &[u8],
@@ -123,7 +123,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     if request.max_bytes < 0
         && let Some(row) = fetch.rows.iter_mut().find(|row| row.key.is_some())
     {
-        // Kafka takes it for what is left for the first partition, and for the others it is nothing then.
+        // Kafka applies the negative limit to the first partition, and a limit of zero to the others.
         row.wanted.max_bytes = -1;
     }
     let mut watch = request.max_wait_ms > 0 && fetch.min_bytes > 0;
@@ -140,7 +140,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     proceed(cx, fetch)
 }
 
-/// Goes on with a fetch that was told something or whose time is up: it is answered, or waits on.
+/// Resumes a fetch after a result or its timeout: responds, or keeps waiting.
 pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if !fetch.is_due(cx.now.mono) {
         return if fetch.is_from_follower() {
@@ -185,7 +185,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     outcome
 }
 
-/// A watch has fired: its row is asked for again.
+/// Fetches a partition again after its watch has fired.
 pub fn retry_partition(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, row: u32) -> Outcome {
     if let Some(answer) = ask_row(cx, &fetch, row, false) {
         fetch.fill(row, answer);
@@ -193,7 +193,7 @@ pub fn retry_partition(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, row: u32) -> 
     proceed(cx, fetch)
 }
 
-/// The client of a fetch is gone.
+/// Releases a fetch whose client has disconnected.
 pub fn abandon(
     turn: &mut Turn<'_>,
     sessions: &mut SessionCache,
@@ -202,17 +202,17 @@ pub fn abandon(
     mut fetch: Box<FetchWait>,
 ) {
     for row in &mut fetch.rows {
-        // What has not been told yet may still leave one.
+        // A partition request in flight may still leave a watch.
         row.watching |= row.answer.is_none();
     }
     drop_watches(turn.node, turn.partitions, request, &fetch, turn.effects);
     return_session(turn.node, sessions, fetch.session);
-    // They may hold what was read for them, which is not to wait until the fetch is used again.
+    // The entries may hold read buffers, which must not stay allocated until the fetch is reused.
     fetch.rows.clear();
     waiting.end_fetch(&mut turn.node.timers, request, fetch);
 }
 
-/// A session that was borrowed from another core goes back.
+/// Returns a borrowed session to its home shard.
 fn return_session(node: &mut Node, sessions: &mut SessionCache, id: i32) {
     if let Some(session) = sessions.give_back(id) {
         send_to_home_shard(node, sessions, id, session);
@@ -225,7 +225,7 @@ pub fn send_to_home_shard(node: &mut Node, sessions: &SessionCache, id: i32, ses
     node.send(home, Mesh::FetchSession(SessionTransfer::Return { id, session: Box::new(session) }));
 }
 
-/// An error at the top, with no rows.
+/// Responds with a top-level error and no partitions.
 fn top_error(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
     let throttle_ms = cx.client.throttle_ms();
     cx.node.metrics.api(cx.head.key).record_error(code);
@@ -234,7 +234,8 @@ fn top_error(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
     })
 }
 
-/// What Kafka answers where it trips over a request: the error at the top and, up to version 12, in every row.
+/// Mirrors Kafka's response to an unexpected exception: UNKNOWN_SERVER_ERROR at the top level and, up to
+/// version 12, for every partition.
 fn unreadable(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Outcome {
     let throttle_ms = cx.client.throttle_ms();
     super::encode(&mut cx.effects.bytes, cx.head, |out, version| {
@@ -281,7 +282,7 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
     FetchedBy::Consumer { neighbour: neighbour.map(|broker| broker.id) }
 }
 
-/// Makes the rows, from the request or from the session it continues.
+/// Builds the partition entries from the request, or from the session that it continues.
 fn collect(
     cx: &mut Cx<'_>,
     request: &FetchRequestView<'_>,
@@ -290,7 +291,7 @@ fn collect(
     fetch: &mut FetchWait,
 ) {
     let acts = cx.client.is_follower;
-    // It decodes the request once more, so only sessions ask for it.
+    // Counting decodes the request again, so it is done only for sessions.
     let count = || request.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>();
     let by_id = cx.head.version >= 13;
     let session = match opening {
@@ -315,12 +316,12 @@ fn collect(
         cx.client.fetch_session = fetch.session;
     }
     let (client, node) = (&*cx.client, &*cx.node);
-    // A replica needs the right to act as the cluster, a consumer that to read each topic.
+    // A follower needs ClusterAction, and a consumer needs Read on each topic.
     let reads = |name: &str| match is_replica {
         true => acts,
         false => client.allows(node, AclOperation::Read, ResourceType::Topic, name),
     };
-    // Names may be long and partitions many, so that a name is looked at once.
+    // Each topic is looked up once, since names may be long and partitions many.
     let entry_of = |name: &str, id| {
         let entry = if by_id { node.topic(id) } else { node.topic_named(name) };
         entry.filter(|entry| reads(&entry.name))
@@ -347,7 +348,7 @@ fn collect(
         let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
         session.want(reference, topic.partitions.iter().map(|part| (part.partition, wanted(&part))));
     }
-    // Behind what is wanted: what is in both goes. A full fetch forgets nothing.
+    // Removals come after additions, so a partition in both lists is removed. A full fetch removes nothing.
     for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.incremental) {
         let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
         session.forget(&reference, topic.partitions.iter());
@@ -394,7 +395,7 @@ fn collect(
         }
     }
     let is_over = fetch.incremental && session.is_empty();
-    // Names that are no UTF-8 have become longer than they came.
+    // Replacing invalid UTF-8 can make a name longer than it was in the request.
     if is_over || (session.size() > size_before && cx.fetch_sessions.is_overfull()) {
         cx.fetch_sessions.remove(fetch.session);
         fetch.session = 0;
@@ -403,8 +404,8 @@ fn collect(
     refuse_absent(node, fetch, by_id, reads);
 }
 
-/// Whether a row for this partition is there already: the later wish counts, in the place of the first. `mark` is the topic's
-/// once it was needed.
+/// Whether the fetch already has this partition. If so, the first entry takes the later fetch position.
+/// `mark` caches the topic's hash.
 fn is_repeated(
     fetch: &mut FetchWait,
     seen: &mut Map<(u64, i32), u32>,
@@ -412,7 +413,7 @@ fn is_repeated(
     mark: &mut Option<u64>,
     partition: &FetchPartitionView,
 ) -> bool {
-    // Most fetches want one partition: the first is marked when a second comes.
+    // Most fetches have one partition, so the first is hashed only when a second follows.
     let Some(front) = fetch.rows.first() else { return false };
     let mark_of =
         |seen: &Map<(u64, i32), u32>, topic| seen.hasher().hash_one((fetch.name(topic), fetch.id(topic)));
@@ -427,7 +428,7 @@ fn is_repeated(
         return false;
     }
     let of = fetch.rows[first as usize].topic;
-    // Two topics may have one hash.
+    // The hashes of two topics may collide.
     let is_same = of == topic || (fetch.id(of) == fetch.id(topic) && fetch.name(of) == fetch.name(topic));
     if is_same {
         fetch.rows[first as usize].wanted = wanted(partition);
@@ -439,7 +440,7 @@ fn wanted(partition: &FetchPartitionView) -> FetchPosition {
     FetchPosition {
         offset: Offset(partition.fetch_offset),
         max_bytes: partition.partition_max_bytes,
-        // Whatever is negative is no epoch here; elsewhere only -1 is.
+        // Fetch treats every negative epoch as absent; other APIs do so only for -1.
         leader_epoch: LeaderEpoch(partition.current_leader_epoch.max(-1)),
         last_fetched_epoch: LeaderEpoch(partition.last_fetched_epoch),
         log_start: Offset(partition.log_start_offset),
@@ -447,19 +448,19 @@ fn wanted(partition: &FetchPartitionView) -> FetchPosition {
     }
 }
 
-/// Where it is counted what is given of a topic.
+/// The topic's slot in the metrics.
 fn place_of(entry: Option<&Arc<TopicEntry>>) -> TopicSlot {
     entry.map_or_else(TopicSlot::default, |entry| entry.place)
 }
 
-/// The partition of that number, if its topic is there and has it.
+/// Returns `None` if the topic or the partition does not exist.
 fn key_in(entry: Option<&Arc<TopicEntry>>, partition: i32) -> Option<PartitionKey> {
     let entry = entry.filter(|entry| (0..entry.partitions).contains(&partition))?;
     Some(PartitionKey { topic: entry.id, partition: PartitionIndex(partition) })
 }
 
-/// Rows without a partition, or with one that may not be read, are told so at once, and come last. Who may not read a topic
-/// is not told whether it is there.
+/// Fails unknown and unauthorized partitions and moves them to the end. A client without Read on a topic does
+/// not learn whether the topic exists.
 fn refuse_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn(&str) -> bool) {
     for number in 0..fetch.rows.len() {
         if fetch.rows[number].key.is_some() || fetch.rows[number].answer.is_some() {
@@ -485,7 +486,7 @@ fn refuse_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn
     }
 }
 
-/// Asks the owners of all rows that have a partition and were not told anything yet.
+/// Sends a request to the owning shard of every partition that has no result yet.
 fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     fetch.missing = fetch.rows.iter().filter(|row| row.answer.is_none()).count() as u32;
     for number in 0..fetch.rows.len() {
@@ -498,7 +499,7 @@ fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     }
 }
 
-/// Asks the owner of one row; `None` when the answer comes later.
+/// Sends one partition's request to its owning shard. Returns `None` if the result arrives later.
 fn ask_row(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32, is_fresh: bool) -> Option<FetchResult> {
     let key = fetch.rows[number as usize].key?;
     send_ask(cx, number, key, PartitionRequest::Fetch(fetch.params(number as usize, is_fresh)))
@@ -511,7 +512,8 @@ fn send_ask(cx: &mut Cx<'_>, number: u32, key: PartitionKey, ask: PartitionReque
     }
 }
 
-/// Counts what the client is given. Who has used too much gets nothing, and has used nothing: it asks again when it has waited.
+/// Charges the response to the fetch quota. A client over its quota gets no records and is not charged; it
+/// fetches again after the throttle time.
 fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let given = fetch.rows.iter().map(|row| f64::from(row.given)).sum();
     if cx.client.charge(cx.node, QuotaKind::Fetch, cx.now.mono, given) {
@@ -534,8 +536,8 @@ fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     fetch.reading += 1;
 }
 
-/// Starts the first reads of what may have to come from a disk: a piece of it, over as many rows as that takes. What is found
-/// broken there can still be said in the answer.
+/// Starts the initial cold reads: one piece in total, across as many partitions as it covers. Corruption in
+/// that piece can still be reported in the response.
 #[inline(never)]
 fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let mut left = cx.waiting.cold.piece(0);
@@ -555,8 +557,8 @@ fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     }
 }
 
-/// Sends the rows that met damage back to their owners. What else was read is read again, since the budget is shared out
-/// anew.
+/// Reports corrupt batches to the owning shards, which plan again. The other cold ranges are reread too,
+/// because the byte budget is divided again.
 fn ask_damaged(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     cx.waiting.cold.give(std::mem::take(&mut fetch.held));
     for number in 0..fetch.rows.len() {
@@ -582,7 +584,7 @@ fn ask_damaged(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     }
 }
 
-/// A fetch is over: the watches it left with the owners of its rows go.
+/// Cancels the watches that a completed fetch has left on the owning shards.
 fn drop_watches(
     node: &Node,
     partitions: &mut Partitions,

@@ -1,7 +1,8 @@
 //! The partitions of a Fetch whose records are in remote storage (KIP-405).
 //!
-//! Their owners first only report that. Once the byte budget is divided, all that have a share are read in parallel, so nothing is read
-//! that the response cannot hold. The records count as cold bytes until they are sent.
+//! Their owners first only report that. Once the byte budget is divided, all that have a share are read in
+//! parallel, so nothing is read that the response cannot hold. The records count as cold bytes until they are
+//! sent.
 
 use super::cold::ColdRange;
 use super::send_ask;
@@ -12,7 +13,8 @@ use crate::messages::partition::{Alternative, FetchParams, PartitionRequest, Rea
 /// The remote records of one response, apart from batches that are larger than their partition's share.
 const RESPONSE_BYTES_MAX: u32 = 16 << 20;
 
-/// Starts the reads of the rows that have a share of the budget; the others get no records. Returns whether it has started any.
+/// Starts reads for the partitions that have a share of the budget; the others get no records. Returns
+/// whether any read was started.
 #[cold]
 pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
     let bytes_max = cx.waiting.cold.remote_share().min(RESPONSE_BYTES_MAX.into()) as u32;
@@ -40,7 +42,7 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
     has_started
 }
 
-/// Makes the records that were read the cold ranges of their rows.
+/// Wraps each partition's remote records in a cold range.
 #[cold]
 pub(super) fn attach(fetch: &mut FetchWait) {
     for row in fetch.rows.iter_mut().filter(|row| row.given > 0) {

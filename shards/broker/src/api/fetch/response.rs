@@ -1,4 +1,4 @@
-//! Puts the answer to a Fetch together: header fields into the turn's bytes, and where the records come from.
+//! Encodes a Fetch response: header fields go into the turn's buffer, and records are referenced as ranges.
 
 use std::collections::VecDeque;
 
@@ -21,14 +21,14 @@ use crate::messages::partition::{Alternative, FetchResult, FetchedBy, Readiness}
 use crate::node::Node;
 use crate::partitions::replication::throttle::Side;
 
-/// The ranges that follow the header fields, each with its place behind them.
+/// The record ranges of a response, each with its position among the header fields.
 struct Ranges<'a> {
     files: &'a mut Vec<(usize, FileRange)>,
     cold: Vec<(usize, Box<ColdRange>)>,
     size: usize,
 }
 
-/// Answers, or begins to where something is cold.
+/// Sends the response, or starts streaming it if it has cold ranges.
 pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     if fetch.is_from_follower() {
         let throttled = fetch.rows.iter().filter(|row| row.answer.as_ref().is_some_and(|it| it.is_throttled));
@@ -65,7 +65,7 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     stream::resume(cx, stream)
 }
 
-/// Tells the session what its rows are about to say; rows that have nothing new to say lose their answer.
+/// Records the results in the fetch session, and drops unchanged partitions from an incremental response.
 fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     if fetch.session == 0 {
         return;
@@ -170,11 +170,11 @@ fn put_body(
     let endpoints = leaders.endpoints(&node.listener(listener).name, |node_id, host, port, rack| {
         NodeEndpoint { node_id, host: host.into(), port, rack: rack.map(Into::into) }
     });
-    // Kafka tells followers of none: they have the metadata.
+    // Kafka sends no endpoints to followers, which have the metadata.
     writer.end(out, if matches!(fetch.by, FetchedBy::Follower(_)) { &[] } else { &endpoints })
 }
 
-/// How many topics the answer has: rows of one topic that follow one another make one.
+/// Counts the topics in the response. Consecutive partitions of a topic share one entry.
 fn topics_said(fetch: &FetchWait) -> usize {
     let mut last = None;
     let mut count = 0;

@@ -1,17 +1,20 @@
-//! Incremental fetch sessions (KIP-227): what a consumer fetches, remembered between its requests.
+//! The cache of incremental fetch sessions (KIP-227), which keep a client's partitions between its requests.
 //!
-//! A session id's low bits name its home shard, since a client may go on with a session from another connection. A session
-//! moves with its connection, and returns home when that closes. Rules of Kafka's `FetchManager` and `FetchSessionCache`:
-//! - epoch 0 opens a session (and ends the one named, if any), epoch -1 ends it and fetches without one;
-//! - any other epoch must be the session's next one (error 71), of a session that is there (70), and speak of topics in
-//!   the way it was opened (names or ids, 106);
-//! - an answer leaves out partitions of which nothing has changed, and those that gave records go to the end of the
-//!   order, so that none starves.
-//! - the number of sessions is bounded; a new one takes the place of one that was not used for a while, or of a
-//!   smaller one, else there is none. A follower's counts as larger than any consumer's.
+//! The low bits of a session id name its home shard, since a client may continue a session on another
+//! connection. A session moves with its connection and returns home when that closes. The rules are those of
+//! Kafka's `FetchManager` and `FetchSessionCache`:
+//! - Epoch 0 closes the named session, if any, and opens a new one. Epoch -1 closes it and fetches without a
+//!   session.
+//! - Any other epoch must be the next one (INVALID_FETCH_SESSION_EPOCH) of an existing session
+//!   (FETCH_SESSION_ID_NOT_FOUND), and must not switch between topic names and ids
+//!   (FETCH_SESSION_TOPIC_ID_ERROR).
+//! - A response omits unchanged partitions. Partitions that returned records move to the end, so that none
+//!   starves.
+//! - The number of sessions is bounded. A new session evicts a stale or a smaller one, or is not created. A
+//!   follower's session counts as larger than any consumer's.
 //!
-//! Ours alone: what all sessions of a core take is bounded too, since a request may name as much as it likes. A follower has
-//! a session for each of its shards, so that many of them share one slot.
+//! Unlike Kafka, the cache also bounds the memory of a shard's sessions, since a request may name any number
+//! of partitions. A follower has one session per shard, so that many follower sessions share one slot.
 
 use protocol::{ErrorCode, Map, Mono, Rng};
 
@@ -21,7 +24,7 @@ use crate::messages::ids::RequestRef;
 /// A session unused for this long may be replaced (`min.incremental.fetch.session.eviction.ms`).
 pub const EVICTION_MS: i64 = 120_000;
 
-/// What all sessions of a core may take together: 80,000 partitions of as many topics, or 140,000 of a few.
+/// The memory budget of a shard's sessions: 80,000 partitions of as many topics, or 140,000 of a few.
 pub const SESSIONS_SIZE_MAX: usize = 24 << 20;
 
 /// The sessions that a core holds.
@@ -34,22 +37,22 @@ pub struct SessionCache {
     cores: u16,
     core_bits: u32,
     rng: Rng,
-    /// How many sessions had to give way, for the metric.
+    /// The count of evicted sessions, for the metric.
     pub evictions: u64,
-    /// Until then followers are answered soon (`idle_partitions`).
+    /// Until this time, follower fetches have a shortened wait (`idle_partitions`).
     pub expedited_until: Mono,
 }
 
-/// What a request's session id and epoch come to.
+/// The kind of fetch that a request's session id and epoch select.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Opening {
-    /// Fetch what the request names and remember nothing.
+    /// A full fetch without a session.
     Sessionless,
-    /// Fetch what the request names; a session may be made of it.
+    /// A full fetch that may create a session.
     Full,
-    /// Fetch what the session holds after the request has changed it.
+    /// A fetch of the session's partitions, after the request has updated them.
     Incremental(i32),
-    /// Answer the error at the top of the response.
+    /// The request fails with this top-level error.
     Error(ErrorCode),
 }
 
@@ -77,7 +80,7 @@ impl SessionCache {
         (id as u32 & ((1 << self.core_bits) - 1)) as u16
     }
 
-    /// Decides what a request with this id and epoch is.
+    /// Validates a request's session id and epoch, and advances or closes the session.
     pub fn open(&mut self, id: i32, epoch: i32, by_id: bool, now: Mono) -> Opening {
         if epoch == 0 || epoch == -1 {
             if id != 0 {
@@ -118,7 +121,8 @@ impl SessionCache {
         self.sessions.remove(&id)
     }
 
-    /// Caches the session of a connection that has moved here, evicting as for a new one. Returns it if the cache is full.
+    /// Caches the session of a connection that has moved here, evicting as for a new one. Returns it if the
+    /// cache is full.
     pub fn adopt(&mut self, id: i32, session: FetchSession, now: Mono) -> Option<FetchSession> {
         if self.make_room(session.weight(), session.size(), now).is_none() {
             return Some(session);
@@ -127,7 +131,7 @@ impl SessionCache {
         None
     }
 
-    /// Hands a session to another core for one request, once it is opened there.
+    /// Validates and advances a session, then removes it so that another shard can use it for one request.
     pub fn lend(&mut self, id: i32, epoch: i32, by_id: bool, now: Mono) -> Result<FetchSession, ErrorCode> {
         match self.open(id, epoch, by_id, now) {
             Opening::Incremental(id) => self.sessions.remove(&id).ok_or(ErrorCode::FetchSessionIdNotFound),
@@ -136,25 +140,25 @@ impl SessionCache {
         }
     }
 
-    /// Takes a session of another core in for one request.
+    /// Holds another shard's session for one request.
     pub fn borrow(&mut self, id: i32, mut session: FetchSession) {
         if let Some(follower_state) = &mut session.follower_state {
-            // Its watches fire where it is not, and a request of another core means nothing here.
+            // The session's watches and its pending request refer to the other shard.
             **follower_state = FollowerSession::default();
         }
         self.borrowed.insert(id, session);
     }
 
-    /// The request is over: the session goes back where it belongs. `None` if it is this core's own, or was ended.
+    /// Removes a borrowed session after its request. Returns `None` if the session is local or was closed.
     pub fn give_back(&mut self, id: i32) -> Option<FetchSession> {
-        // Every fetch asks, and hardly any has borrowed one: no hash for those.
+        // Every fetch calls this and few have borrowed a session, so the hash lookup is skipped.
         if self.borrowed.is_empty() {
             return None;
         }
         self.borrowed.remove(&id)
     }
 
-    /// Takes a session back that was lent.
+    /// Caches a session that another shard has returned.
     pub fn on_returned(&mut self, id: i32, mut session: FetchSession) {
         if let Some(follower_state) = &mut session.follower_state {
             **follower_state = FollowerSession::default();
@@ -162,7 +166,7 @@ impl SessionCache {
         self.sessions.insert(id, session);
     }
 
-    /// Followers are answered soon from now on. Answers their fetches that are parked.
+    /// Shortens the wait of follower fetches until `until`. Returns the pending ones.
     pub fn expedite(&mut self, until: Mono) -> Vec<RequestRef> {
         self.expedited_until = until;
         let mut parked: Vec<_> =
@@ -171,7 +175,7 @@ impl SessionCache {
         parked
     }
 
-    /// The metadata has changed, and a follower may be let into an ISR that it was kept out of.
+    /// Schedules early sweeps after a metadata change, which may make a follower eligible for an ISR.
     pub fn sweep_soon(&mut self, now: Mono) {
         self.sessions
             .values_mut()
@@ -179,14 +183,13 @@ impl SessionCache {
             .for_each(|it| it.sweep_soon(now));
     }
 
-    /// Ends a session.
     pub fn remove(&mut self, id: i32) {
         self.sessions.remove(&id);
         self.borrowed.remove(&id);
     }
 
-    /// Makes room for a session of `count` partitions that takes `size` bytes, and opens it; `None` when the cache is full of
-    /// better ones.
+    /// Creates a session for `count` partitions and `size` bytes, evicting others if needed. Returns `None`
+    /// if the cache is full and no session may be evicted.
     pub fn create(
         &mut self,
         by_id: bool,
@@ -223,7 +226,7 @@ impl SessionCache {
                 *oldest
             } else {
                 let (smallest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.weight(), **id))?;
-                // For memory alone, others make way only for a follower.
+                // Only a follower may evict active sessions to free memory.
                 if session.weight() >= count || (!self.is_full() && count != usize::MAX) {
                     return None;
                 }
@@ -235,7 +238,7 @@ impl SessionCache {
         Some(())
     }
 
-    /// How many partitions are in them.
+    /// The count of cached partitions in all sessions.
     #[must_use]
     pub fn partitions(&self) -> usize {
         self.sessions.values().chain(self.borrowed.values()).map(FetchSession::len).sum()
@@ -245,19 +248,17 @@ impl SessionCache {
         self.sessions.values().chain(self.borrowed.values()).map(FetchSession::size).sum()
     }
 
-    /// Whether the sessions have come to take more than they may.
+    /// Whether the sessions exceed their memory budget.
     #[must_use]
     pub fn is_overfull(&self) -> bool {
         self.size() > SESSIONS_SIZE_MAX
     }
 
-    /// How many sessions there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.sessions.len()
     }
 
-    /// Whether there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.sessions.is_empty()

@@ -1,13 +1,13 @@
-//! An answer to Fetch with cold bytes in it, on its way to the client: read, checked and sent piece by piece, as the socket
-//! takes them.
+//! Streams a Fetch response with cold ranges: each piece is read, checked and sent as the socket drains.
 //!
-//! What stands between the records is written beforehand, with all lengths. Damage that is met from then on cannot be said any
-//! more: it ends the connection, its partition's owner measures it, and the next fetch is told.
+//! The fields between the records, including all lengths, are encoded first. Corruption found later cannot be
+//! reported in the response. The connection is closed, the owning shard measures the hole, and the next fetch
+//! gets the error.
 //!
 //! Invariants:
-//! - one piece is with the edge at most, and [`AHEAD_COUNT`] more are read ahead;
-//! - [`ColdMemory`] knows of every byte that was asked for and has not left; beyond its bound an answer goes on in the
-//!   smallest pieces, one at a time, so that clients who do not read hold up nobody.
+//! - the I/O layer holds at most one piece, and [`AHEAD_COUNT`] more are read ahead;
+//! - [`ColdMemory`] counts every byte from its read request until it is sent. Over budget, a response
+//!   continues with one minimal piece at a time, so clients that do not read cannot block others.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -30,14 +30,14 @@ use crate::messages::request_head::RequestHead;
 
 /// A piece: small enough to stay in a core's cache between being read, checked and sent.
 pub const PIECE_SIZE: u32 = 256 << 10;
-/// So many pieces of an answer are read while one is sent: a disk serves several reads in the time of one.
+/// The pieces that are read ahead while one is sent, since a disk serves several reads in parallel.
 const AHEAD_COUNT: u32 = 4;
-/// A piece where memory is short.
+/// The piece size when the memory budget is exhausted.
 const PIECE_SIZE_MIN: u32 = 16 << 10;
-/// Reads of one answer that may be under way: rows can be much smaller than a piece.
+/// Limits the reads in flight per response, since a partition's range can be much smaller than a piece.
 const READS_MAX: u32 = 16;
 
-/// What a core holds of cold bytes between disks and sockets, out of a budget that all cores share.
+/// Accounts for a shard's cold read buffers against a budget that all shards share.
 #[derive(Debug)]
 pub struct ColdMemory {
     held: u64,
@@ -47,16 +47,16 @@ pub struct ColdMemory {
     most: u64,
 }
 
-/// The budget is this part of the memory at most.
+/// The budget is at most the node's memory divided by this.
 const SHARE: u64 = 64;
-/// Within that it is the larger of these two.
+/// Within that limit, the budget is the larger of `NODE_SIZE` and `SHARD_SIZE` per shard.
 const NODE_SIZE: u64 = 64 << 20;
 const SHARD_SIZE: u64 = 4 << 20;
-/// The guarantees of all cores add up to this part of the budget.
+/// The guarantees of all shards add up to the budget divided by this.
 const GUARANTEED_SHARE: u64 = 4;
 
 impl ColdMemory {
-    /// For one of `shards` cores that have `memory` bytes together.
+    /// `memory` is the node's total, in bytes.
     #[must_use]
     pub fn new(held_by_node: Arc<AtomicU64>, memory: u64, shards: u16) -> Self {
         let shards = u64::from(shards.max(1));
@@ -64,7 +64,7 @@ impl ColdMemory {
         Self { held: 0, guaranteed: most / GUARANTEED_SHARE / shards, held_by_node, most }
     }
 
-    /// How much an answer may ask for that holds `held` bytes.
+    /// The size of the next read for a response that already holds `held` bytes.
     #[must_use]
     pub fn piece(&self, held: u32) -> u32 {
         let size = u64::from(PIECE_SIZE);
@@ -77,9 +77,9 @@ impl ColdMemory {
         }
     }
 
-    /// How much one response may read from remote storage: a quarter of the free budget, so that concurrent fetches share it and a
-    /// slow store leaves some to local reads. A remote read cannot continue in pieces, so it gets a whole piece until twice the
-    /// budget is in use.
+    /// How much one response may read from remote storage: a quarter of the free budget, so that concurrent
+    /// fetches share it and a slow store leaves some to local reads. A remote read cannot continue in pieces,
+    /// so it gets a whole piece until twice the budget is in use.
     #[must_use]
     pub fn remote_share(&self) -> u64 {
         let held = self.held_by_node.load(Ordering::Relaxed);
@@ -87,13 +87,13 @@ impl ColdMemory {
         (self.most.saturating_sub(held) / 4).max(least.into())
     }
 
-    /// So much was asked for.
+    /// Charges a read to the budget.
     pub fn take(&mut self, bytes: u32) {
         self.held += u64::from(bytes);
         self.held_by_node.fetch_add(u64::from(bytes), Ordering::Relaxed);
     }
 
-    /// So much has left, or is wanted no more.
+    /// Releases bytes that were sent or discarded.
     pub fn give(&mut self, bytes: u32) {
         debug_assert!(self.held >= u64::from(bytes), "nothing is given back that was not taken");
         if bytes > 0 {
@@ -103,42 +103,40 @@ impl ColdMemory {
         }
     }
 
-    /// Bytes that are held.
     #[must_use]
     pub fn held(&self) -> u64 {
         self.held
     }
 }
 
-/// Where records of an answer come from.
+/// The source of a partition's records in a response.
 pub enum Source {
-    /// Straight out of the page cache.
+    /// Sent directly from the page cache.
     File(FileRange),
-    /// Out of memory, once they were read.
+    /// Read into memory and then sent.
     Cold(Box<ColdRange>),
 }
 
-/// See the module's comment.
+/// A Fetch response that is being streamed.
 pub struct Stream {
-    /// What the answer repeats.
     pub head: RequestHead,
-    /// When the request was taken up.
+    /// When the request started.
     pub since: Mono,
-    /// All but the records, and how much of it was said.
+    /// The encoded response without its records, and how many of those bytes were sent.
     text: Vec<u8>,
     said: usize,
-    /// What comes next, each behind so much of the text.
+    /// The remaining record ranges, each with its position in `text`.
     parts: VecDeque<(usize, Source)>,
-    /// Parts that need not be asked for any more, from the front.
+    /// The count of leading ranges whose reads have all been issued.
     asked: usize,
     reading: u32,
-    /// Bytes asked for that the edge does not have yet, and those it has.
+    /// The bytes of read-ahead, and the bytes queued in the I/O layer.
     ahead: u32,
     unsent: u32,
 }
 
 impl Stream {
-    /// An answer of which nothing was sent.
+    /// `text` is the encoded response without its records.
     #[must_use]
     pub fn new(head: RequestHead, since: Mono, text: Vec<u8>, parts: VecDeque<(usize, Source)>) -> Box<Self> {
         let held =
@@ -147,13 +145,13 @@ impl Stream {
         Box::new(Self { head, since, text, said: 0, parts, asked: 0, reading: 0, ahead, unsent: 0 })
     }
 
-    /// Bytes that were asked for and have not left.
+    /// The bytes that count against [`ColdMemory`].
     #[must_use]
     pub fn held(&self) -> u32 {
         self.ahead + self.unsent
     }
 
-    /// Takes what was read; whether the answer can go on.
+    /// Stores the result of a read. Returns whether the response can continue.
     pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
         for (_, source) in self.parts.iter_mut().take(self.asked + 1) {
             if let Source::Cold(range) = source
@@ -167,13 +165,13 @@ impl Stream {
     }
 }
 
-/// Goes on with an answer whose last piece was sent.
+/// Resumes a response after its previous piece was sent.
 pub fn on_drained(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
     cx.waiting.cold.give(std::mem::take(&mut stream.unsent));
     resume(cx, stream)
 }
 
-/// Goes on with an answer as far as that can be done now.
+/// Sends the bytes that are ready and issues further reads.
 pub fn resume(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
     if stream.unsent == 0 {
         if let Err((range, unsound)) = hand_over(cx, &mut stream) {
@@ -189,7 +187,7 @@ pub fn resume(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
     cx.wait(Wait::Stream(stream))
 }
 
-/// Gives the edge what comes next, up to the first bytes that have not been read, or one piece of them.
+/// Queues the next bytes for sending, up to the first unread range or one piece of cold bytes.
 fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>, CorruptBatch)> {
     let conn = cx.request.conn;
     while stream.unsent < PIECE_SIZE {
@@ -240,7 +238,7 @@ fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>
     Ok(())
 }
 
-/// Asks for a piece beyond what the edge has.
+/// Issues reads beyond the piece that is being sent.
 fn read_ahead(cx: &mut Cx<'_>, stream: &mut Stream) {
     while stream.reading < READS_MAX
         && let Some((_, source)) = stream.parts.get_mut(stream.asked)
@@ -265,7 +263,7 @@ fn read_ahead(cx: &mut Cx<'_>, stream: &mut Stream) {
     }
 }
 
-/// Sends the partition's owner to what was met too late to be said. Nobody waits for its answer.
+/// Reports corruption found in mid-response to the owning shard. The result is ignored.
 fn report(cx: &mut Cx<'_>, range: &ColdRange, unsound: CorruptBatch) {
     let ask = FetchParams {
         offset: unsound.from,

@@ -1,10 +1,11 @@
-//! A fetch on its connection's core: rows asked of the owners, the wait for enough bytes, the byte budget.
+//! The state of a pending fetch: its partitions' results, the wait for `min_bytes`, and the byte budget.
 //!
-//! A fetch is answered when its rows hold `min_bytes`, when one has an error, tells the client to truncate or ends with a
-//! segment that is no longer the last, or when `max_wait` has passed. Rows of partitions that are not there are answered but do not end the wait.
+//! A fetch completes when it has `min_bytes`, when `max_wait` has passed, or when a partition has an error,
+//! has a diverging epoch or reads from an older segment. Unknown partitions get an error but do not end the
+//! wait.
 //!
-//! Budget, as in Kafka: rows in order, each at most its own limit and what is left of the request's; the first row that
-//! has anything gives its first batch whole even beyond both.
+//! The budget is divided as in Kafka: in order, each partition gets at most its own limit and the rest of the
+//! request's. The first partition with records returns its whole first batch even beyond both limits.
 
 use bytes::Bytes;
 use metadata::topics::NAME_LENGTH_MAX;
@@ -24,31 +25,29 @@ use crate::partitions::reads::WATCH_SIZE;
 
 /// One partition of a fetch.
 pub struct FetchEntry {
-    /// Which of the fetch's topics.
+    /// An index into the fetch's topics.
     pub topic: u32,
-    /// Its number.
     pub partition: i32,
-    /// What is wanted.
     pub wanted: FetchPosition,
-    /// Whom to ask; `None` where there is no such partition.
+    /// `None` if the partition does not exist.
     pub key: Option<PartitionKey>,
-    /// Its place in the session, if there is one.
+    /// The partition's slot in the fetch session, if there is one.
     pub place: u64,
-    /// Whether its owner holds a watch for it.
+    /// Whether the owning shard holds a watch for this entry.
     pub watching: bool,
-    /// What came in.
+    /// `None` while the request to the owning shard is in flight.
     pub answer: Option<FetchResult>,
-    /// How much of the plan is given, once the budget is known.
+    /// The bytes of the plan that fit the budget.
     pub given: u32,
-    /// What is given, where it may have to come from a disk and its first bytes were asked for.
+    /// Set once the first read of a cold range has been issued.
     pub cold: Option<Box<ColdRange>>,
-    /// What became of a cold range that begins with no sound batch.
+    /// Tracks a cold range that starts with a corrupt batch.
     pub damage: CorruptionState,
 }
 
 impl FetchEntry {
-    /// Whether the session knew its topic by an id that is gone: an error of reading, where a partition that never was is
-    /// none.
+    /// Whether the session cached a topic id that was since deleted. Unlike an unknown partition, this counts
+    /// as a read error.
     #[must_use]
     pub fn has_topic_id_mismatch(&self) -> bool {
         self.answer.as_ref().is_some_and(|answer| answer.error == ErrorCode::InconsistentTopicId)
@@ -61,13 +60,14 @@ impl FetchEntry {
             && self.answer.as_ref().and_then(|it| it.plan.as_ref()).is_some_and(|plan| !plan.resident)
     }
 
-    /// Whether it has a high watermark that the follower lacks. A follower's goes no further than its log.
+    /// Whether the result has a high watermark that the follower lacks. A follower's high watermark cannot
+    /// exceed its log end offset.
     #[must_use]
     pub fn has_newer_hw(&self) -> bool {
         self.answer.as_ref().is_some_and(|answer| self.wanted.hw < answer.hw.min(self.wanted.offset))
     }
 
-    /// What is given, if that may have to come from a disk.
+    /// The range to return, if it may not be in the page cache.
     #[must_use]
     pub fn cold_range(&self, answer: &FetchResult) -> Option<Box<ColdRange>> {
         let plan = answer.plan.as_ref().filter(|plan| self.given > 0 && !plan.resident)?;
@@ -75,14 +75,13 @@ impl FetchEntry {
     }
 }
 
-/// How far the damage that a row has met is dealt with. It is measured once: what is unsound again then is an error.
+/// The handling of a corrupt first batch. The hole is measured once; a second corrupt batch is an error.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CorruptionState {
-    /// None was met.
     None,
-    /// Its owner is to be told.
+    /// The owning shard has yet to be notified.
     Met,
-    /// Its owner was told and measures it.
+    /// The owning shard was notified and measures the hole.
     Reported,
 }
 
@@ -92,56 +91,54 @@ pub struct FetchTopic {
     name: (u32, u32),
     /// Zero up to version 12.
     pub id: Uuid,
-    /// Where it is counted what is given of it.
+    /// The topic's slot in the metrics.
     pub place: TopicSlot,
 }
 
-/// See the module's comment.
+/// A pending Fetch request.
 pub struct FetchWait {
-    /// What the answer repeats.
     pub head: RequestHead,
-    /// When it was taken up.
+    /// When the request started.
     pub since: Mono,
-    /// When it is answered with whatever there is.
+    /// When the fetch completes even without `min_bytes`.
     pub deadline: Mono,
     /// Bytes to wait for.
     pub min_bytes: i64,
-    /// Bytes of records in the answer, the first batch excepted.
+    /// Limits the record bytes in the response. The first batch may exceed it.
     pub max_bytes: i64,
-    /// Up to the last stable offset.
+    /// `read_committed`: stop at the last stable offset.
     pub committed: bool,
-    /// Who fetches; what a follower says of each log is in the rows.
+    /// The kind of fetcher. A follower's offsets are in the partition entries.
     pub by: FetchedBy,
-    /// The session to be told in the answer; 0 for none.
+    /// The session id for the response; 0 for none.
     pub session: i32,
-    /// Whether unchanged rows are left out.
+    /// Whether the response omits unchanged partitions.
     pub incremental: bool,
-    /// Whether it waits for partitions that have no rows as well (`idle_partitions`).
+    /// Whether the fetch also waits for idle partitions, which have no entries (`idle_partitions`).
     pub has_idle_partitions: bool,
-    /// What rows leave watches below, 0 for none.
+    /// A partition with fewer bytes than this leaves a watch; 0 leaves none.
     pub watch_below: i32,
     /// Whether a timer runs for the deadline.
     pub timed: bool,
-    /// The rows, in the order in which they are to be read.
+    /// The partitions, in read order.
     pub rows: Vec<FetchEntry>,
-    /// Rows that have not been told yet.
+    /// The count of partitions without a result.
     pub missing: u32,
-    /// Cold reads under way.
+    /// The count of cold reads in flight.
     pub reading: u32,
     /// The budget was shared out before the page cache was checked, and stays as it is.
     pub is_budget_allocated: bool,
-    /// Cold bytes that were asked for.
+    /// The bytes that count against the cold read budget.
     pub held: u32,
-    /// Its memory, with the watches that it may leave; 0 in a small one.
+    /// The memory of the fetch and its possible watches, in bytes; 0 for a small fetch.
     pub size: usize,
-    /// The part of that for topics and partitions that are not there.
+    /// The part of `size` for unknown topics and partitions.
     pub absent_size: usize,
     topics: Vec<FetchTopic>,
     names: String,
 }
 
 impl FetchWait {
-    /// An empty one.
     #[must_use]
     pub fn new(head: RequestHead) -> Box<Self> {
         Box::new(Self {
@@ -169,7 +166,7 @@ impl FetchWait {
         })
     }
 
-    /// Makes it as new and keeps its memory.
+    /// Clears the fetch for reuse and keeps its allocations.
     pub fn reset(&mut self, head: RequestHead) {
         self.head = head;
         self.session = 0;
@@ -188,7 +185,7 @@ impl FetchWait {
         self.names.clear();
     }
 
-    /// Whether it is small enough to be kept when it is over.
+    /// Whether the allocations are small enough to be pooled.
     #[must_use]
     pub fn is_small(&self) -> bool {
         is_small(&self.rows, &self.topics, &self.names)
@@ -227,19 +224,17 @@ impl FetchWait {
         &self.names[from as usize..(from + len) as usize]
     }
 
-    /// The id of a topic.
     #[must_use]
     pub fn id(&self, topic: u32) -> Uuid {
         self.topics[topic as usize].id
     }
 
-    /// Where it is counted what is given of a topic.
+    /// The topic's slot in the metrics.
     #[must_use]
     pub fn place(&self, topic: u32) -> TopicSlot {
         self.topics[topic as usize].place
     }
 
-    /// Adds a row.
     pub fn row(
         &mut self,
         topic: u32,
@@ -262,13 +257,14 @@ impl FetchWait {
         });
     }
 
-    /// What the owner of a row's partition is asked; `is_fresh` when the request has just come.
+    /// The request for a partition's owning shard. `is_fresh` is false when a pending fetch is retried.
     #[must_use]
     pub fn params(&self, row: usize, is_fresh: bool) -> FetchParams {
         let FetchPosition { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw } =
             self.rows[row].wanted;
         let Self { committed, watch_below, mut by, .. } = *self;
-        // The owner lists the aborted transactions of all that it plans, so it plans no more than the response can hold.
+        // The owner lists the aborted transactions of all that it plans, so it plans no more than the
+        // response can hold.
         let max_bytes = if committed { max_bytes.min(self.max_bytes.max(0) as i32) } else { max_bytes };
         if let FetchedBy::Follower(replica) = &mut by {
             (replica.log_start, replica.hw, replica.is_fresh) = (log_start, hw, is_fresh);
@@ -276,13 +272,12 @@ impl FetchWait {
         FetchParams { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below, by }
     }
 
-    /// Whether another replica fetches.
     #[must_use]
     pub fn is_from_follower(&self) -> bool {
         matches!(self.by, FetchedBy::Follower(_))
     }
 
-    /// Fills a row that was asked for.
+    /// Stores a partition's result.
     pub fn fill(&mut self, row: u32, answer: FetchResult) {
         let Some(row) = self.rows.get_mut(row as usize) else { return };
         row.watching |= answer.readiness == Readiness::Watching;
@@ -291,7 +286,7 @@ impl FetchWait {
         }
     }
 
-    /// Takes what was read of a cold row, as far as its batches are sound. Whether nothing more is being read.
+    /// Stores an initial cold read, up to its first corrupt batch. Returns whether all reads are complete.
     pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
         let mut rows = self.rows.iter_mut();
         let Some(row) = rows.find_map(|row| row.cold.as_mut()?.on_read(token, result).then_some(row)) else {
@@ -309,7 +304,7 @@ impl FetchWait {
         self.reading == 0
     }
 
-    /// The cold plans whose CRCs were checked in this run, each with the bytes that are given of it.
+    /// The cold plans whose CRCs were checked in this run, each with its share of the byte budget.
     pub fn checked_plans(&mut self) -> impl Iterator<Item = (&mut ReadRange, u32)> {
         let rows = self.rows.iter_mut().filter(|row| row.given > 0);
         rows.filter_map(|row| {
@@ -317,7 +312,8 @@ impl FetchWait {
         })
     }
 
-    /// Records which of the first [`FetchWait::checked_plans`] are in the page cache. Those go out by `sendfile`.
+    /// Records which of the first [`FetchWait::checked_plans`] are in the page cache. Those go out by
+    /// `sendfile`.
     #[cold]
     pub fn on_cache_checked(&mut self, cached: &[bool]) {
         self.checked_plans().zip(cached).for_each(|((plan, _), is_cached)| plan.resident = *is_cached);
@@ -325,7 +321,7 @@ impl FetchWait {
         self.is_budget_allocated = true;
     }
 
-    /// A row is about to be asked for again. False if it is being asked for already.
+    /// Clears a partition's result before a retry. Returns false if a request for it is already in flight.
     pub fn reopen(&mut self, row: u32) -> bool {
         let Some(row) = self.rows.get_mut(row as usize) else { return false };
         row.watching = false;
@@ -334,7 +330,7 @@ impl FetchWait {
         answer.is_some()
     }
 
-    /// Whether it is to be answered now.
+    /// Whether the fetch can complete now.
     #[must_use]
     pub fn is_due(&self, now: Mono) -> bool {
         if self.missing > 0 {
@@ -367,7 +363,7 @@ impl FetchWait {
         !asked || bytes >= self.min_bytes
     }
 
-    /// Shares the budget out over the rows. Returns whether any has its records in remote storage.
+    /// Divides the byte budget among the partitions. Returns whether any has its records in remote storage.
     pub fn share(&mut self) -> bool {
         let mut has_remote = false;
         let mut left = self.max_bytes;
@@ -386,7 +382,8 @@ impl FetchWait {
             let limit = i64::from(row.wanted.max_bytes).min(left).max(0);
             let mut given = i64::from(len).min(limit);
             if given < i64::from(first_len) {
-                // Half a batch helps nobody: the first row gives it whole, the others give nothing.
+                // A partial batch is useless. The first partition returns the whole batch, and the others
+                // return nothing.
                 given = if first { i64::from(first_len) } else { 0 };
             }
             if given > 0 {
@@ -399,7 +396,8 @@ impl FetchWait {
     }
 }
 
-/// The size of a result's remote records and of their first batch. Before they are read they count as enough to fill any share.
+/// The size of a result's remote records and of their first batch. Before they are read they count as enough
+/// to fill any share.
 fn remote_sizes(answer: &FetchResult) -> Option<(u32, u32)> {
     let Some(batches) = answer.remote_records() else { return answer.is_remote().then_some((u32::MAX, 1)) };
     let len = batches.len() as u32;

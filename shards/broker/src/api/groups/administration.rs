@@ -1,11 +1,13 @@
-//! DescribeGroups, ConsumerGroupDescribe, ListGroups and DeleteGroups: what tools ask about groups.
+//! The admin APIs for groups: DescribeGroups, ConsumerGroupDescribe, ListGroups and DeleteGroups.
 //!
-//! What the client may not see or delete is told in front of the rest, or behind it, as Kafka has it. ListGroups asks the
-//! coordinators of all partitions that this broker leads; while one of them is being read the whole is refused.
+//! As in Kafka, unauthorized groups come first in a describe response and last in a delete response.
+//! ListGroups queries the coordinators of all partitions that this broker leads, and fails while any of them
+//! is loading.
 //!
-//! Versions of DescribeGroups (0 to 6): 3 authorized operations (KIP-430); 4 static members (KIP-345); 5 flexible; 6
-//! GROUP_ID_NOT_FOUND (KIP-1043). ConsumerGroupDescribe (0 and 1, KIP-848): 1 types of members (KIP-1099).
-//! ListGroups (0 to 5): 3 flexible; 4 states (KIP-518); 5 types (KIP-848). DeleteGroups (0 to 3): 2 flexible; 3 messages.
+//! Versions of DescribeGroups (0 to 6): 3 authorized operations (KIP-430); 4 static members (KIP-345); 5
+//! flexible; 6 GROUP_ID_NOT_FOUND (KIP-1043). ConsumerGroupDescribe (0 and 1, KIP-848): 1 types of members
+//! (KIP-1099). ListGroups (0 to 5): 3 flexible; 4 states (KIP-518); 5 types (KIP-848). DeleteGroups (0 to 3):
+//! 2 flexible; 3 messages.
 
 use std::borrow::Cow;
 

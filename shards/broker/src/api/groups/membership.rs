@@ -1,13 +1,14 @@
-//! JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat: who belongs to a group, and what they own.
+//! Group membership and assignment: JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat.
 //!
-//! Each is about one group, and answered as its coordinator answers. A join waits for the others, and its connection with it.
+//! Each request names one group and returns its coordinator's response. A JoinGroup blocks its connection
+//! while it waits for the other members.
 //!
-//! Versions of JoinGroup (0 to 9): 1 rebalance timeout; 4 MEMBER_ID_REQUIRED (KIP-394); 5 static members (KIP-345); 6
-//! flexible; 7 protocol type (KIP-559); 8 reason (KIP-800); 9 no assignment by a static leader that is back (KIP-814).
-//! SyncGroup (0 to 5): 3 static members; 4 flexible; 5 protocol type and name, which must be there (KIP-559).
-//! Heartbeat (0 to 4): 3 static members; 4 flexible.
-//! LeaveGroup (0 to 5): 3 several members (KIP-345); 4 flexible; 5 reason (KIP-800).
-//! ConsumerGroupHeartbeat (0 and 1, KIP-848): 1 regular expressions, and member ids made by the client (KIP-1082).
+//! Versions of JoinGroup (0 to 9): 1 rebalance timeout; 4 MEMBER_ID_REQUIRED (KIP-394); 5 static members
+//! (KIP-345); 6 flexible; 7 protocol type (KIP-559); 8 reason (KIP-800); 9 no assignment by a static leader
+//! that is back (KIP-814). SyncGroup (0 to 5): 3 static members; 4 flexible; 5 protocol type and name, which
+//! must be there (KIP-559). Heartbeat (0 to 4): 3 static members; 4 flexible. LeaveGroup (0 to 5): 3 several
+//! members (KIP-345); 4 flexible; 5 reason (KIP-800). ConsumerGroupHeartbeat (0 and 1, KIP-848): 1 regular
+//! expressions, and member ids made by the client (KIP-1082).
 
 use bytes::BytesMut;
 use coordinator::checks::names_no_protocol;
@@ -39,7 +40,7 @@ pub fn join(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Starts a SyncGroup.
 pub fn sync(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match SyncGroupRequest::decode(&mut Reader::new(&body), cx.head.version) {
-        // Kafka looks at this before it looks at who asks.
+        // Kafka checks this before authorization.
         Ok(request) if names_no_protocol(cx.head.version, &request) => {
             let error_code = ErrorCode::InconsistentGroupProtocol.code();
             cx.respond(SyncGroupResponse { error_code, ..Default::default() })
@@ -83,7 +84,7 @@ pub fn consumer_heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.respond(ConsumerGroupHeartbeatResponse { error_code: refusal.code(), ..Default::default() })
 }
 
-/// Has the group's coordinator answer, if the client may read the group.
+/// Sends the request to the group's coordinator if the client has Read on the group.
 fn forward_body(cx: &mut Cx<'_>, request: Request) -> Outcome {
     let may_read = request.group().is_some_and(|group| allows(cx, AclOperation::Read, group));
     let refuse = || group_errors::to_request(&request, cx.head.version, ErrorCode::GroupAuthorizationFailed);

@@ -1,9 +1,10 @@
-//! What clients ask about groups. A request is taken apart into questions, one a group, each for the group's coordinator on the
-//! core that owns its partition; what a client may not do, and topics that are not there, are answered here. The
-//! answer is put together from what comes back, row by row.
+//! The group APIs. A request is split by group, and each part goes to the coordinator on the shard that owns
+//! the group's partition. Authorization errors and unknown topics are handled here. The coordinators' results
+//! are merged into one response.
 //!
-//! `membership` has who belongs to a group, `offsets` and `offset_fetch` what it has committed, `administration` what tools ask;
-//! `sliced` spreads requests that name many groups over turns. `share`, `share_offsets` and `streams` have the APIs of those groups.
+//! `membership` has joins and heartbeats, `offsets` and `offset_fetch` committed offsets, and
+//! `administration` the admin APIs. `sliced` spreads requests that name many groups over turns. `share`,
+//! `share_offsets` and `streams` have the APIs of those group types.
 
 pub mod administration;
 pub mod membership;
@@ -29,16 +30,16 @@ use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::ShardResponse;
 use crate::node::moves;
 
-/// How often a request may ask for all of a group again: that can be a million times as long as the group's name.
+/// How many times a request may repeat groups. A group's result can be a million times as large as its id.
 pub const REPEATS_COUNT_MAX: usize = 10;
 
-/// How much of what a request names it has named before.
+/// Counts the items that duplicate an earlier one.
 pub fn repeats_count<T: Hash + Eq>(named: impl Iterator<Item = T>) -> usize {
     let mut seen = Set::default();
     named.map(|name| usize::from(!seen.insert(name))).sum()
 }
 
-/// The same for partitions below their topics. Names may be long and partitions many, so that a name is looked at once.
+/// Counts duplicate partitions. Each topic is hashed once, since names may be long and partitions many.
 pub fn repeated_partitions_count<'a, T: Hash + Eq>(topics: impl Iterator<Item = (T, &'a [i32])>) -> usize {
     let mut number_of = numbering();
     repeats_count(topics.flat_map(|(topic, partitions)| {
@@ -56,15 +57,15 @@ fn numbering<T: Hash + Eq>() -> impl FnMut(T) -> usize {
     }
 }
 
-/// What becomes of a part of a request.
+/// The part of a request that concerns one group.
 pub enum Part {
-    /// The group's coordinator answers it.
+    /// For the group's coordinator.
     Dispatch(Request),
-    /// It is answered here.
+    /// Already resolved without the coordinator.
     Resolved(Response),
 }
 
-/// Has every part answered; `finish` makes one answer of the responses, which come in the order of the parts.
+/// Sends each part to its coordinator. `finish` gets the responses in the order of the parts.
 pub fn dispatch_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
     let mut gather = begin(cx, finish);
     for part in parts {
@@ -76,7 +77,7 @@ pub fn dispatch_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcom
     cx.wait_for(gather)
 }
 
-/// Sends a part to its coordinator, whose response fills the row; or returns the response at once.
+/// Sends a part to its coordinator, or returns its response at once.
 fn route(cx: &mut Cx<'_>, row: u32, part: Part) -> Option<Response> {
     let request = match part {
         Part::Resolved(response) => return Some(response),
@@ -94,7 +95,7 @@ fn route(cx: &mut Cx<'_>, row: u32, part: Part) -> Option<Response> {
     None
 }
 
-/// Asks the coordinators of all partitions of a topic that this broker leads.
+/// Sends a request to the coordinator of every partition of `topic` that this broker leads.
 pub fn dispatch_to_all_led(
     cx: &mut Cx<'_>,
     topic: &str,
@@ -109,16 +110,17 @@ pub fn dispatch_to_all_led(
     gather
 }
 
-/// An answer that is put together from rows of coordinators.
+/// Starts a gather for coordinator responses.
 fn begin(cx: &mut Cx<'_>, finish: Finish) -> Box<Gather> {
     let mut gather = cx.waiting.gather(cx.head, finish);
     gather.topic(coordinators::TOPIC, Uuid::ZERO);
     gather
 }
 
-/// Asks the coordinator of a partition; its answer fills the row.
+/// Sends a request to the coordinator of partition `key`. The response fills entry `row`.
 fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
-    // Members alone are known by them. An id may be long, and other requests are about many groups.
+    // Only membership requests need the client id and host. The id may be long, and other requests name many
+    // groups.
     let (id, host, describable) = match request {
         Request::Join(_) | Request::ConsumerHeartbeat(_) => {
             (cx.client.id.clone(), host(cx.client.address.ip()), cx.client.describable_topics(cx.node))
@@ -134,17 +136,17 @@ fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
     coordinators::send_request(cx.node, requester, key, client, request);
 }
 
-/// An address as Java writes it.
+/// Formats an address like Java's `InetAddress`.
 fn host(address: IpAddr) -> String {
     format!("/{}", metadata::authorizer::java_text(address))
 }
 
-/// Whether the client may do this to a group.
+/// Whether the client is authorized for the operation on the group.
 fn allows(cx: &Cx<'_>, operation: AclOperation, group: &str) -> bool {
     cx.client.allows(cx.node, operation, ResourceType::Group, group)
 }
 
-/// Whether the client may do this to a topic.
+/// Whether the client is authorized for the operation on the topic.
 fn allows_topic(cx: &Cx<'_>, operation: AclOperation, topic: &str) -> bool {
     cx.client.allows(cx.node, operation, ResourceType::Topic, topic)
 }

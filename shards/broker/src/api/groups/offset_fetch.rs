@@ -1,10 +1,10 @@
-//! OffsetFetch, versions 1 to 10: what groups have committed.
+//! OffsetFetch, versions 1 to 10.
 //!
-//! Topics that the client may not describe are answered here, as are ids that nobody knows. Whoever asks for all topics is shown
-//! those that it may describe.
+//! Unauthorized topics and unknown topic ids are rejected here. A request for all topics returns those on
+//! which the client has Describe.
 //!
-//! Versions: 2 all topics, and an error of the group; 5 leader epochs (KIP-320); 6 flexible; 7 stable offsets only (KIP-447);
-//! 8 several groups (KIP-709); 9 members of KIP-848; 10 topics by id (KIP-848).
+//! Versions: 2 all topics, and an error of the group; 5 leader epochs (KIP-320); 6 flexible; 7 stable offsets
+//! only (KIP-447); 8 several groups (KIP-709); 9 members of KIP-848; 10 topics by id (KIP-848).
 
 use std::collections::VecDeque;
 
@@ -25,10 +25,10 @@ use crate::api::{Cx, Outcome};
 use crate::coordinators::group_errors::{self, unfetched};
 use crate::messages::coordinator::DecodedGroups;
 
-/// How many partitions a request may name again. Each is told with up to `offset.metadata.max.bytes`.
+/// How many duplicate partitions a request may have. Each returns up to `offset.metadata.max.bytes`.
 const PARTITIONS_REPEATED_MAX: usize = 10_000;
 
-/// Whether a request asks for the same so often that the answer could take all memory.
+/// Whether the request has so many duplicates that its response could exhaust memory.
 fn repeats_too_much(groups: &[OffsetFetchRequestGroup<'_>]) -> bool {
     let whole = groups.iter().filter(|group| group.topics.is_none()).map(|group| &*group.group_id);
     let mut number_of = numbering();
@@ -39,7 +39,6 @@ fn repeats_too_much(groups: &[OffsetFetchRequestGroup<'_>]) -> bool {
     repeats_count(whole) > REPEATS_COUNT_MAX || repeated_partitions_count(topics) > PARTITIONS_REPEATED_MAX
 }
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     sliced::start(cx, body, decode, Box::<Fetch>::default())
 }
@@ -79,7 +78,8 @@ impl Collector for Fetch {
                 } else if !describes(cx, &topic.name) {
                     ErrorCode::TopicAuthorizationFailed
                 } else {
-                    // Nobody may have led the group's partition when an earlier topic of that name went.
+                    // The coordinator's partition may have had no leader when an earlier topic of this name
+                    // was deleted.
                     topic.topic_id = cx.node.topic_named(&topic.name).map_or(Uuid::ZERO, |known| known.id);
                     return true;
                 };
@@ -160,7 +160,7 @@ fn response_of_one(group: OffsetFetchResponseGroup<'static>) -> OffsetFetchRespo
     OffsetFetchResponse { topics, error_code: group.error_code, ..Default::default() }
 }
 
-/// Whether the client may see a topic, which gets its id where the version names topics so.
+/// Whether the response includes the topic. From version 10 on, also fills in the topic id.
 fn is_shown(cx: &Cx<'_>, topic: &mut OffsetFetchResponseTopics<'_>) -> bool {
     if cx.head.version >= 10 && topic.topic_id == Uuid::ZERO {
         topic.topic_id = cx.node.topic_named(&topic.name).map_or(Uuid::ZERO, |known| known.id);

@@ -1,10 +1,9 @@
-//! OffsetCommit, versions 2 to 10, and OffsetDelete, version 0 (KIP-496): what a group has committed, or is to forget.
+//! OffsetCommit, versions 2 to 10, and OffsetDelete, version 0 (KIP-496).
 //!
-//! Topics and partitions that are not there, and those that the client may not read, are answered here; the coordinator hears of the
-//! others only.
+//! Unknown and unauthorized topics and partitions are rejected here. Only the others reach the coordinator.
 //!
-//! Versions of OffsetCommit: 5 no retention time; 6 leader epochs (KIP-320); 7 static members (KIP-345); 8 flexible; 9
-//! groups of KIP-848; 10 topics by id (KIP-848).
+//! Versions of OffsetCommit: 5 no retention time; 6 leader epochs (KIP-320); 7 static members (KIP-345); 8
+//! flexible; 9 groups of KIP-848; 10 topics by id (KIP-848).
 
 use std::hash::Hash;
 
@@ -48,7 +47,7 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         match known {
             Err(code) => refused.push(uncommitted(topic, code)),
             Ok((id, count)) => {
-                // Whatever names the topic, its id is written down.
+                // The topic id is stored even if the request uses names.
                 topic.topic_id = id;
                 let is_there = |index: i32| (0..count).contains(&index);
                 if topic.partitions.iter().all(|row| is_there(row.partition_index)) {
@@ -74,7 +73,7 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     dispatch_all(cx, parts, committed)
 }
 
-/// Puts behind what was refused what the coordinator says.
+/// Appends the coordinator's results to the rejected partitions.
 fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut topics: Vec<OffsetCommitResponseTopic<'static>> = Vec::new();
     for response in gather.take_responses() {
@@ -126,7 +125,7 @@ fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     for response in gather.take_responses() {
         let Response::DeleteOffsets(response) = response else { return Outcome::Close };
         if response.error_code != ErrorCode::None.code() {
-            // Then it is about the group, and no topic counts.
+            // A group-level error replaces all topic results.
             return cx.respond(response);
         }
         merge(&mut topics, response.topics, |topic| topic.name.clone(), |topic| &mut topic.partitions);
@@ -134,7 +133,7 @@ fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     cx.respond(OffsetDeleteResponse { topics, ..Default::default() })
 }
 
-/// The id of a topic that the client may read, and how many partitions it has.
+/// Returns the id and partition count of a topic on which the client has Read.
 fn known(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), ErrorCode> {
     if !cx.client.allows(cx.node, AclOperation::Read, ResourceType::Topic, name) {
         return Err(ErrorCode::TopicAuthorizationFailed);
@@ -143,7 +142,7 @@ fn known(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), ErrorCode> {
     Ok((topic.id, topic.partitions))
 }
 
-/// Adds topics; what is added to a topic that is there already goes behind its partitions.
+/// Appends `more` to `topics`, merging the partitions of topics that are in both.
 pub fn merge<T, P, K: Hash + Eq>(
     topics: &mut Vec<T>,
     more: Vec<T>,

@@ -1,6 +1,8 @@
-//! ShareGroupHeartbeat v1, ShareGroupDescribe v1, AlterShareGroupOffsets v0 and DeleteShareGroupOffsets v0 (KIP-932).
+//! ShareGroupHeartbeat v1, ShareGroupDescribe v1, AlterShareGroupOffsets v0 and DeleteShareGroupOffsets v0
+//! (KIP-932).
 //!
-//! All need `share.version` 1. Topics on which the client is not authorized are rejected here; the group's coordinator does the rest.
+//! All need `share.version` 1. Topics on which the client is not authorized are rejected here; the group's
+//! coordinator does the rest.
 
 use bytes::BytesMut;
 use coordinator::errors::share_offsets_message;
@@ -131,7 +133,7 @@ pub fn delete_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     dispatch_all(cx, parts.into(), finish)
 }
 
-/// Whether share groups are enabled and the client may do this to the group.
+/// Checks that share groups are enabled and that the client is authorized on the group.
 pub(super) fn check_group(cx: &Cx<'_>, operation: AclOperation, group: &str) -> Result<(), ErrorCode> {
     if !has_share_groups(cx.node) {
         Err(ErrorCode::UnsupportedVersion)

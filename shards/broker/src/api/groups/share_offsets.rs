@@ -1,10 +1,11 @@
 //! DescribeShareGroupOffsets, versions 0 and 1 (KIP-932): the start offset and the lag of share-partitions.
 //!
-//! Three steps, each in slices: the group coordinator lists the partitions of a group that names no topics; the share coordinators return
-//! the stored state; the partitions' leaders, here or on other brokers, return their high watermarks.
+//! Three steps, each in slices: the group coordinator lists the partitions of a group that names no topics;
+//! the share coordinators return the stored state; the partitions' leaders, here or on other brokers, return
+//! their high watermarks.
 //!
-//! A partition without state, like one that does not exist, has -1 for both and no error. The lag is the high watermark less the start
-//! offset and the finished records after it, and never negative.
+//! A partition without state, like one that does not exist, has -1 for both and no error. The lag is the high
+//! watermark less the start offset and the finished records after it, and never negative.
 //!
 //! Versions: 1 lag (KIP-1226).
 
@@ -141,7 +142,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut lookup: Box<Lookup>) -> Outcome {
     cx.wait(Wait::ShareOffsets(lookup))
 }
 
-/// Another broker has responded to a ListOffsets, or has not.
+/// Handles the response to a ListOffsets sent to another broker, or its failure.
 pub fn on_peer_response(
     cx: &mut Cx<'_>,
     mut lookup: Box<Lookup>,
@@ -270,7 +271,8 @@ impl Lookup {
     }
 }
 
-/// A group of the response with the partitions that the request names, or with its error. Only an authorized topic has an id.
+/// A group of the response with the partitions that the request names, or with its error. Only an authorized
+/// topic has an id.
 fn check(cx: &Cx<'_>, WantedGroup { group_id, topics }: WantedGroup<'static>) -> Group<'static> {
     let checked = check_group(cx, AclOperation::Describe, &group_id);
     if let Some(error) = checked.err().or(group_id.is_empty().then_some(ErrorCode::InvalidGroupId)) {

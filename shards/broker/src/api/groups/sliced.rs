@@ -1,8 +1,9 @@
 //! Requests that name any number of groups: the describes of all types, DeleteGroups and OffsetFetch.
 //!
-//! The groups go to their coordinators one slice at a time, a millisecond apart, so that other clients of the shards are served in between.
-//! A slice shrinks when its responses are large. A large request is decoded in a job, and a large response is encoded in one. An ordinary
-//! request is one slice and needs neither a job nor a timer.
+//! The groups go to their coordinators one slice at a time, a millisecond apart, so that other clients of the
+//! shards are served in between. A slice shrinks when its responses are large. A large request is decoded in
+//! a job, and a large response is encoded in one. An ordinary request is one slice and needs neither a job
+//! nor a timer.
 //!
 //! Invariant: responses are collected in the order of the request.
 
@@ -17,15 +18,15 @@ use crate::messages::coordinator::DecodedGroups;
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::request_head::RequestHead;
 
-/// Before any response shows how large the groups are.
+/// The slice size until a response shows how large the groups are.
 const FIRST_SLICE_COUNT: usize = 32;
-/// What an entry takes in a request, roughly.
+/// The approximate bytes per entry in a request.
 const ENTRY_SIZE: usize = 8;
 
 /// Decodes a request of that version. None closes the connection.
 pub type Decode = fn(&[u8], i16) -> Option<DecodedGroups>;
 
-/// What is particular to one API.
+/// The API-specific steps of a sliced request.
 pub trait Collector: Send {
     /// Checks the next group of the request. None if the collector has set its response aside.
     fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part>;
@@ -122,7 +123,7 @@ pub fn on_slice_complete(cx: &mut Cx<'_>, mut sliced: Box<Sliced>) -> Outcome {
     cx.wait(Wait::Groups(sliced))
 }
 
-/// Responds with a message of so many groups, members and partitions.
+/// Responds, from a job if the message is large. `entries_count` counts its groups, members and partitions.
 pub fn respond<M: Message<'static> + Send + 'static>(
     cx: &mut Cx<'_>,
     mut message: M,

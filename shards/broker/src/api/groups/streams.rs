@@ -1,10 +1,13 @@
-//! StreamsGroupHeartbeat v0-1, StreamsGroupDescribe v0-1 (KIP-1071) and StreamsGroupTopologyDescriptionUpdate v0 (KIP-1331).
+//! StreamsGroupHeartbeat v0-1, StreamsGroupDescribe v0-1 (KIP-1071) and StreamsGroupTopologyDescriptionUpdate
+//! v0 (KIP-1331).
 //!
-//! The names of a topology's topics and the client's rights on them are checked here. The internal topics that the coordinator finds missing
-//! are requested in the member's name, and the heartbeat does not wait for them.
+//! The names of a topology's topics and the client's rights on them are checked here. The internal topics
+//! that the coordinator finds missing are requested in the member's name, and the heartbeat does not wait for
+//! them.
 //!
-//! Versions: 1 of the heartbeat has the recovery lag as 64 bits and asks for topology descriptions; 1 of the describe returns them.
-//! Not implemented: storing topology descriptions. The responses are those of a Kafka without a plugin for them.
+//! Versions: 1 of the heartbeat has the recovery lag as 64 bits and asks for topology descriptions; 1 of the
+//! describe returns them. Not implemented: storing topology descriptions. The responses are those of a Kafka
+//! without a plugin for them.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -142,7 +145,8 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     cx.respond_from_job(JobQueue::Compute, move |_, out, version| result.full_response().encode(out, version))
 }
 
-/// Requests the topics if the member may create all of them. Returns what is known to keep them from being created.
+/// Requests the topics if the member may create all of them. Returns what is known to keep them from being
+/// created.
 fn create_topics(cx: &mut Cx<'_>, topics: &[CreatableTopic<'static>]) -> Option<String> {
     if !cx.client.allows_cluster_quietly(cx.node, AclOperation::Create) {
         let names = topics.iter().map(|topic| &*topic.name);

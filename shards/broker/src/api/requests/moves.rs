@@ -1,5 +1,5 @@
-//! Carries out the moves that `node/moves.rs` has requested: collects a connection's state on the old shard, and installs it on
-//! the new one. Quota usage is shared by all shards and stays where it is.
+//! Carries out the moves that `node/moves.rs` has requested: collects a connection's state on the old shard,
+//! and installs it on the new one. Quota usage is shared by all shards and stays where it is.
 //!
 //! Whatever else a shard keeps by `ConnId` between two requests has to travel in [`MovedConnection`] too.
 
@@ -19,7 +19,8 @@ impl Requests {
     pub fn advance_moves(&mut self, turn: &mut Turn<'_>) {
         let mut pending = std::mem::take(&mut turn.node.pending_moves);
         pending.retain(|&PendingMove { conn, to, reason, deadline }| {
-            // No shard stops before all have closed their logs, so the new shard is still there to send the last responses.
+            // No shard stops before all have closed their logs, so the new shard is still there to send the
+            // last responses.
             let is_cancelled = deadline <= turn.now.mono || turn.partitions.are_closing();
             let departure = if is_cancelled {
                 Departure::Impossible

@@ -1,8 +1,10 @@
-//! How a ShareFetch acquires records from the shards that own its partitions, within one limit of records and bytes.
+//! How a ShareFetch acquires records from the shards that own its partitions, within one limit of records and
+//! bytes.
 //!
-//! If one shard owns them all, the fetch waits there. Otherwise it visits the shards in turn with what is left of its limits.
-//! If none has anything, it leaves a probe with each, and visits again from the shard that responds first.
-//! A partition that fails is left out, and the fetch keeps waiting for the others (KAFKA-20736).
+//! If one shard owns them all, the fetch waits there. Otherwise it visits the shards in turn with what is
+//! left of its limits. If none has anything, it leaves a probe with each, and visits again from the shard
+//! that responds first. A partition that fails is left out, and the fetch keeps waiting for the others
+//! (KAFKA-20736).
 //!
 //! Invariant: at most one shard at a time may acquire for a request.
 

@@ -1,7 +1,8 @@
 //! ShareFetch and ShareAcknowledge, versions 1 and 2 (KIP-932).
 //!
-//! A request first goes to the shard that keeps the share sessions. Then its acknowledgements go to the owners of their partitions,
-//! and a ShareFetch acquires records (`acquire`). The response waits for both. Records leave by `sendfile`, as for a Fetch.
+//! A request first goes to the shard that keeps the share sessions. Then its acknowledgements go to the
+//! owners of their partitions, and a ShareFetch acquires records (`acquire`). The response waits for both.
+//! Records leave by `sendfile`, as for a Fetch.
 //!
 //! Versions: 2 acquire modes (KIP-1206), renewal of locks (KIP-1222).
 
@@ -289,7 +290,8 @@ impl TopicCheck {
     }
 }
 
-/// Validates the acknowledgement batches of a partition (first offset, last offset, types) and joins neighbours of one type.
+/// Validates the acknowledgement batches of a partition (first offset, last offset, types) and joins
+/// neighbours of one type.
 fn parse<'a>(
     batches: impl Iterator<Item = (i64, i64, &'a [i8])>,
     is_renewal: bool,

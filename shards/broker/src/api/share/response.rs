@@ -1,4 +1,5 @@
-//! Encodes the responses to ShareFetch and ShareAcknowledge, and counts them. Local records stay in their files.
+//! Encodes the responses to ShareFetch and ShareAcknowledge, and counts them. Local records stay in their
+//! files.
 
 use protocol::client::share_acknowledge::{
     self, PartitionData, ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse,

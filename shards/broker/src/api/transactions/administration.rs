@@ -1,8 +1,10 @@
-//! DescribeTransactions, version 0, and ListTransactions, versions 0 to 2: what tools ask about transactions (KIP-664).
+//! The admin APIs for transactions (KIP-664): DescribeTransactions, version 0, and ListTransactions, versions
+//! 0 to 2.
 //!
-//! ListTransactions asks the coordinators of all partitions that this broker leads; while one of them is being read the whole is refused.
+//! ListTransactions queries the coordinators of all partitions that this broker leads, and fails while any of
+//! them is loading.
 //!
-//! Versions of ListTransactions: 1 by how long they have run (KIP-994); 2 by a pattern of transactional ids (KIP-1152).
+//! Versions of ListTransactions: 1 duration filter (KIP-994); 2 transactional id pattern (KIP-1152).
 
 use bytes::BytesMut;
 use coordinator::transactions::overview::pattern;
@@ -21,7 +23,7 @@ use crate::api::{Cx, Outcome};
 use crate::coordinators::{self, TRANSACTION_TOPIC, transaction_errors};
 use crate::messages::job::JobQueue;
 
-/// How much a ListTransactions may name: the coordinator of each partition gets what there is of it.
+/// Limits the filters of a ListTransactions, since every coordinator gets a copy.
 const FILTERS_COUNT_MAX: usize = 1_000;
 
 /// Starts a DescribeTransactions.
@@ -79,7 +81,8 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let unknown_state_filters = unknown.collect();
         return cx.respond(ListTransactionsResponse { unknown_state_filters, ..Default::default() });
     }
-    // Names that are unknown may be long. The first coordinator gets them, and says so; the others get one that finds nothing.
+    // Unknown state names may be long. Only the first coordinator gets and reports them; the others get a
+    // state that matches nothing.
     let states = request.state_filters.iter().map(|name| if State::is_known(name) { name } else { NO_STATE });
     let known = ListTransactionsRequest {
         state_filters: states.map(|name| name.to_owned().into()).collect(),

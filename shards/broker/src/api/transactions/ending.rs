@@ -1,7 +1,7 @@
 //! EndTxn, versions 0 to 5: commits or aborts a transaction.
 //!
-//! Versions: 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 TRANSACTION_ABORTABLE (KIP-890); 5 an epoch with every end, which the answer gives
-//! (KIP-890).
+//! Versions: 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 TRANSACTION_ABORTABLE (KIP-890); 5 bumps the epoch
+//! with every transaction and returns it (KIP-890).
 
 use bytes::BytesMut;
 use coordinator::transactions::{Request, Response};
@@ -15,7 +15,6 @@ use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::transaction_errors;
 
-/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = EndTxnRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;

@@ -1,8 +1,8 @@
-//! What clients ask about transactions. Their questions go to the coordinators of `__transaction_state` the way that those about groups go to
-//! theirs (`groups`); offsets that are committed in a transaction go to the coordinator of the group.
+//! The transaction APIs. Requests are routed to the coordinators of `__transaction_state` in the same way as
+//! in `groups`. TxnOffsetCommit goes to the group's coordinator.
 //!
-//! `partitions` has what belongs to a transaction, `ending` its end, `offsets` what a group commits in it, `administration` what tools ask.
-//! A transaction begins with an InitProducerId, which has its own file.
+//! `partitions` has AddPartitionsToTxn and AddOffsetsToTxn, `ending` EndTxn, `offsets` TxnOffsetCommit, and
+//! `administration` the admin APIs. InitProducerId has its own file.
 
 pub mod administration;
 pub mod ending;
@@ -75,7 +75,7 @@ fn send(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
     coordinators::send_request(cx.node, requester, key, Client { version, ..Client::default() }, request);
 }
 
-/// Whether the client may do this to a transactional id.
+/// Whether the client is authorized for the operation on the transactional id.
 fn allows(cx: &Cx<'_>, operation: AclOperation, id: &str) -> bool {
     cx.client.allows(cx.node, operation, ResourceType::TransactionalId, id)
 }

@@ -1,10 +1,10 @@
-//! TxnOffsetCommit, versions 0 to 6: what a group commits when a transaction is.
+//! TxnOffsetCommit, versions 0 to 6: commits a group's offsets as part of a transaction.
 //!
-//! Topics and partitions that are not there, and those that the client may not read, are answered here; the group's coordinator hears of the
-//! others only, once the transaction's own has said that they belong together.
+//! Unknown and unauthorized topics and partitions are rejected here. The others reach the group coordinator
+//! after the transaction coordinator has verified the transaction.
 //!
-//! Versions: 2 leader epochs; 3 flexible, members and generations (KIP-447); 4 TRANSACTION_ABORTABLE (KIP-890); 5 adds the group to transactions of
-//! version 2 (KIP-890); 6 topics by id.
+//! Versions: 2 leader epochs; 3 flexible, members and generations (KIP-447); 4 TRANSACTION_ABORTABLE
+//! (KIP-890); 5 adds the group to transactions of version 2 (KIP-890); 6 topics by id.
 
 use bytes::BytesMut;
 use coordinator::{Request, Response};
@@ -23,7 +23,6 @@ use crate::api::groups::{Part, dispatch_all};
 use crate::api::{Cx, Outcome};
 use crate::coordinators::group_errors;
 
-/// Starts a request.
 pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
     let Ok(request) = TxnOffsetCommitRequest::decode(&mut Reader::new(&body), version) else {
@@ -58,7 +57,7 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         } else {
             (known.map_or(0, |known| known.partitions), ErrorCode::UnknownTopicOrPartition)
         };
-        // Whatever names the topic, its id is written down.
+        // The topic id is stored even if the request uses names.
         topic.topic_id = known.map_or(topic.topic_id, |known| known.id);
         let is_there = |index: i32| (0..count).contains(&index);
         if !topic.partitions.iter().all(|row| is_there(row.partition_index)) {
@@ -92,7 +91,7 @@ fn uncommitted(
     }
 }
 
-/// Puts behind what was refused what the coordinator says.
+/// Appends the coordinator's results to the rejected partitions.
 fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let version = cx.head.version;
     let mut topics: Vec<TxnOffsetCommitResponseTopic<'static>> = Vec::new();
@@ -101,7 +100,7 @@ fn committed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         merge(&mut topics, response.topics, |topic| topic.name.clone(), |topic| &mut topic.partitions);
     }
     for row in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
-        // Older producers do not know the other code here.
+        // Older producers do not handle COORDINATOR_LOAD_IN_PROGRESS in this response.
         if version < 2 && row.error_code == ErrorCode::CoordinatorLoadInProgress.code() {
             row.error_code = ErrorCode::CoordinatorNotAvailable.code();
         }

@@ -1,10 +1,10 @@
-//! AddPartitionsToTxn, versions 0 to 5, and AddOffsetsToTxn, versions 0 to 4: what belongs to a transaction.
+//! AddPartitionsToTxn, versions 0 to 5, and AddOffsetsToTxn, versions 0 to 4.
 //!
-//! One partition that is not there, or that the client may not write to, refuses its whole transaction.
+//! One unknown or unauthorized partition fails all partitions of its transaction in the request.
 //!
-//! Versions of AddPartitionsToTxn: 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 for brokers, several transactions, and whether partitions belong to
-//! them already; 5 adds partitions to transactions of version 2 (KIP-890).
-//! AddOffsetsToTxn: 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 TRANSACTION_ABORTABLE (KIP-890).
+//! Versions of AddPartitionsToTxn: 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 for brokers, several
+//! transactions, and whether partitions belong to them already; 5 adds partitions to transactions of version
+//! 2 (KIP-890). AddOffsetsToTxn: 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 TRANSACTION_ABORTABLE (KIP-890).
 
 use bytes::BytesMut;
 use coordinator::transactions::{Request, Response};
@@ -51,9 +51,9 @@ pub fn add(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     dispatch_all(cx, parts, added)
 }
 
-/// A transaction of the request, refused if one of its partitions is.
+/// Checks one transaction of the request, and rejects it if any of its partitions fails.
 fn part(cx: &Cx<'_>, transaction: AddPartitionsToTxnTransaction<'static>) -> Part {
-    // Brokers ask for clients whom they have let in.
+    // From version 4 on the sender is a broker, which has already authorized its client.
     let is_client = cx.head.version < 4;
     let is_denied = is_client && !allows(cx, AclOperation::Write, &transaction.transactional_id);
     let codes: Vec<ErrorCode> = match is_denied {
@@ -81,7 +81,7 @@ fn part(cx: &Cx<'_>, transaction: AddPartitionsToTxnTransaction<'static>) -> Par
     Part::Resolved(response)
 }
 
-/// Whether these partitions can be added.
+/// Returns an error code for each partition.
 fn check(cx: &Cx<'_>, is_client: bool, topic: &str, indexes: &[i32]) -> Vec<ErrorCode> {
     let may_write =
         || !is_internal(topic) && cx.client.allows(cx.node, AclOperation::Write, ResourceType::Topic, topic);
@@ -108,7 +108,7 @@ fn added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     cx.respond(AddPartitionsToTxnResponse { results_by_topic_v3_and_below, ..Default::default() })
 }
 
-/// Starts an AddOffsetsToTxn: the partition that the group lives in is added.
+/// Starts an AddOffsetsToTxn, which adds the group's partition of `__consumer_offsets`.
 pub fn add_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = AddOffsetsToTxnRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
@@ -124,7 +124,7 @@ pub fn add_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if !denied.is_none() {
         return cx.respond(AddOffsetsToTxnResponse { error_code: denied.code(), ..Default::default() });
     }
-    // The first group may still have to make the topic.
+    // `__consumer_offsets` may not have been created yet.
     let count = match cx.node.topic_named(coordinators::TOPIC) {
         Some(topic) => topic.initial_partitions,
         None => cx.node.identity.config.fixed.offsets_topic_num_partitions,

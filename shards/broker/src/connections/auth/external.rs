@@ -1,8 +1,9 @@
-//! The steps of OAUTHBEARER and GSSAPI, which run as jobs. The client's request is put back, and finds the result when it
-//! starts again.
+//! The steps of OAUTHBEARER and GSSAPI, which run as jobs. The client's request is put back, and finds the
+//! result when it starts again.
 //!
 //! Invariants:
-//! - a connection has one job at most, and a listener `JOBS_COUNT_MAX` on each core, each with at most `TOKEN_SIZE_MAX` bytes;
+//! - a connection has one job at most, and a listener `JOBS_COUNT_MAX` on each core, each with at most
+//!   `TOKEN_SIZE_MAX` bytes;
 //! - a job that starts after its connection was closed does no work.
 
 use std::sync::Arc;
@@ -22,7 +23,7 @@ pub(super) const TOKEN_SIZE_MAX: usize = 64 << 10;
 #[derive(Default)]
 pub(super) struct External {
     exchange: Option<Box<dyn Server>>,
-    /// Of the job for the request that starts next.
+    /// The job's result, for the deferred request.
     pub result: Option<Result<Progress, Rejection>>,
     /// The job has a weak reference to it.
     is_wanted: Arc<()>,
