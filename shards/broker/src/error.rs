@@ -41,10 +41,10 @@ pub fn of_admission(code: ErrorCode, version: i16) -> (ErrorCode, Option<Box<Err
         | ErrorCode::CoordinatorNotAvailable
         | ErrorCode::NotCoordinator => {
             let name = code.name();
-            let told = format!(
+            let message = format!(
                 "Unable to verify the partition has been added to the transaction. Underlying error: {name}"
             );
-            (ErrorCode::NotEnoughReplicas, told)
+            (ErrorCode::NotEnoughReplicas, message)
         }
         code => return (code, None),
     };

@@ -33,7 +33,7 @@ pub trait Machine {
     fn on_turn(&mut self, _began: Mono) {}
 
     /// Builds a report for the admin server; `None` if the request does not apply to this core.
-    fn report(&self, _question: &ReportRequest) -> Option<Report> {
+    fn report(&self, _request: &ReportRequest) -> Option<Report> {
         None
     }
 

@@ -312,7 +312,7 @@ impl Metrics {
         if !matches!(self.apis.get(place), Some(Some(_))) {
             self.begin(place);
         }
-        self.apis[place].as_mut().expect("it was begun")
+        self.apis[place].as_mut().expect("the counts were allocated above")
     }
 
     #[cold]
@@ -690,7 +690,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_value_lies_in_its_bucket_and_a_bucket_is_no_wider_than_a_quarter() {
+    fn histogram_bucket_bounds_its_values_within_a_quarter() {
         let powers = (0..33).flat_map(|power| [(1_u64 << power) - 1, 1 << power, (1 << power) + 1]);
         for value in (0..100).chain(powers) {
             let bucket = bucket_of(value);
@@ -702,13 +702,13 @@ mod tests {
     }
 
     #[test]
-    fn what_was_counted_of_a_deleted_topic_stays_in_the_total() {
+    fn metrics_of_a_deleted_topic_stay_in_the_total() {
         let mut topics = Topics::default();
         let (a, b) = (topics.enter(&"a".into()), topics.enter(&"b".into()));
         topics.of(a).bytes_in = 5;
         topics.of(b).bytes_in = 7;
         topics.leave(a);
-        assert_eq!(topics.enter(&"c".into()), a, "its place is used again");
+        assert_eq!(topics.enter(&"c".into()), a, "the slot is reused");
         let all: Vec<_> =
             topics.from(0, 9).map(|(name, counts)| (name.map(|n| &**n), counts.bytes_in)).collect();
         assert_eq!(all, [(None, 5), (Some("c"), 0), (Some("b"), 7)]);

@@ -59,17 +59,30 @@ pub enum Report {
     Alive,
     Core(Box<CoreReport>),
     /// The entry without a name has the counts of deleted and unknown topics.
-    Topics { rows: Vec<(Option<Arc<str>>, TopicCounts)>, next: Option<usize> },
+    Topics {
+        rows: Vec<(Option<Arc<str>>, TopicCounts)>,
+        next: Option<usize>,
+    },
     /// Includes only open and offline partitions.
     Partitions(Vec<PartitionReport>),
     /// `next` is `None` in the last slice.
-    Groups { rows: Vec<GroupCount>, offsets: u64, next: GroupsFrom },
+    Groups {
+        rows: Vec<GroupCount>,
+        offsets: u64,
+        next: GroupsFrom,
+    },
     /// `next` is `None` in the last slice.
-    Clients { rows: Vec<ClientReport>, next: Option<ConnId> },
+    Clients {
+        rows: Vec<ClientReport>,
+        next: Option<ConnId>,
+    },
     /// Oldest first.
     GroupEvents(Vec<GroupEvent>),
     /// `next` is `None` in the last slice.
-    Positions { slice: positions::Positions, next: PositionsFrom },
+    Positions {
+        slice: positions::Positions,
+        next: PositionsFrom,
+    },
     Brokers(Box<BrokersReport>),
 }
 
@@ -360,7 +373,7 @@ pub fn log_dir_name(path: &Path) -> String {
 #[must_use]
 pub fn partition_report_requests(image: &Image, identity: &Identity) -> Vec<(CoreId, ReportRequest)> {
     let mut slices: Vec<Vec<PartitionKey>> = vec![Vec::new(); usize::from(identity.shards)];
-    let mut questions = Vec::new();
+    let mut requests = Vec::new();
     let own = image.partitions().filter(|(_, _, partition)| partition.replicas.contains(&identity.id));
     for (topic, partition, _) in own {
         let key = PartitionKey { topic: topic.id, partition };
@@ -370,10 +383,10 @@ pub fn partition_report_requests(image: &Image, identity: &Identity) -> Vec<(Cor
         let slice = &mut slices[usize::from(core.0)];
         slice.push(key);
         if slice.len() == SLICE_COUNT {
-            questions.push((core, ReportRequest::Partitions(std::mem::take(slice))));
+            requests.push((core, ReportRequest::Partitions(std::mem::take(slice))));
         }
     }
     let rest = (0..).map(CoreId).zip(slices).filter(|(_, slice)| !slice.is_empty());
-    questions.extend(rest.map(|(core, slice)| (core, ReportRequest::Partitions(slice))));
-    questions
+    requests.extend(rest.map(|(core, slice)| (core, ReportRequest::Partitions(slice))));
+    requests
 }

@@ -173,7 +173,7 @@ impl Shard {
             }
             JobResult::TokenCredential(derived) => {
                 for conn in self.node.on_token_credential(*derived) {
-                    self.tell_requests(now, effects, conn, Requests::resume_login);
+                    self.on_connection_event(now, effects, conn, Requests::resume_login);
                 }
             }
             JobResult::TelemetrySubscribed(found) => {
@@ -188,7 +188,7 @@ impl Shard {
             }
             JobResult::AuthenticationStep(step) => {
                 let conn = self.requests.connections().on_authentication_step(*step);
-                self.tell_requests(now, effects, conn, Requests::resume_login);
+                self.on_connection_event(now, effects, conn, Requests::resume_login);
             }
             JobResult::FileWork(token, result) => {
                 self.partitions.on_file_work(now, &mut self.node, token, result, effects);
@@ -270,7 +270,13 @@ impl Shard {
         }
     }
 
-    fn on_answer(&mut self, now: Now, token: Token, result: Result<Bytes, PeerError>, effects: &mut Effects) {
+    fn on_peer_response(
+        &mut self,
+        now: Now,
+        token: Token,
+        result: Result<Bytes, PeerError>,
+        effects: &mut Effects,
+    ) {
         match token.issuer() {
             Issuer::Lifecycle | Issuer::Assignments => {
                 if let Some(lifecycle) = &mut self.lifecycle {
@@ -333,9 +339,11 @@ impl Machine for Shard {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_frame(&mut turn, conn, frame);
             }
-            Event::InputClosed { conn } => self.tell_requests(now, effects, conn, Requests::on_input_closed),
-            Event::Closed { conn } => self.tell_requests(now, effects, conn, Requests::on_closed),
-            Event::Drained { conn } => self.tell_requests(now, effects, conn, Requests::on_drained),
+            Event::InputClosed { conn } => {
+                self.on_connection_event(now, effects, conn, Requests::on_input_closed)
+            }
+            Event::Closed { conn } => self.on_connection_event(now, effects, conn, Requests::on_closed),
+            Event::Drained { conn } => self.on_connection_event(now, effects, conn, Requests::on_drained),
             Event::Appended { token, result, buffers } => {
                 self.partitions.on_appended(now, &mut self.node, token, result, buffers, effects);
             }
@@ -358,7 +366,7 @@ impl Machine for Shard {
             Event::PeerRequest { from, token, .. } => {
                 effects.push(Effect::PeerResponse { to: from, token, result: Err(PeerError::Unsupported) });
             }
-            Event::PeerResponse { token, result } => self.on_answer(now, token, result, effects),
+            Event::PeerResponse { token, result } => self.on_peer_response(now, token, result, effects),
             Event::Stop => {
                 if let Some(lifecycle) = &mut self.lifecycle {
                     lifecycle.stop(now, &mut self.node);
@@ -454,9 +462,9 @@ impl Machine for Shard {
         self.node.quotas.are_set(QuotaKind::Request)
     }
 
-    fn report(&self, question: &ReportRequest) -> Option<Report> {
+    fn report(&self, request: &ReportRequest) -> Option<Report> {
         let Self { node, requests, partitions, coordinators, shares, .. } = self;
-        let mut report = Report::of_shard(question, node, requests, partitions, coordinators, shares);
+        let mut report = Report::of_shard(request, node, requests, partitions, coordinators, shares);
         if let (Report::Partitions(rows), Some(tiered)) = (&mut report, &self.tiered) {
             tiered.report(node, partitions, rows);
         }

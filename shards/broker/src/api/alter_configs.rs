@@ -16,7 +16,7 @@ use metadata::config::Props;
 use metadata::config::alter::{self, Change, Changes, Op};
 use metadata::config::dynamic::{Layers, Scope, is_security_key};
 use metadata::records::{Resource, ResourceKind};
-use protocol::client::{alter_configs as whole, incremental_alter_configs as incremental};
+use protocol::client::{alter_configs as legacy, incremental_alter_configs as incremental};
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 use protocol::{ApiKey, ErrorCode, Map};
@@ -47,7 +47,7 @@ struct Verdict {
     message: Option<String>,
 }
 
-type Refused = (ErrorCode, String);
+type Rejection = (ErrorCode, String);
 
 pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
@@ -121,9 +121,9 @@ fn changes_of<'a>(resource: &'a incremental::AlterConfigsResource<'_>) -> Vec<Ch
         .collect()
 }
 
-pub fn start_whole(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+pub fn start_legacy(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
-    let Ok(request) = whole::AlterConfigsRequest::decode(&mut Reader::new(&body), version) else {
+    let Ok(request) = legacy::AlterConfigsRequest::decode(&mut Reader::new(&body), version) else {
         return Outcome::Close;
     };
     let mut rows = rows(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
@@ -171,7 +171,7 @@ pub fn on_validated(cx: &mut Cx<'_>, mut alteration: Alteration, verdicts: Secur
 /// Forwards the resources without a verdict, or responds at once if there are none.
 fn forward_accepted(cx: &mut Cx<'_>, Alteration { rows, body }: Alteration) -> Outcome {
     if rows.iter().all(|row| row.verdict.is_some()) {
-        return answer(cx, rows, &Map::default());
+        return respond(cx, rows, &Map::default());
     }
     let (mut reader, version, mut accepted) = (Reader::new(&body), cx.head.version, Vec::new());
     let mut verdicts = rows.iter().map(|row| row.verdict.is_none());
@@ -181,7 +181,7 @@ fn forward_accepted(cx: &mut Cx<'_>, Alteration { rows, body }: Alteration) -> O
             request.encode(&mut accepted, version)
         })
     } else {
-        whole::AlterConfigsRequest::decode(&mut reader, version).map(|mut request| {
+        legacy::AlterConfigsRequest::decode(&mut reader, version).map(|mut request| {
             request.resources.retain(|_| verdicts.next().unwrap_or(false));
             request.encode(&mut accepted, version)
         })
@@ -218,14 +218,14 @@ fn check(
     row: &Row,
     changes: Changes<'_>,
     validate_only: bool,
-) -> Result<Option<SecurityChange>, Refused> {
+) -> Result<Option<SecurityChange>, Rejection> {
     let (kind, name) = (ResourceKind(row.kind), row.name.as_str());
     // Validation reveals the broker's config and may open files, so it is not left to the controller to
     // authorize this.
     if kind == ResourceKind::BROKER && !client.allows_cluster(node, AclOperation::AlterConfigs) {
         return Err((ErrorCode::ClusterAuthorizationFailed, String::new()));
     }
-    changes.check_form().map_err(refusal)?;
+    changes.check_form().map_err(to_rejection)?;
     match kind {
         ResourceKind::TOPIC | ResourceKind::CLIENT_METRICS | ResourceKind::GROUP => Ok(None),
         ResourceKind::BROKER => {
@@ -249,7 +249,8 @@ fn check(
             let existing = node.image.config(&Resource { kind, name: name.to_owned() }).unwrap_or(&none);
             let elr = node.image.features.elr_enabled();
             let (file, layers) = (&node.identity.config, &node.layers);
-            let writes = alter::alter_broker(file, layers, elr, scope, existing, changes).map_err(refusal)?;
+            let writes =
+                alter::alter_broker(file, layers, elr, scope, existing, changes).map_err(to_rejection)?;
             if !writes.iter().any(|(key, _)| affects_security(key)) {
                 return Ok(None);
             }
@@ -271,11 +272,11 @@ fn affects_security(key: &str) -> bool {
         || ["listeners", "listener.security.protocol.map"].contains(&key)
 }
 
-fn not_an_id(name: &str) -> Refused {
+fn not_an_id(name: &str) -> Rejection {
     (ErrorCode::InvalidRequest, format!("Node id must be an integer, but it is: {name}"))
 }
 
-fn refusal(error: metadata::config::error::ConfigError) -> Refused {
+fn to_rejection(error: metadata::config::error::ConfigError) -> Rejection {
     let code = ErrorCode::try_from(error.code as i16).unwrap_or(ErrorCode::UnknownServerError);
     (code, error.message)
 }
@@ -287,8 +288,8 @@ fn alter_loggers(
     changes: &[Change<'_>],
     validate_only: bool,
     effects: &mut Effects,
-) -> Result<(), Refused> {
-    Changes::Incremental(changes).check_form().map_err(refusal)?;
+) -> Result<(), Rejection> {
+    Changes::Incremental(changes).check_form().map_err(to_rejection)?;
     let here = node.identity.id.0;
     match name.parse::<i32>() {
         // Only the canonical spelling is accepted, or one request could send the same change to all cores
@@ -351,16 +352,16 @@ fn alter_loggers(
 }
 
 impl Verdict {
-    fn of(result: Result<(), Refused>) -> Self {
+    fn of(result: Result<(), Rejection>) -> Self {
         match result {
             Ok(()) => Self { code: ErrorCode::None, message: None },
-            Err(refused) => Self::from(refused),
+            Err(rejection) => Self::from(rejection),
         }
     }
 }
 
-impl From<Refused> for Verdict {
-    fn from((code, message): Refused) -> Self {
+impl From<Rejection> for Verdict {
+    fn from((code, message): Rejection) -> Self {
         Self { code, message: Some(message).filter(|message| !message.is_empty()) }
     }
 }
@@ -372,8 +373,8 @@ type Results = Map<(i8, String), (i16, Option<String>)>;
 pub fn finish(cx: &mut Cx<'_>, rows: Vec<Row>, body: &[u8]) -> Outcome {
     let (mut reader, version) = (Reader::new(body), cx.head.version);
     let results = if cx.head.key == ApiKey::IncrementalAlterConfigs {
-        incremental::IncrementalAlterConfigsResponse::decode(&mut reader, version).map(|answer| {
-            let responses = answer.responses.into_iter();
+        incremental::IncrementalAlterConfigsResponse::decode(&mut reader, version).map(|response| {
+            let responses = response.responses.into_iter();
             responses
                 .map(|r| {
                     let results = (r.error_code, r.error_message.map(Cow::into_owned));
@@ -382,8 +383,8 @@ pub fn finish(cx: &mut Cx<'_>, rows: Vec<Row>, body: &[u8]) -> Outcome {
                 .collect::<Results>()
         })
     } else {
-        whole::AlterConfigsResponse::decode(&mut reader, version).map(|answer| {
-            let responses = answer.responses.into_iter();
+        legacy::AlterConfigsResponse::decode(&mut reader, version).map(|response| {
+            let responses = response.responses.into_iter();
             responses
                 .map(|r| {
                     let results = (r.error_code, r.error_message.map(Cow::into_owned));
@@ -393,12 +394,12 @@ pub fn finish(cx: &mut Cx<'_>, rows: Vec<Row>, body: &[u8]) -> Outcome {
         })
     };
     match results {
-        Ok(results) => answer(cx, rows, &results),
+        Ok(results) => respond(cx, rows, &results),
         Err(_) => Outcome::Close,
     }
 }
 
-fn answer(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {
+fn respond(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {
     let rows = rows.into_iter().map(|row| {
         let (code, message) = match row.verdict {
             Some(verdict) => (verdict.code.code(), verdict.message),
@@ -419,11 +420,11 @@ fn answer(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {
         let responses = responses.collect();
         return cx.respond(incremental::IncrementalAlterConfigsResponse { responses, ..Default::default() });
     }
-    let responses = rows.map(|(kind, name, code, message)| whole::AlterConfigsResourceResponse {
+    let responses = rows.map(|(kind, name, code, message)| legacy::AlterConfigsResourceResponse {
         error_code: code,
         error_message: message.map(Cow::Owned),
         resource_type: kind,
         resource_name: Cow::Owned(name),
     });
-    cx.respond(whole::AlterConfigsResponse { responses: responses.collect(), ..Default::default() })
+    cx.respond(legacy::AlterConfigsResponse { responses: responses.collect(), ..Default::default() })
 }

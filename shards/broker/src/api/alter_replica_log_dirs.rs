@@ -53,20 +53,20 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         for (partition, dir) in partitions {
             let row = gather.row(partition);
             let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
-            let place = match is_allowed {
+            let dir_index = match is_allowed {
                 true => check(cx.node, &dirs, name, partition, dir),
                 false => Err(ErrorCode::ClusterAuthorizationFailed),
             };
             let state =
                 known.and_then(|(topic, _)| cx.node.image.partition(topic, PartitionIndex(partition)));
             let is_here = state.is_some_and(|state| state.replicas.contains(&cx.node.identity.id));
-            if let Ok(dir) = place
+            if let Ok(dir) = dir_index
                 && !is_here
                 && preferred.len() < PREFERRED_MAX
             {
                 preferred.push((Arc::clone(&topic), partition, dir));
             }
-            let answer = match (place, known) {
+            let result = match (dir_index, known) {
                 (Err(code), _) => Some(ShardResponse::AlterLogDir(code)),
                 (Ok(to), Some((topic, _))) => {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition) };
@@ -74,8 +74,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 }
                 (Ok(_), None) => Some(ShardResponse::AlterLogDir(ErrorCode::UnknownTopicOrPartition)),
             };
-            if let Some(answer) = answer {
-                gather.fill(row, answer);
+            if let Some(result) = result {
+                gather.fill(row, result);
             }
         }
     }
@@ -95,12 +95,12 @@ fn check(node: &Node, dirs: &[String], topic: &str, partition: i32, path: &str) 
     if topic.len() > 255 || name().len() > 255 {
         return Err(ErrorCode::InvalidTopicException);
     }
-    let place = (0..).zip(dirs).find(|(_, dir)| *dir == path).map(|(place, _)| place);
-    match place {
+    let dir_index = (0..).zip(dirs).find(|(_, dir)| *dir == path).map(|(dir_index, _)| dir_index);
+    match dir_index {
         None => Err(ErrorCode::LogDirNotFound),
-        Some(place) if node.dirs.is_failed(place) => Err(ErrorCode::KafkaStorageError),
-        Some(place) if node.is_cordoned(place) => Err(ErrorCode::InvalidReplicaAssignment),
-        Some(place) => Ok(place),
+        Some(dir_index) if node.dirs.is_failed(dir_index) => Err(ErrorCode::KafkaStorageError),
+        Some(dir_index) if node.is_cordoned(dir_index) => Err(ErrorCode::InvalidReplicaAssignment),
+        Some(dir_index) => Ok(dir_index),
     }
 }
 
@@ -109,7 +109,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         topic_name: Cow::Borrowed(name),
         partitions: rows
             .iter()
-            .filter_map(|row| match row.answer {
+            .filter_map(|row| match row.result {
                 Some(ShardResponse::AlterLogDir(error)) => Some(AlterReplicaLogDirPartitionResult {
                     partition_index: row.partition,
                     error_code: error.code(),

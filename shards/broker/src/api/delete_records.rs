@@ -43,7 +43,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         for (partition, offset) in partitions {
             let row = gather.row(partition);
             let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
-            let answer = match known {
+            let result = match known {
                 _ if !is_allowed => Some(delete_records_error(ErrorCode::TopicAuthorizationFailed)),
                 None => Some(delete_records_error(ErrorCode::UnknownTopicOrPartition)),
                 Some(_) if topics::is_internal(name) => {
@@ -58,8 +58,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                     )
                 }
             };
-            if let Some(answer) = answer {
-                gather.fill(row, answer);
+            if let Some(result) = result {
+                gather.fill(row, result);
             }
         }
     }
@@ -71,7 +71,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         name: Cow::Borrowed(name),
         partitions: rows
             .iter()
-            .filter_map(|row| match row.answer {
+            .filter_map(|row| match row.result {
                 Some(ShardResponse::DeleteRecords { error, log_start }) => {
                     Some(DeleteRecordsPartitionResult {
                         partition_index: row.partition,

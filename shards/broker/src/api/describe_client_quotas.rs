@@ -37,7 +37,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     }
     let filter = match Filter::new(&request) {
         Ok(filter) => filter,
-        Err((code, message)) => return refuse(cx, code, message),
+        Err((code, message)) => return reject(cx, code, message),
     };
     let (image, throttle_time_ms) = (Arc::clone(&cx.node.image), cx.client.throttle_ms());
     // The scan runs in a job because thousands of users may each have a quota.
@@ -59,7 +59,7 @@ fn of_part((kind, name): &(String, Option<String>)) -> EntityData<'_> {
     EntityData { entity_type: Cow::Borrowed(kind), entity_name: name.as_deref().map(Cow::Borrowed) }
 }
 
-fn refuse(cx: &mut Cx<'_>, code: ErrorCode, message: String) -> Outcome {
+fn reject(cx: &mut Cx<'_>, code: ErrorCode, message: String) -> Outcome {
     let error_message = Some(Cow::Owned(message));
     cx.respond(DescribeClientQuotasResponse {
         error_code: code.code(),
@@ -70,14 +70,14 @@ fn refuse(cx: &mut Cx<'_>, code: ErrorCode, message: String) -> Outcome {
 }
 
 /// How a filter component matches an entity's name.
-enum Wanted {
+enum NameMatch {
     /// This name, or the default for `None`.
     Exactly(Option<String>),
     Any,
 }
 
 struct Filter {
-    parts: BTreeMap<String, Wanted>,
+    parts: BTreeMap<String, NameMatch>,
     is_strict: bool,
 }
 
@@ -101,9 +101,9 @@ impl Filter {
                 ));
             }
             let wanted = match (match_type, match_) {
-                (0, Some(name)) => Wanted::Exactly(Some(name.to_string())),
-                (1, None) => Wanted::Exactly(None),
-                (2, None) => Wanted::Any,
+                (0, Some(name)) => NameMatch::Exactly(Some(name.to_string())),
+                (1, None) => NameMatch::Exactly(None),
+                (2, None) => NameMatch::Any,
                 (0, None) => return invalid("An exact match needs a name.".to_owned()),
                 (1 | 2, Some(_)) => return invalid("Only an exact match has a name.".to_owned()),
                 (kind, _) => return invalid(format!("Unknown match type {kind}")),
@@ -121,8 +121,8 @@ impl Filter {
             return false;
         }
         self.parts.iter().all(|(kind, wanted)| match (entity.get(kind), wanted) {
-            (Some(name), Wanted::Exactly(exactly)) => name == exactly.as_deref(),
-            (Some(_), Wanted::Any) => true,
+            (Some(name), NameMatch::Exactly(exactly)) => name == exactly.as_deref(),
+            (Some(_), NameMatch::Any) => true,
             (None, _) => false,
         })
     }

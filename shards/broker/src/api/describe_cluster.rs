@@ -47,8 +47,8 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         let error_message = Some("Only who may alter the cluster is told of its controllers.".into());
         return cx.respond(DescribeClusterResponse { error_code, error_message, ..Default::default() });
     }
-    if let Err(refusal) = check(here, version, request.endpoint_type) {
-        return cx.respond(refusal);
+    if let Err(rejection) = check(here, version, request.endpoint_type) {
+        return cx.respond(rejection);
     }
     let image = Arc::clone(&cx.node.image);
     let (brokers, controller): (Vec<_>, _) = if here == BROKERS {
@@ -77,7 +77,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         (controllers.collect(), cx.controller)
     };
     let is_shown = brokers.iter().any(|broker| broker.broker_id == controller.0);
-    let answer = DescribeClusterResponse {
+    let response = DescribeClusterResponse {
         endpoint_type: here.0,
         cluster_id: Cow::Borrowed(&identity.cluster),
         controller_id: if is_shown { controller.0 } else { -1 },
@@ -89,12 +89,12 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         },
         ..Default::default()
     };
-    cx.respond(answer)
+    cx.respond(response)
 }
 
 /// Checks that the requested endpoint type matches the listener.
-fn check(here: (i8, &str), version: i16, asked: i8) -> Result<(), DescribeClusterResponse<'static>> {
-    let (code, message) = match [BROKERS, CONTROLLERS].into_iter().find(|kind| kind.0 == asked) {
+fn check(here: (i8, &str), version: i16, requested: i8) -> Result<(), DescribeClusterResponse<'static>> {
+    let (code, message) = match [BROKERS, CONTROLLERS].into_iter().find(|kind| kind.0 == requested) {
         Some(kind) if kind == here => return Ok(()),
         Some(kind) => (
             ErrorCode::MismatchedEndpointType,
@@ -103,7 +103,7 @@ fn check(here: (i8, &str), version: i16, asked: i8) -> Result<(), DescribeCluste
                 here.1, kind.1
             ),
         ),
-        None => (ErrorCode::UnsupportedEndpointType, format!("Unsupported endpoint type {asked}")),
+        None => (ErrorCode::UnsupportedEndpointType, format!("Unsupported endpoint type {requested}")),
     };
     // Version 0 knows neither code.
     let code = if version == 0 { ErrorCode::InvalidRequest } else { code };

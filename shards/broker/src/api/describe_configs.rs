@@ -69,11 +69,10 @@ fn write(
     for &(resource, denial) in resources {
         let name = (resource.resource_type, &*resource.resource_name);
         let subject = match denial {
-            _ if !all_known => refused(
-                ErrorCode::InvalidRequest,
-                "A resource type of the request does not exist.".to_owned(),
-            ),
-            Some((code, message)) => refused(code, message.to_owned()),
+            _ if !all_known => {
+                reject(ErrorCode::InvalidRequest, "A resource type of the request does not exist.".to_owned())
+            }
+            Some((code, message)) => reject(code, message.to_owned()),
             None => subject(node, resource),
         };
         let subject = match subject {
@@ -111,11 +110,11 @@ fn write(
                 entry.insert(entries)
             }
         };
-        let wanted = entries.places(resource.configuration_keys.as_deref().unwrap_or_default());
+        let wanted = entries.indexes(resource.configuration_keys.as_deref().unwrap_or_default());
         let count = wanted.as_ref().map_or(entries.ends.len(), Vec::len);
         writer.result(out, (0, Some("")), name, count, |out| match wanted {
             None => out.extend_from_slice(&entries.bytes),
-            Some(places) => places.into_iter().for_each(|place| out.extend_from_slice(entries.get(place))),
+            Some(indexes) => indexes.into_iter().for_each(|index| out.extend_from_slice(entries.get(index))),
         })?;
     }
     writer.end(out);
@@ -165,21 +164,21 @@ impl Describe<'_> {
         };
         let plain = match plain {
             Some(plain) => plain,
-            None => plain.insert(self.entries(Subject::Own(kind.0, &NOTHING))?),
+            None => plain.insert(self.entries(Subject::Own(kind.0, &NO_OVERRIDES))?),
         };
         let mut changes: Vec<(usize, Described)> =
             changes.into_iter().filter_map(|entry| Some((*plain.by_name.get(&entry.name)?, entry))).collect();
-        changes.sort_by_key(|(place, _)| *place);
+        changes.sort_by_key(|(index, _)| *index);
         let mut changes = changes.into_iter().peekable();
         let mut entries = Entries {
             bytes: Vec::with_capacity(plain.bytes.len() + 256),
             ends: Vec::with_capacity(plain.ends.len()),
             by_name: Rc::clone(&plain.by_name),
         };
-        for place in 0..plain.ends.len() {
-            match changes.next_if(|(changed, _)| *changed == place) {
+        for index in 0..plain.ends.len() {
+            match changes.next_if(|(changed, _)| *changed == index) {
                 Some((_, entry)) => self.encode(kind, entry, &mut entries.bytes)?,
-                None => entries.bytes.extend_from_slice(plain.get(place)),
+                None => entries.bytes.extend_from_slice(plain.get(index)),
             }
             entries.ends.push(entries.bytes.len());
         }
@@ -220,27 +219,27 @@ impl Describe<'_> {
 }
 
 impl Entries {
-    fn get(&self, place: usize) -> &[u8] {
-        let from = place.checked_sub(1).map_or(0, |before| self.ends[before]);
-        &self.bytes[from..self.ends[place]]
+    fn get(&self, index: usize) -> &[u8] {
+        let from = index.checked_sub(1).map_or(0, |before| self.ends[before]);
+        &self.bytes[from..self.ends[index]]
     }
 
     /// The sorted indexes of the named configs. An empty list selects all configs and returns `None`.
-    fn places(&self, names: &[Cow<'_, str>]) -> Option<Vec<usize>> {
+    fn indexes(&self, names: &[Cow<'_, str>]) -> Option<Vec<usize>> {
         if names.is_empty() {
             return None;
         }
-        let mut places: Vec<usize> =
+        let mut indexes: Vec<usize> =
             names.iter().filter_map(|name| self.by_name.get(&**name).copied()).collect();
-        places.sort_unstable();
-        places.dedup();
-        Some(places)
+        indexes.sort_unstable();
+        indexes.dedup();
+        Some(indexes)
     }
 }
 
-type Refused = (ErrorCode, Option<String>);
+type Rejection = (ErrorCode, Option<String>);
 
-fn refused<T>(code: ErrorCode, message: String) -> Result<T, Refused> {
+fn reject<T>(code: ErrorCode, message: String) -> Result<T, Rejection> {
     Err((code, Some(message)))
 }
 
@@ -264,19 +263,19 @@ fn denial(cx: &NodeCx<'_>, resource: &DescribeConfigsResource<'_>) -> Option<(Er
 }
 
 /// The overrides of a resource that has none.
-static NOTHING: Props = Props::new();
+static NO_OVERRIDES: Props = Props::new();
 
-fn subject<'a>(node: &'a Node, resource: &DescribeConfigsResource<'_>) -> Result<Subject<'a>, Refused> {
+fn subject<'a>(node: &'a Node, resource: &DescribeConfigsResource<'_>) -> Result<Subject<'a>, Rejection> {
     let name: &str = &resource.resource_name;
     let kind = ResourceKind(resource.resource_type);
     let own = || {
         let own = node.image.config(&Resource { kind, name: name.to_owned() });
-        Subject::Own(kind.0, own.unwrap_or(&NOTHING))
+        Subject::Own(kind.0, own.unwrap_or(&NO_OVERRIDES))
     };
     match kind {
         ResourceKind::TOPIC => {
             if let Some(why) = topics::name_error(name) {
-                return refused(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {why}"));
+                return reject(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {why}"));
             }
             if node.image.topic_named(name).is_none() {
                 return Err((ErrorCode::UnknownTopicOrPartition, None));
@@ -289,34 +288,33 @@ fn subject<'a>(node: &'a Node, resource: &DescribeConfigsResource<'_>) -> Result
             Ok(Subject::Broker)
         }
         ResourceKind::BROKER_LOGGER if name.is_empty() => {
-            refused(ErrorCode::InvalidRequest, "Broker id must not be empty".to_owned())
+            reject(ErrorCode::InvalidRequest, "Broker id must not be empty".to_owned())
         }
         ResourceKind::BROKER_LOGGER => {
             check_node(node, name, "")?;
             Ok(Subject::Loggers)
         }
         ResourceKind::GROUP if name.is_empty() => {
-            refused(ErrorCode::InvalidRequest, "Group name must not be empty".to_owned())
+            reject(ErrorCode::InvalidRequest, "Group name must not be empty".to_owned())
         }
-        _ if name.is_empty() => refused(
-            ErrorCode::InvalidRequest,
-            "Client metrics subscription name must not be empty".to_owned(),
-        ),
+        _ if name.is_empty() => {
+            reject(ErrorCode::InvalidRequest, "Client metrics subscription name must not be empty".to_owned())
+        }
         _ => Ok(own()),
     }
 }
 
 /// Whether the name is this node's id.
-fn check_node(node: &Node, name: &str, or: &str) -> Result<(), Refused> {
+fn check_node(node: &Node, name: &str, or: &str) -> Result<(), Rejection> {
     let here = node.identity.id.0;
     match name.parse::<i32>() {
         Ok(id) if id == here => Ok(()),
-        Ok(_) => refused(
+        Ok(_) => reject(
             ErrorCode::InvalidRequest,
             format!("Unexpected broker id, expected {here}{or} but received {name}"),
         ),
         Err(_) => {
-            refused(ErrorCode::InvalidRequest, format!("Broker id must be an integer, but it is: {name}"))
+            reject(ErrorCode::InvalidRequest, format!("Broker id must be an integer, but it is: {name}"))
         }
     }
 }

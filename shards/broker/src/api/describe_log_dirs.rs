@@ -51,8 +51,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let its = wanted
             .as_ref()
             .map(|keys| keys.iter().copied().filter(|key| cx.node.identity.owner(*key) == core).collect());
-        if let Some(answer) = cx.request_log_sizes(row, core, its) {
-            gather.fill(row, answer);
+        if let Some(result) = cx.request_log_sizes(row, core, its) {
+            gather.fill(row, result);
         }
     }
     cx.wait_for(gather)
@@ -68,15 +68,15 @@ struct Dir {
 /// Starts the job that encodes the response, once every shard has returned its log sizes.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut logs = Vec::new();
-    for answer in gather.take_results() {
-        if let ShardResponse::LogSizes(sizes) = answer {
+    for result in gather.take_results() {
+        if let ShardResponse::LogSizes(sizes) = result {
             logs.extend(sizes);
         }
     }
-    let dirs = (0u16..).zip(&cx.node.identity.dirs).map(|(place, dir)| Dir {
+    let dirs = (0u16..).zip(&cx.node.identity.dirs).map(|(dir_index, dir)| Dir {
         path: dir.path.clone(),
-        is_online: !cx.node.dirs.is_failed(place),
-        is_cordoned: cx.node.is_cordoned(place),
+        is_online: !cx.node.dirs.is_failed(dir_index),
+        is_cordoned: cx.node.is_cordoned(dir_index),
     });
     let dirs: Vec<Dir> = dirs.collect();
     let throttle_time_ms = cx.client.throttle_ms();
@@ -89,10 +89,10 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 fn results<'a>(disk: &dyn Disk, dirs: &[Dir], logs: &'a mut [LogSize]) -> Vec<DescribeLogDirsResult<'a>> {
     logs.sort_unstable_by(|a, b| (a.dir, &a.topic, a.partition).cmp(&(b.dir, &b.topic, b.partition)));
     let mut of_dirs = logs.chunk_by(|a, b| a.dir == b.dir).peekable();
-    let rows = (0u16..).zip(dirs).map(|(place, dir)| {
-        let logs = of_dirs.next_if(|logs| logs[0].dir == place).unwrap_or_default();
+    let rows = (0u16..).zip(dirs).map(|(dir_index, dir)| {
+        let logs = of_dirs.next_if(|logs| logs[0].dir == dir_index).unwrap_or_default();
         let log_dir = Cow::Owned(log_dir_name(&dir.path));
-        let Some(room) = dir.is_online.then(|| disk.space(&dir.path).ok()).flatten() else {
+        let Some(space) = dir.is_online.then(|| disk.space(&dir.path).ok()).flatten() else {
             let error_code = ErrorCode::KafkaStorageError.code();
             return DescribeLogDirsResult { error_code, log_dir, ..Default::default() };
         };
@@ -103,8 +103,8 @@ fn results<'a>(disk: &dyn Disk, dirs: &[Dir], logs: &'a mut [LogSize]) -> Vec<De
         DescribeLogDirsResult {
             log_dir,
             topics: topics.collect(),
-            total_bytes: room.total_bytes.try_into().unwrap_or(i64::MAX),
-            usable_bytes: room.free_bytes.try_into().unwrap_or(i64::MAX),
+            total_bytes: space.total_bytes.try_into().unwrap_or(i64::MAX),
+            usable_bytes: space.free_bytes.try_into().unwrap_or(i64::MAX),
             is_cordoned: dir.is_cordoned,
             ..Default::default()
         }

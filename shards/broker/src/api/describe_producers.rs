@@ -37,7 +37,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let found = find(cx, &topic.name);
         for &partition in &topic.partition_indexes {
             let row = gather.row(partition);
-            let answer = match &found {
+            let result = match &found {
                 Ok((topic, count)) if (0..*count).contains(&partition) => {
                     let key = PartitionKey { topic: *topic, partition: PartitionIndex(partition) };
                     cx.send_to_owner(row, key, PartitionRequest::DescribeProducers)
@@ -45,13 +45,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 Ok(_) => Some(ShardResponse::DescribeProducers(Err(Refusal::bare(
                     ErrorCode::UnknownTopicOrPartition,
                 )))),
-                Err(refusal) => Some(ShardResponse::DescribeProducers(Err(Refusal {
-                    code: refusal.code,
-                    message: texts.of(Some(refusal)),
+                Err(error) => Some(ShardResponse::DescribeProducers(Err(Refusal {
+                    code: error.code,
+                    message: texts.of(Some(error)),
                 }))),
             };
-            if let Some(answer) = answer {
-                gather.fill(row, answer);
+            if let Some(result) = result {
+                gather.fill(row, result);
             }
         }
     }
@@ -82,9 +82,9 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 }
 
 fn partition(row: &Row) -> Option<PartitionResponse<'_>> {
-    let Some(ShardResponse::DescribeProducers(told)) = &row.answer else { return None };
+    let Some(ShardResponse::DescribeProducers(producers)) = &row.result else { return None };
     let partition = PartitionResponse { partition_index: row.partition, ..Default::default() };
-    Some(match told {
+    Some(match producers {
         Ok(producers) => PartitionResponse { active_producers: producers.clone(), ..partition },
         Err(Refusal { code, message }) => PartitionResponse {
             error_code: code.code(),

@@ -40,12 +40,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         };
         may_describe.then(|| client.operations(node, ResourceType::Topic, name))
     };
-    let answer = page.turn(&request, operations).unwrap_or_else(|code| refusal(&request, code));
-    cx.respond(answer)
+    let response = page.turn(&request, operations).unwrap_or_else(|code| error_response(&request, code));
+    cx.respond(response)
 }
 
 /// The error response to an invalid request.
-fn refusal<'a>(
+fn error_response<'a>(
     request: &'a DescribeTopicPartitionsRequest<'_>,
     code: ErrorCode,
 ) -> DescribeTopicPartitionsResponse<'a> {
@@ -93,7 +93,7 @@ impl<'a> Page<'a> {
             // For the empty topic name, Kafka reads the cursor and throws if there is none.
             return Err(ErrorCode::UnknownServerError);
         }
-        let mut answer = DescribeTopicPartitionsResponse::default();
+        let mut response = DescribeTopicPartitionsResponse::default();
         let mut denied = Vec::new();
         let mut left = self.limit;
         for name in names {
@@ -102,12 +102,12 @@ impl<'a> Page<'a> {
                 continue;
             };
             if left == 0 {
-                answer.next_cursor = Some(Cursor { topic_name: Cow::Borrowed(name), partition_index: 0 });
+                response.next_cursor = Some(Cursor { topic_name: Cow::Borrowed(name), partition_index: 0 });
                 break;
             }
             let Some(topic) = self.image.topic_named(name) else {
                 if !all {
-                    answer.topics.push(DescribeTopicPartitionsResponseTopic {
+                    response.topics.push(DescribeTopicPartitionsResponseTopic {
                         error_code: absent(name).code(),
                         name: Some(Cow::Borrowed(name)),
                         is_internal: topics::is_internal(name),
@@ -123,20 +123,20 @@ impl<'a> Page<'a> {
             let end = count.min(start.wrapping_add(left));
             let described = self.topic(topic, start, end, operations);
             left -= described.partitions.len() as i32;
-            answer.topics.push(described);
+            response.topics.push(described);
             if end < count && end != -1 {
-                answer.next_cursor = Some(Cursor { topic_name: Cow::Borrowed(name), partition_index: end });
+                response.next_cursor = Some(Cursor { topic_name: Cow::Borrowed(name), partition_index: end });
                 break;
             }
         }
         if !all {
-            answer.topics.extend(denied.into_iter().map(|name| DescribeTopicPartitionsResponseTopic {
+            response.topics.extend(denied.into_iter().map(|name| DescribeTopicPartitionsResponseTopic {
                 error_code: ErrorCode::TopicAuthorizationFailed.code(),
                 name: Some(Cow::Borrowed(name)),
                 ..Default::default()
             }));
         }
-        Ok(answer)
+        Ok(response)
     }
 
     fn topic(

@@ -53,7 +53,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
 }
 
 /// Rejects a request on the controller listener.
-pub fn refuse(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
+pub fn reject(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let Ok(request) = DescribeUserScramCredentialsRequest::decode(&mut Reader::new(body), cx.head.version)
     else {
         return Outcome::Close;
@@ -70,14 +70,14 @@ pub fn refuse(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
 }
 
 fn describe<'a>(image: &Image, user: &'a str, is_repeated: bool) -> DescribeUserScramCredentialsResult<'a> {
-    let refuse = |code: ErrorCode, message: &'static str| DescribeUserScramCredentialsResult {
+    let reject = |code: ErrorCode, message: &'static str| DescribeUserScramCredentialsResult {
         user: Cow::Borrowed(user),
         error_code: code.code(),
         error_message: Some(format!("{message}: {user}").into()),
         ..Default::default()
     };
     if is_repeated {
-        return refuse(
+        return reject(
             ErrorCode::DuplicateResource,
             "Cannot describe SCRAM credentials for the same user twice in a single request",
         );
@@ -89,7 +89,7 @@ fn describe<'a>(image: &Image, user: &'a str, is_repeated: bool) -> DescribeUser
     });
     let credential_infos: Vec<_> = infos.collect();
     if credential_infos.is_empty() {
-        return refuse(
+        return reject(
             ErrorCode::ResourceNotFound,
             "Attempt to describe a user credential that does not exist",
         );

@@ -28,7 +28,7 @@ mod kind {
 }
 
 /// Where a coordinator is.
-type Place = (BrokerId, Endpoint);
+type Location = (BrokerId, Endpoint);
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
@@ -37,7 +37,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     let kind = request.key_type;
     if version < 4 {
-        let answer = match find(cx, kind, &request.key) {
+        let response = match find(cx, kind, &request.key) {
             Ok((id, endpoint)) => FindCoordinatorResponse {
                 // Kafka gives the name of the code.
                 error_message: Some(Cow::Borrowed("NONE")),
@@ -54,7 +54,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 ..Default::default()
             },
         };
-        return cx.respond(answer);
+        return cx.respond(response);
     }
     let is_known = (kind::GROUP..=kind::SHARE).contains(&kind);
     let is_whole = |code| !is_known || code == ErrorCode::ClusterAuthorizationFailed;
@@ -81,10 +81,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.respond(FindCoordinatorResponse { coordinators, ..Default::default() })
 }
 
-fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Place, (ErrorCode, &'static str)> {
+fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Location, (ErrorCode, &'static str)> {
     let version = cx.head.version;
     let describes = |resource| cx.client.allows(cx.node, AclOperation::Describe, resource, key);
-    let refusal = match kind {
+    let rejection = match kind {
         kind::GROUP if !describes(ResourceType::Group) => {
             (ErrorCode::GroupAuthorizationFailed, "Group authorization failed.")
         }
@@ -94,25 +94,25 @@ fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Place, (ErrorCode, &'sta
         kind::SHARE if version >= 6 && !cx.client.allows_cluster(cx.node, AclOperation::ClusterAction) => {
             (ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed.")
         }
-        kind::GROUP => return place(cx, coordinators::TOPIC, key).ok_or(NOT_AVAILABLE),
-        kind::TRANSACTION => return place(cx, coordinators::TRANSACTION_TOPIC, key).ok_or(NOT_AVAILABLE),
+        kind::GROUP => return locate(cx, coordinators::TOPIC, key).ok_or(NOT_AVAILABLE),
+        kind::TRANSACTION => return locate(cx, coordinators::TRANSACTION_TOPIC, key).ok_or(NOT_AVAILABLE),
         kind::SHARE
             if version >= 6
                 && let Some(key) = SharePartitionKey::parse(key) =>
         {
-            return place(cx, coordinators::SHARE_STATE_TOPIC, &key.to_string()).ok_or(NOT_AVAILABLE);
+            return locate(cx, coordinators::SHARE_STATE_TOPIC, &key.to_string()).ok_or(NOT_AVAILABLE);
         }
         kind::SHARE => (ErrorCode::InvalidRequest, "The key is not that of a share partition."),
         _ => (ErrorCode::InvalidRequest, "The coordinator type is not known."),
     };
-    Err(refusal)
+    Err(rejection)
 }
 
 const NOT_AVAILABLE: (ErrorCode, &str) =
     (ErrorCode::CoordinatorNotAvailable, "The coordinator is not available.");
 
 /// Returns the leader of the key's partition in `topic`. Requests the topic's creation if it does not exist.
-fn place(cx: &mut Cx<'_>, topic: &str, name: &str) -> Option<Place> {
+fn locate(cx: &mut Cx<'_>, topic: &str, name: &str) -> Option<Location> {
     let Some(key) = coordinators::coordinator_partition(cx.node, topic, name) else {
         cx.auto_create.request(cx.node, None, &mut [topic], cx.effects);
         return None;

@@ -20,7 +20,7 @@ use crate::messages::request_head::RequestHead;
 use crate::node::ListenerKind;
 
 /// How long a request is retried.
-const TRY_MS: i64 = 60_000;
+const TIMEOUT_MS: i64 = 60_000;
 /// The back-off between retries.
 const RETRY_MS: i64 = 100;
 
@@ -40,7 +40,7 @@ pub struct Forward {
 
 /// Forwards a request unchanged.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    if !is_whole(cx.head.key, cx.head.version, &body) {
+    if !is_decodable(cx.head.key, cx.head.version, &body) {
         return Outcome::Close;
     }
     forward_body(cx, body.freeze(), None)
@@ -52,7 +52,7 @@ pub fn forward_body(cx: &mut Cx<'_>, body: Bytes, rows: Option<Vec<Row>>) -> Out
     let client = Some(Box::new(cx.client.clone()));
     let request = PeerRequest { key: head.key.code(), version: head.version, body, client };
     let since = cx.now.mono;
-    let until = since.after_ms(TRY_MS);
+    let until = since.after_ms(TIMEOUT_MS);
     send(cx, Box::new(Forward { head, request, since, until, retry_at: None, rows }))
 }
 
@@ -77,7 +77,7 @@ pub fn on_response(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<By
                 forward.retry_at = Some(retry_at);
                 return cx.wait(Wait::Forward(forward));
             }
-            match refusal(forward.head, &forward.request.body, ErrorCode::RequestTimedOut) {
+            match error_response(forward.head, &forward.request.body, ErrorCode::RequestTimedOut) {
                 Some(body) => body,
                 None => return Outcome::Close,
             }
@@ -99,7 +99,7 @@ pub fn on_response(cx: &mut Cx<'_>, mut forward: Box<Forward>, result: Result<By
 }
 
 /// Whether the controller can decode the body.
-fn is_whole(key: ApiKey, version: i16, body: &[u8]) -> bool {
+fn is_decodable(key: ApiKey, version: i16, body: &[u8]) -> bool {
     match table::by(key, ListenerKind::Controller) {
         Handler::Raft => raft::wire::decode_request(key, version, body).is_some_and(|read| read.is_ok()),
         _ => controller::Request::decode(key, version, body, |_| ()),
@@ -107,16 +107,16 @@ fn is_whole(key: ApiKey, version: i16, body: &[u8]) -> bool {
 }
 
 /// Encodes a response body that fails every entry of the request with `code`.
-fn refusal(head: RequestHead, request: &[u8], code: ErrorCode) -> Option<Bytes> {
+fn error_response(head: RequestHead, request: &[u8], code: ErrorCode) -> Option<Bytes> {
     let mut body = Vec::new();
     let mut is_done = false;
     if let Handler::Raft = table::by(head.key, ListenerKind::Controller) {
-        let refused = raft::message::Response::Refused(code.code());
-        is_done = raft::wire::encode_response(&mut body, head.key, head.version, &refused, "").is_ok();
+        let rejected = raft::message::Response::Refused(code.code());
+        is_done = raft::wire::encode_response(&mut body, head.key, head.version, &rejected, "").is_ok();
     } else {
         controller::Request::decode(head.key, head.version, request, |request| {
-            let refused = request.refuse(&controller::Refusal::bare(code));
-            is_done = refused.encode(&mut body, head.version).is_ok();
+            let rejected = request.refuse(&controller::Refusal::bare(code));
+            is_done = rejected.encode(&mut body, head.version).is_ok();
         });
     }
     is_done.then(|| Bytes::from(body))

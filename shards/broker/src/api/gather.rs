@@ -39,7 +39,7 @@ pub struct GatherTopic {
 pub struct Row {
     pub partition: i32,
     /// `None` while the result is pending.
-    pub answer: Option<ShardResponse>,
+    pub result: Option<ShardResponse>,
 }
 
 /// Builds an API's response from the collected results.
@@ -123,26 +123,26 @@ impl Gather {
 
     /// Adds a partition without a result. Returns the index of its entry.
     pub fn row(&mut self, partition: i32) -> u32 {
-        let topic = self.topics.last_mut().expect("a row comes after its topic");
-        self.rows.push(Row { partition, answer: None });
+        let topic = self.topics.last_mut().expect("a partition is added after its topic");
+        self.rows.push(Row { partition, result: None });
         topic.rows_end = self.rows.len() as u32;
         self.missing += 1;
         self.rows.len() as u32 - 1
     }
 
     /// Stores a result. Returns whether the gather is complete.
-    pub fn fill(&mut self, row: u32, answer: ShardResponse) -> bool {
+    pub fn fill(&mut self, row: u32, result: ShardResponse) -> bool {
         let Some(row) = self.rows.get_mut(row as usize) else { return self.missing == 0 };
-        if row.answer.replace(answer).is_none() {
+        if row.result.replace(result).is_none() {
             self.missing -= 1;
         }
         self.missing == 0
     }
 
     /// Overwrites the result of every partition.
-    pub fn refill(&mut self, answer: impl Fn() -> ShardResponse) {
+    pub fn refill(&mut self, result: impl Fn() -> ShardResponse) {
         for row in &mut self.rows {
-            row.answer = Some(answer());
+            row.result = Some(result());
         }
         self.missing = 0;
     }
@@ -183,7 +183,7 @@ impl Gather {
     pub fn all_produced(&self) -> bool {
         self.rows.iter().all(|row| {
             matches!(
-                row.answer,
+                row.result,
                 Some(ShardResponse::Produce { error: ErrorCode::None, .. } | ShardResponse::Superseded)
             )
         })
@@ -191,15 +191,15 @@ impl Gather {
 
     /// Takes the results, in request order.
     pub fn take_results(&mut self) -> impl Iterator<Item = ShardResponse> + '_ {
-        self.rows.iter_mut().filter_map(|row| row.answer.take())
+        self.rows.iter_mut().filter_map(|row| row.result.take())
     }
 
     /// Takes the group coordinators' responses, in request order.
     pub fn take_responses(&mut self) -> Vec<Response> {
-        let answers = self.take_results();
+        let results = self.take_results();
         let response =
-            |answer| if let ShardResponse::Coordinator(response) = answer { Some(*response) } else { None };
-        answers.filter_map(response).collect()
+            |result| if let ShardResponse::Coordinator(response) = result { Some(*response) } else { None };
+        results.filter_map(response).collect()
     }
 
     /// The name, id and partitions of each topic, in request order.

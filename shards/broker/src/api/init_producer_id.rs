@@ -43,44 +43,44 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         _ => ErrorCode::None,
     };
     if !denied.is_none() {
-        return refuse(cx, denied);
+        return reject(cx, denied);
     }
     let is_half_named = (request.producer_id == -1) != (request.producer_epoch == -1);
     if is_half_named || request.transactional_id.as_deref() == Some("") {
-        return refuse(cx, ErrorCode::InvalidRequest);
+        return reject(cx, ErrorCode::InvalidRequest);
     }
     if request.transactional_id.is_some() {
         let part = Part::Dispatch(Request::InitProducer(request.into_owned()));
-        return dispatch_all(cx, vec![part], begun);
+        return dispatch_all(cx, vec![part], finish);
     }
-    give(cx, true)
+    assign_id(cx, true)
 }
 
 /// Relays the transaction coordinator's response.
-fn begun(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match take_responses(gather).pop() {
-        Some(Response::InitProducer(answer)) => cx.respond(answer),
+        Some(Response::InitProducer(response)) => cx.respond(response),
         _ => Outcome::Close,
     }
 }
 
 /// Resumes the request after AllocateProducerIds has succeeded or failed.
 pub fn resume(cx: &mut Cx<'_>) -> Outcome {
-    give(cx, false)
+    assign_id(cx, false)
 }
 
 /// Assigns a producer id, or waits for a block.
-fn give(cx: &mut Cx<'_>, may_wait: bool) -> Outcome {
+fn assign_id(cx: &mut Cx<'_>, may_wait: bool) -> Outcome {
     match cx.producer_ids.take(cx.now.mono, cx.node, cx.effects) {
         Some(id) => {
             cx.respond(InitProducerIdResponse { producer_id: id, producer_epoch: 0, ..Default::default() })
         }
         None if may_wait && cx.producer_ids.wait(cx.request) => cx.wait(Wait::ProducerId(cx.head)),
-        None => refuse(cx, ErrorCode::CoordinatorLoadInProgress),
+        None => reject(cx, ErrorCode::CoordinatorLoadInProgress),
     }
 }
 
-fn refuse(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
+fn reject(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
     cx.respond(InitProducerIdResponse {
         error_code: code.code(),
         producer_id: -1,

@@ -35,15 +35,16 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let served = if cx.head.version == 0 { &[ResourceKind::CLIENT_METRICS][..] } else { &ALL };
     let mut kinds: BTreeSet<ResourceKind> =
         request.resource_types.iter().copied().map(ResourceKind).collect();
-    let refusal = if !cx.client.allows_cluster(cx.node, AclOperation::DescribeConfigs) {
+    let rejection = if !cx.client.allows_cluster(cx.node, AclOperation::DescribeConfigs) {
         ErrorCode::ClusterAuthorizationFailed
     } else if kinds.iter().any(|kind| !served.contains(kind)) {
         ErrorCode::UnsupportedVersion
     } else {
         ErrorCode::None
     };
-    if !refusal.is_none() {
-        return cx.respond(ListConfigResourcesResponse { error_code: refusal.code(), ..Default::default() });
+    if !rejection.is_none() {
+        return cx
+            .respond(ListConfigResourcesResponse { error_code: rejection.code(), ..Default::default() });
     }
     if kinds.is_empty() {
         kinds.extend(served);

@@ -40,7 +40,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     if !(0..=1).contains(&request.isolation_level) && !request.topics.is_empty() {
-        return cx.respond(refusal(&request));
+        return cx.respond(error_response(&request));
     }
     let end = match (request.replica_id, request.isolation_level) {
         (CONSUMER, 1) => ReadEnd::LastStable,
@@ -59,9 +59,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         gather.topic(name, Uuid::ZERO);
         for (partition, twice) in partitions {
             let row = gather.row(partition.partition_index);
-            let refused = if twice {
+            let rejected = if twice {
                 Some(ErrorCode::InvalidRequest)
-            } else if !is_served(partition.timestamp, version) {
+            } else if !is_supported(partition.timestamp, version) {
                 Some(ErrorCode::UnsupportedVersion)
             } else {
                 None
@@ -69,21 +69,21 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             let key = entry.filter(|(_, count)| (0..*count).contains(&partition.partition_index)).map(
                 |(topic, _)| PartitionKey { topic, partition: PartitionIndex(partition.partition_index) },
             );
-            match (refused, key) {
+            match (rejected, key) {
                 (Some(code), _) => drop(gather.fill(row, list_offsets_error(code))),
                 (None, None) => {
-                    drop(gather.fill(row, list_offsets_error(ErrorCode::UnknownTopicOrPartition)))
+                    gather.fill(row, list_offsets_error(ErrorCode::UnknownTopicOrPartition));
                 }
                 (None, Some(key)) => {
-                    let ask = PartitionRequest::ListOffset(OffsetQuery {
+                    let query = PartitionRequest::ListOffset(OffsetQuery {
                         timestamp: Timestamp(partition.timestamp),
                         end,
                         any_replica,
                         leader_epoch: LeaderEpoch(partition.current_leader_epoch),
                         timeout_ms: request.timeout_ms,
                     });
-                    if let Some(answer) = cx.send_to_owner(row, key, ask) {
-                        gather.fill(row, answer);
+                    if let Some(result) = cx.send_to_owner(row, key, query) {
+                        gather.fill(row, result);
                     }
                 }
             }
@@ -101,11 +101,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 
 /// Groups partitions by topic, in the order of Kafka's response. Each appears once, flagged if it was
 /// repeated.
-fn by_topic<'a>(asked: &[&'a ListOffsetsTopic<'_>]) -> Vec<(&'a str, Vec<(&'a ListOffsetsPartition, bool)>)> {
+fn by_topic<'a>(
+    requested: &[&'a ListOffsetsTopic<'_>],
+) -> Vec<(&'a str, Vec<(&'a ListOffsetsPartition, bool)>)> {
     let mut topics: Vec<(&str, Vec<(&ListOffsetsPartition, bool)>)> = Vec::new();
     let mut topic_at: Map<&str, usize> = Map::default();
     let mut row_at: Map<(usize, i32), usize> = Map::default();
-    for topic in asked.iter().filter(|topic| !topic.partitions.is_empty()) {
+    for topic in requested.iter().filter(|topic| !topic.partitions.is_empty()) {
         let at = *topic_at.entry(&topic.name).or_insert_with(|| {
             topics.push((&topic.name, Vec::with_capacity(topic.partitions.len())));
             topics.len() - 1
@@ -122,7 +124,7 @@ fn by_topic<'a>(asked: &[&'a ListOffsetsTopic<'_>]) -> Vec<(&'a str, Vec<(&'a Li
     for (name, rows) in &mut topics {
         // The name may be long, and a sort compares often.
         let (hash, buckets) = (java::hash_code(name), buckets(rows.len()));
-        rows.sort_by_key(|(partition, _)| place(hash, partition.partition_index, buckets));
+        rows.sort_by_key(|(partition, _)| hash_order(hash, partition.partition_index, buckets));
     }
     java::sort_as_scala_map(&mut topics, |(name, _)| name);
     topics
@@ -141,14 +143,14 @@ pub fn buckets(count: usize) -> u32 {
 /// A partition's position in such a map, given the hash of its topic name. Kafka's response lists a topic's
 /// partitions in this order.
 #[must_use]
-pub fn place(topic: u32, partition: i32, buckets: u32) -> (u32, i32) {
+pub fn hash_order(topic: u32, partition: i32, buckets: u32) -> (u32, i32) {
     let hash = topic.wrapping_add(31u32.wrapping_mul(31u32.wrapping_add(partition as u32)));
     let hash = hash ^ (hash >> 16);
     (hash & (buckets - 1), hash as i32)
 }
 
 /// Whether the request version supports the special timestamp.
-fn is_served(timestamp: i64, version: i16) -> bool {
+fn is_supported(timestamp: i64, version: i16) -> bool {
     match timestamp {
         0.. | special::LATEST | special::EARLIEST => true,
         special::MAX_TIMESTAMP => version >= 7,
@@ -160,7 +162,7 @@ fn is_served(timestamp: i64, version: i16) -> bool {
 }
 
 /// The error response for an invalid isolation level.
-fn refusal<'a>(request: &'a ListOffsetsRequest<'_>) -> ListOffsetsResponse<'a> {
+fn error_response<'a>(request: &'a ListOffsetsRequest<'_>) -> ListOffsetsResponse<'a> {
     let topics = request.topics.iter().map(|topic| ListOffsetsTopicResponse {
         name: Cow::Borrowed(&topic.name),
         partitions: topic
@@ -182,7 +184,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         name: Cow::Borrowed(name),
         partitions: rows
             .iter()
-            .filter_map(|row| match row.answer {
+            .filter_map(|row| match row.result {
                 Some(ShardResponse::ListOffset { error, timestamp, offset, leader_epoch }) => {
                     Some(ListOffsetsPartitionResponse {
                         partition_index: row.partition,

@@ -35,15 +35,15 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = MetadataRequest::decode(&mut Reader::new(&body), version) else {
         return Outcome::Close;
     };
-    let asked = match asked(&request, version) {
-        Ok(asked) => asked,
-        Err(code) => return cx.respond(refusal(&request, code)),
+    let requested = match requested(&request, version) {
+        Ok(requested) => requested,
+        Err(code) => return cx.respond(error_response(&request, code)),
     };
     let image = Arc::clone(&cx.node.image);
     let identity = Arc::clone(&cx.node.identity);
     let listener = Arc::clone(cx.node.listener(cx.client.listener));
     let view = View { image: &image, listener: &listener.name, version };
-    let mut answer = MetadataResponse {
+    let mut response = MetadataResponse {
         brokers: view.brokers(),
         cluster_id: Some(Cow::Borrowed(identity.cluster.as_str())),
         controller_id: any_alive_broker(cx.node).0,
@@ -53,16 +53,16 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let allows = |operation, name: &str| client.allows(node, operation, ResourceType::Topic, name);
     let describes = |topic: &&Arc<Topic>| allows(AclOperation::Describe, &topic.name);
     let (mut missing, mut denied) = (Vec::new(), Vec::new());
-    match asked {
-        Asked::All => {
+    match requested {
+        RequestedTopics::All => {
             let is_listed = |topic: &&Arc<Topic>| {
                 client.allows_quietly(node, AclOperation::Describe, ResourceType::Topic, &topic.name)
             };
-            answer.topics.extend(image.topics_from("").filter(is_listed).map(|topic| view.topic(topic)));
+            response.topics.extend(image.topics_from("").filter(is_listed).map(|topic| view.topic(topic)));
         }
-        Asked::Ids(ids) => {
+        RequestedTopics::Ids(ids) => {
             let unknown = ids.iter().filter(|id| image.topic(**id).is_none());
-            answer.topics.extend(unknown.map(|id| MetadataResponseTopic {
+            response.topics.extend(unknown.map(|id| MetadataResponseTopic {
                 name: None,
                 topic_id: *id,
                 error_code: ErrorCode::UnknownTopicId.code(),
@@ -70,10 +70,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             }));
             let (shown, hidden): (Vec<_>, Vec<_>) =
                 ids.iter().filter_map(|id| image.topic(*id)).partition(describes);
-            answer.topics.extend(shown.into_iter().map(|topic| view.topic(topic)));
+            response.topics.extend(shown.into_iter().map(|topic| view.topic(topic)));
             denied.extend(hidden.into_iter().map(|topic| (None, topic.id)));
         }
-        Asked::Names(names) => {
+        RequestedTopics::Names(names) => {
             let buckets = java::buckets_copied_from(names.len()).max(16);
             for name in names {
                 if !allows(AclOperation::Describe, name) {
@@ -81,7 +81,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                     continue;
                 }
                 match image.topic_named(name) {
-                    Some(topic) => answer.topics.push(view.topic(topic)),
+                    Some(topic) => response.topics.push(view.topic(topic)),
                     None => missing.push(name),
                 }
             }
@@ -90,15 +90,15 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             java::sort_as_hash_map(&mut missing, buckets, |name| name);
         }
     }
-    let mut not_to_be_made = Vec::new();
+    let mut creation_denied = Vec::new();
     if request.allow_auto_topic_creation && identity.config.fixed.auto_create_topics_enable {
         if !client.allows_cluster_quietly(node, AclOperation::Create) {
-            (missing, not_to_be_made) =
+            (missing, creation_denied) =
                 missing.into_iter().partition(|name| allows(AclOperation::Create, name));
         }
         cx.auto_create.request(cx.node, Some(cx.client), &mut missing, cx.effects);
     }
-    answer.topics.extend(missing.into_iter().map(|name| MetadataResponseTopic {
+    response.topics.extend(missing.into_iter().map(|name| MetadataResponseTopic {
         error_code: absent(name).code(),
         name: Some(Cow::Borrowed(name)),
         is_internal: topics::is_internal(name),
@@ -107,36 +107,36 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let (client, node) = (&*cx.client, &*cx.node);
     if request.include_topic_authorized_operations {
         // A topic that was not found by its id has no name to be authorized for.
-        for topic in &mut answer.topics {
+        for topic in &mut response.topics {
             if let Some(name) = &topic.name {
                 topic.topic_authorized_operations = client.operations(node, ResourceType::Topic, name);
             }
         }
     }
     if request.include_cluster_authorized_operations {
-        answer.cluster_authorized_operations = client.cluster_operations(node);
+        response.cluster_authorized_operations = client.cluster_operations(node);
     }
-    let not_to_be_made = not_to_be_made.into_iter().map(|name| (Some(name), Uuid::ZERO));
-    answer.topics.extend(not_to_be_made.chain(denied).map(|(name, topic_id)| MetadataResponseTopic {
+    let creation_denied = creation_denied.into_iter().map(|name| (Some(name), Uuid::ZERO));
+    response.topics.extend(creation_denied.chain(denied).map(|(name, topic_id)| MetadataResponseTopic {
         error_code: ErrorCode::TopicAuthorizationFailed.code(),
         name: name.map(Cow::Borrowed),
         topic_id,
         ..Default::default()
     }));
-    cx.respond(answer)
+    cx.respond(response)
 }
 
 /// The requested topics, without duplicates.
-enum Asked<'a> {
+enum RequestedTopics<'a> {
     All,
     Ids(Vec<Uuid>),
     Names(Vec<&'a str>),
 }
 
-fn asked<'a>(request: &'a MetadataRequest<'_>, version: i16) -> Result<Asked<'a>, ErrorCode> {
+fn requested<'a>(request: &'a MetadataRequest<'_>, version: i16) -> Result<RequestedTopics<'a>, ErrorCode> {
     let topics: &[MetadataRequestTopic<'_>] = match &request.topics {
-        None => return Ok(Asked::All),
-        Some(topics) if topics.is_empty() && version == 0 => return Ok(Asked::All),
+        None => return Ok(RequestedTopics::All),
+        Some(topics) if topics.is_empty() && version == 0 => return Ok(RequestedTopics::All),
         Some(topics) => topics,
     };
     if version < 12 && topics.iter().any(|topic| topic.name.is_none() || topic.topic_id != Uuid::ZERO) {
@@ -149,18 +149,18 @@ fn asked<'a>(request: &'a MetadataRequest<'_>, version: i16) -> Result<Asked<'a>
         .filter(|id| *id != Uuid::ZERO && seen.insert(*id))
         .collect();
     if !ids.is_empty() {
-        return Ok(Asked::Ids(ids));
+        return Ok(RequestedTopics::Ids(ids));
     }
     let mut seen = Set::default();
     let names: Option<Vec<&str>> = topics.iter().map(|topic| topic.name.as_deref()).collect();
     // Kafka fails with an unexpected exception for a topic with neither id nor name.
     let mut names = names.ok_or(ErrorCode::UnknownServerError)?;
     names.retain(|name| seen.insert(*name));
-    Ok(Asked::Names(names))
+    Ok(RequestedTopics::Names(names))
 }
 
 /// The error response to an invalid request.
-fn refusal<'a>(request: &'a MetadataRequest<'_>, code: ErrorCode) -> MetadataResponse<'a> {
+fn error_response<'a>(request: &'a MetadataRequest<'_>, code: ErrorCode) -> MetadataResponse<'a> {
     let topics = request.topics.iter().flatten().map(|topic| MetadataResponseTopic {
         error_code: code.code(),
         name: Some(Cow::Borrowed(topic.name.as_deref().unwrap_or_default())),

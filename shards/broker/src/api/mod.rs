@@ -102,7 +102,7 @@ pub struct Scratch {
     /// The decompressors' state.
     pub codec: protocol::compress::Scratch,
     /// The batches of the current Produce.
-    pub produce: Vec<produce::Planned>,
+    pub produce: Vec<produce::PlannedBatch>,
     /// The file ranges of a response, each with its position in `effects.bytes`.
     pub pieces: Vec<(usize, FileRange)>,
     /// Detects duplicate partitions in a request, by topic hash and partition index.
@@ -145,15 +145,15 @@ impl Cx<'_> {
         &mut self,
         row: u32,
         key: PartitionKey,
-        ask: PartitionRequest,
+        query: PartitionRequest,
     ) -> Option<ShardResponse> {
         let to = self.node.identity.owner(key);
         let requester = Requester::row_of(self.node.core, self.request, row);
         self.vote(to, REQUEST_VOTES);
         if to == self.node.core {
-            return self.partitions.handle_request(self.now, self.node, requester, key, ask, self.effects);
+            return self.partitions.handle_request(self.now, self.node, requester, key, query, self.effects);
         }
-        let message = Mesh::PartitionRequest { requester, key, request: ask };
+        let message = Mesh::PartitionRequest { requester, key, request: query };
         self.effects.push(Effect::Mesh { to, message });
         None
     }
@@ -201,11 +201,11 @@ impl Cx<'_> {
     /// Encodes the response body in a job, for work that is slow or accesses a disk.
     pub fn respond_from_job(
         &mut self,
-        lane: JobQueue,
+        queue: JobQueue,
         write: impl FnOnce(&dyn Disk, &mut Vec<u8>, i16) -> Result<(), EncodeError> + Send + 'static,
     ) -> Outcome {
         let (request, version) = (self.request, self.head.version);
-        self.effects.job(lane, move |disk| {
+        self.effects.job(queue, move |disk| {
             let mut body = Vec::new();
             let written = write(disk, &mut body, version);
             JobResult::ResponseBody(request, written.map(|()| body.into()))

@@ -44,12 +44,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 gather.fill(row, epoch_end_error(ErrorCode::UnknownTopicOrPartition));
                 continue;
             };
-            let ask = PartitionRequest::OffsetForLeaderEpoch {
+            let query = PartitionRequest::OffsetForLeaderEpoch {
                 current: LeaderEpoch(partition.current_leader_epoch),
                 epoch: LeaderEpoch(partition.leader_epoch),
             };
-            if let Some(answer) = cx.send_to_owner(row, key, ask) {
-                gather.fill(row, answer);
+            if let Some(result) = cx.send_to_owner(row, key, query) {
+                gather.fill(row, result);
             }
         }
     }
@@ -68,7 +68,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         topic: Cow::Borrowed(name),
         partitions: rows
             .iter()
-            .filter_map(|row| match row.answer {
+            .filter_map(|row| match row.result {
                 Some(ShardResponse::OffsetForLeaderEpoch { error, leader_epoch, end_offset }) => {
                     Some(EpochEndOffset {
                         error_code: error.code(),

@@ -39,7 +39,7 @@ use crate::node::{Node, TopicEntry};
 use crate::partitions::partition::error_response;
 
 /// A batch that has been located in the request but not yet dispatched.
-pub struct Planned {
+pub struct PlannedBatch {
     row: u32,
     key: PartitionKey,
     /// The position of the records field in the request body.
@@ -61,7 +61,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         cx.scratch.produce = planned;
         return Outcome::Close;
     }
-    ask(cx, body, &mut gather, &planned);
+    dispatch(cx, body, &mut gather, &planned);
     cx.scratch.produce = planned;
     cx.wait_for(gather)
 }
@@ -72,7 +72,7 @@ fn plan(
     cx: &mut Cx<'_>,
     body: &[u8],
     gather: &mut Gather,
-    planned: &mut Vec<Planned>,
+    planned: &mut Vec<PlannedBatch>,
 ) -> Result<(), DecodeError> {
     let request = ProduceRequestView::decode(&mut Reader::new(body), cx.head.version)?;
     (gather.acks, gather.timeout_ms) = (request.acks, request.timeout_ms);
@@ -81,7 +81,7 @@ fn plan(
         |client: &Client, resource, name: &str| client.allows(node, AclOperation::Write, resource, name);
     let id = request.transactional_id;
     let may_transact = id.is_some_and(|id| writes(client, ResourceType::TransactionalId, &id.to_lossy()));
-    let mut is_refused = false;
+    let mut is_unauthorized = false;
     let admin = client.id == ADMIN_CLIENT;
     for topic in request.topic_data {
         let entry = if cx.head.version >= 13 {
@@ -97,21 +97,21 @@ fn plan(
         };
         for partition in topic.partition_data {
             let row = gather.row(partition.index);
-            is_refused |= !may_transact && partition.records.is_some_and(is_transactional);
-            let refusal = match denied {
+            is_unauthorized |= !may_transact && partition.records.is_some_and(is_transactional);
+            let partition_error = match denied {
                 true => Some(ErrorCode::TopicAuthorizationFailed),
-                false => refusal(entry, cx.head.version, partition.index, &request, admin),
+                false => partition_error(entry, cx.head.version, partition.index, &request, admin),
             };
-            if let Some(code) = refusal {
+            if let Some(code) = partition_error {
                 gather.fill(row, error_response(code, None));
                 continue;
             }
-            let entry = entry.expect("a topic that is not there is refused");
+            let entry = entry.expect("an unknown topic was rejected above");
             let Some(records) = partition.records else {
                 gather.fill(row, error_response(ErrorCode::InvalidRecord, None));
                 continue;
             };
-            planned.push(Planned {
+            planned.push(PlannedBatch {
                 row,
                 key: PartitionKey { topic: entry.id, partition: PartitionIndex(partition.index) },
                 at: records.as_ptr() as usize - body.as_ptr() as usize,
@@ -127,7 +127,7 @@ fn plan(
             gather.refill(|| error_response(ErrorCode::InvalidProducerIdMapping, None));
         }
     }
-    if is_refused {
+    if is_unauthorized {
         // Kafka fails the whole request if it has a transactional batch and no authorized transactional id.
         planned.clear();
         gather.refill(|| error_response(ErrorCode::TransactionalIdAuthorizationFailed, None));
@@ -139,7 +139,11 @@ fn plan(
 /// Lists the partitions of a request that adds several to its transaction, so that the coordinator adds them
 /// with one record.
 #[inline(never)]
-fn with_partitions(transaction: Arc<Transactional>, body: &[u8], planned: &[Planned]) -> Arc<Transactional> {
+fn with_partitions(
+    transaction: Arc<Transactional>,
+    body: &[u8],
+    planned: &[PlannedBatch],
+) -> Arc<Transactional> {
     if planned.len() < 2 || !transaction.adds_partitions() {
         return transaction;
     }
@@ -154,7 +158,7 @@ fn is_transactional(records: &[u8]) -> bool {
 }
 
 /// Whether the transactional batches have more than one producer id or epoch.
-fn names_two_producers(body: &[u8], planned: &[Planned]) -> bool {
+fn names_two_producers(body: &[u8], planned: &[PlannedBatch]) -> bool {
     let batches = planned.iter().filter_map(|row| BatchView::parse(&body[row.at..row.at + row.len]).ok());
     let mut producers = batches
         .filter(|batch| batch.is_transactional() && batch.producer_id().0 >= 0)
@@ -163,7 +167,7 @@ fn names_two_producers(body: &[u8], planned: &[Planned]) -> bool {
     producers.any(|other| Some(other) != first)
 }
 
-fn refusal(
+fn partition_error(
     entry: Option<&Arc<TopicEntry>>,
     version: i16,
     partition: i32,
@@ -196,15 +200,15 @@ const HEAVY_BYTES: usize = 32 << 10;
 /// and a job would cost its connection a turn per batch.
 const HEAVY_FAST_BYTES: usize = 64 << 10;
 /// Limits inline decompression, since a kilobyte can expand to tens of megabytes.
-const UNPACKED_HERE_MAX: u64 = 512 << 10;
+const INLINE_DECOMPRESSED_SIZE_MAX: u64 = 512 << 10;
 
 /// Splits the body into batches, validates each and sends it to its owning shard.
-fn ask(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[Planned]) {
+fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[PlannedBatch]) {
     let mut consumed = 0;
     let last_of = gather.repeats.then(|| -> Map<PartitionKey, u32> {
         planned.iter().map(|planned| (planned.key, planned.row)).collect()
     });
-    for (index, &Planned { row, key, at, len, ref topic }) in planned.iter().enumerate() {
+    for (index, &PlannedBatch { row, key, at, len, ref topic }) in planned.iter().enumerate() {
         body.advance(at - consumed);
         let mut records = if index + 1 < planned.len() {
             body.split_to(len)
@@ -221,7 +225,7 @@ fn ask(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[Plan
         let rules = ValidateRules { produce_version: cx.head.version, now: cx.now.wall, ..topic.rules };
         let verdict = match is_heavy(&records, &rules) {
             true => None,
-            false => validate_here(&mut records, &rules, &mut cx.scratch.codec),
+            false => validate_inline(&mut records, &rules, &mut cx.scratch.codec),
         };
         cx.node.metrics.topics.of(topic.place).produces += 1;
         let Some(verdict) = verdict else {
@@ -233,8 +237,8 @@ fn ask(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[Plan
             });
             continue;
         };
-        if let Some(answer) = admit(cx, gather, row, key, records, verdict) {
-            gather.fill(row, answer);
+        if let Some(result) = admit(cx, gather, row, key, records, verdict) {
+            gather.fill(row, result);
         }
     }
 }
@@ -274,9 +278,9 @@ fn admit(
 /// Dispatches a batch that a job has validated.
 pub fn on_validated(cx: &mut Cx<'_>, mut gather: Box<Gather>, validated: ValidatedBatch) -> Outcome {
     let ValidatedBatch { row, key, records, verdict, .. } = validated;
-    let answer = admit(cx, &gather, row, key, records, verdict);
-    if let Some(answer) = answer {
-        gather.fill(row, answer);
+    let result = admit(cx, &gather, row, key, records, verdict);
+    if let Some(result) = result {
+        gather.fill(row, result);
     }
     cx.wait_for(gather)
 }
@@ -285,25 +289,25 @@ fn is_heavy(records: &[u8], rules: &ValidateRules) -> bool {
     if records.len() < HEAVY_BYTES {
         return false;
     }
-    let unpacks_long = BatchView::parse(records).is_ok_and(|batch| match batch.codec() {
+    let is_slow_to_decompress = BatchView::parse(records).is_ok_and(|batch| match batch.codec() {
         Ok(Codec::None) => false,
         Ok(Codec::Snappy | Codec::Lz4 | Codec::Zstd) => records.len() >= HEAVY_FAST_BYTES,
         Ok(Codec::Gzip) | Err(_) => true,
     });
-    unpacks_long || records::must_repack(records, rules)
+    is_slow_to_decompress || records::must_repack(records, rules)
 }
 
 /// Validates a small batch inline. Returns `None`, with the batch unchanged, if it exceeds the inline
 /// decompression limit.
-fn validate_here(
+fn validate_inline(
     records: &mut BytesMut,
     rules: &ValidateRules,
     scratch: &mut Scratch,
 ) -> Option<Result<Verdict, Reject>> {
-    if rules.unpacked_size_max <= UNPACKED_HERE_MAX {
+    if rules.unpacked_size_max <= INLINE_DECOMPRESSED_SIZE_MAX {
         return Some(validate(records, rules, scratch));
     }
-    let rules = ValidateRules { unpacked_size_max: UNPACKED_HERE_MAX, ..*rules };
+    let rules = ValidateRules { unpacked_size_max: INLINE_DECOMPRESSED_SIZE_MAX, ..*rules };
     let verdict = validate(records, &rules, scratch);
     (!matches!(verdict, Err(Reject::UnpackedTooLarge))).then_some(verdict)
 }
@@ -370,7 +374,7 @@ fn count(node: &mut Node, gather: &Gather) {
         let entry = node.topic_named(name).or_else(|| node.topic(id));
         let place = entry.map_or_else(TopicSlot::default, |entry| entry.place);
         for row in rows {
-            match row.answer {
+            match row.result {
                 Some(ShardResponse::Produce { error: ErrorCode::None, .. }) => node.metrics.produce_rows += 1,
                 Some(ShardResponse::Produce { error, .. }) => node.metrics.produce_failed(place, error),
                 _ => {}
@@ -386,20 +390,20 @@ fn put_merged(
     gather: &Gather,
     leaders: &mut Leaders<'_>,
 ) -> Result<ProduceResponseWriter, EncodeError> {
-    let mut places: Map<(&str, Uuid), usize> = Map::default();
+    let mut indexes: Map<(&str, Uuid), usize> = Map::default();
     let mut merged: Vec<(&str, Uuid, Vec<&Row>)> = Vec::new();
-    let mut said: Set<(usize, i32)> = Set::default();
+    let mut encoded: Set<(usize, i32)> = Set::default();
     for (name, id, rows) in gather.topics() {
         let mut rows =
-            rows.iter().filter(|row| !matches!(row.answer, Some(ShardResponse::Superseded))).peekable();
+            rows.iter().filter(|row| !matches!(row.result, Some(ShardResponse::Superseded))).peekable();
         if rows.peek().is_none() {
             continue;
         }
-        let place = *places.entry((name, id)).or_insert_with(|| {
+        let place = *indexes.entry((name, id)).or_insert_with(|| {
             merged.push((name, id, Vec::new()));
             merged.len() - 1
         });
-        merged[place].2.extend(rows.filter(|row| said.insert((place, row.partition))));
+        merged[place].2.extend(rows.filter(|row| encoded.insert((place, row.partition))));
     }
     let mut writer = ProduceResponseWriter::begin(out, version, merged.len())?;
     for (name, id, rows) in merged {
@@ -420,11 +424,11 @@ fn put_row(
     leader: impl FnOnce() -> Option<(i32, i32)>,
 ) -> Result<(), EncodeError> {
     let Some(ShardResponse::Produce { error, base_offset, log_append_time, log_start, details: why }) =
-        &row.answer
+        &row.result
     else {
         return Ok(());
     };
-    let mut said = ProduceRow {
+    let mut encoded = ProduceRow {
         index: row.partition,
         error_code: error.code(),
         base_offset: base_offset.0,
@@ -437,7 +441,7 @@ fn put_row(
     if *error == ErrorCode::NotLeaderOrFollower
         && let Some(leader) = leader()
     {
-        (said.current_leader.leader_id, said.current_leader.leader_epoch) = leader;
+        (encoded.current_leader.leader_id, encoded.current_leader.leader_epoch) = leader;
     }
-    writer.partition(out, &said)
+    writer.partition(out, &encoded)
 }

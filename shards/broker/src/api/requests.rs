@@ -110,14 +110,14 @@ impl Requests {
     pub fn check(&self, core: CoreId, partitions: &Partitions) {
         let (waiting, mut count) = (&self.shared.waiting, 0);
         for request in self.connections.unanswered() {
-            assert!(waiting.has(request), "{request:?} is not answered and waits for nothing");
+            assert!(waiting.has(request), "{request:?} is in flight but has no wait state");
             count += 1;
         }
-        assert_eq!(waiting.len(), count, "whoever waits has asked");
+        assert_eq!(waiting.len(), count, "every pending request is in flight on a connection");
         for Requester { kind, row, .. } in partitions.watchers().filter(|requester| requester.core == core) {
             let RequesterKind::Client { conn, sequence } = kind else { continue };
             let request = RequestRef { conn, sequence };
-            assert!(waiting.watches(request, row), "{request:?} has left a watch and is over");
+            assert!(waiting.watches(request, row), "completed {request:?} has left a watch");
         }
     }
 
@@ -132,7 +132,7 @@ impl Requests {
             telemetry_instances: telemetry.count() as u64,
             telemetry_unknown_subscriptions: telemetry.unknown_subscriptions,
             telemetry_left_out: telemetry.left_out,
-            telemetry_over_capacity: telemetry.without_room,
+            telemetry_over_capacity: telemetry.over_capacity,
             ..ShardReport::default()
         }
     }
@@ -200,7 +200,7 @@ impl Requests {
             }
             match wait {
                 Some(Wait::Fetch(fetch)) => fetch::abandon(turn, fetch_sessions, waiting, request, fetch),
-                Some(Wait::Stream(stream)) => waiting.cold.give(stream.held()),
+                Some(Wait::Stream(stream)) => waiting.cold.release(stream.held()),
                 Some(Wait::Share(mut share)) => share.expedite(turn.node, request),
                 _ => {}
             }
@@ -250,8 +250,8 @@ impl Requests {
     /// The watch that a follower's session has on a partition has fired.
     pub fn wake_idle_partition(&mut self, turn: &mut Turn<'_>, id: i32, topic: u64, partition: i32) {
         let session = self.shared.fetch_sessions.get(id);
-        if let Some((request, place)) = session.and_then(|session| session.wake(topic, partition)) {
-            self.wake(turn, request, Wake::IdlePartitionWoken(place));
+        if let Some((request, slot)) = session.and_then(|session| session.wake(topic, partition)) {
+            self.wake(turn, request, Wake::IdlePartitionWoken(slot));
         }
     }
 

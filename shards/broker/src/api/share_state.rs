@@ -156,7 +156,7 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
 /// The responses of a complete gather, by topic and partition.
 fn responses(gather: &Gather) -> impl Iterator<Item = (Uuid, impl Iterator<Item = (i32, &Response)>)> {
     gather.topics().map(|(_, topic, rows)| {
-        let responses = rows.iter().filter_map(|row| match &row.answer {
+        let responses = rows.iter().filter_map(|row| match &row.result {
             Some(ShardResponse::ShareState(response)) => Some((row.partition, &**response)),
             _ => None,
         });

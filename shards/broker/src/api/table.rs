@@ -84,7 +84,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     CreateAcls:                            Controller,                                   Controller;
     DeleteAcls:                            Controller,                                   Controller;
     DescribeConfigs:                       Node(describe_configs::serve),                Node(describe_configs::serve);
-    AlterConfigs:                          Shard(alter_configs::start_whole),            Controller;
+    AlterConfigs:                          Shard(alter_configs::start_legacy),            Controller;
     AlterReplicaLogDirs:                   Shard(alter_replica_log_dirs::start),         Unsupported;
     DescribeLogDirs:                       Shard(describe_log_dirs::start),              Unsupported;
     SaslAuthenticate:                      Node(sasl::authenticate),                     Node(sasl::authenticate);
@@ -101,7 +101,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     OffsetDelete:                          Shard(offsets::delete),                      Unsupported;
     DescribeClientQuotas:                  Shard(describe_client_quotas::start),         Unsupported;
     AlterClientQuotas:                     Controller,                                   Controller;
-    DescribeUserScramCredentials:          Node(describe_user_scram_credentials::serve), Node(describe_user_scram_credentials::refuse);
+    DescribeUserScramCredentials:          Node(describe_user_scram_credentials::serve), Node(describe_user_scram_credentials::reject);
     AlterUserScramCredentials:             Controller,                                   Controller;
     Vote:                                  Unsupported,                                       Raft;
     BeginQuorumEpoch:                      Unsupported,                                       Raft;
@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_api_is_nobodys_exactly_where_kafka_does_not_serve_it() {
+    fn api_is_unsupported_on_the_same_listeners_as_in_kafka() {
         for (row, info) in TABLE.iter().zip(ApiKey::all()) {
             let name = info.name;
             assert_eq!(matches!(row.on_broker, Handler::Unsupported), info.broker.is_none(), "{name}");
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn brokers_pass_on_what_kafkas_do_to_a_controller_that_serves_it() {
+    fn broker_forwards_the_same_apis_as_kafka() {
         for (row, info) in TABLE.iter().zip(ApiKey::all()) {
             let is_there = matches!(row.on_controller, Handler::Controller | Handler::Raft);
             match row.on_broker {

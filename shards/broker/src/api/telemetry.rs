@@ -55,11 +55,11 @@ pub struct Instances {
     of: BTreeMap<ConnId, ClientInstance>,
     /// The bytes that the stored series use, and their limit.
     held: usize,
-    room: usize,
+    size_max: usize,
     /// The connections with stored series, ordered by size in bytes.
     by_size: BTreeSet<(usize, ConnId)>,
     /// Series dropped because the memory budget was exhausted.
-    pub without_room: u64,
+    pub over_capacity: u64,
     /// Series dropped because one client had too many, or because they cannot be exported.
     pub left_out: u64,
     /// Pushes rejected with UNKNOWN_SUBSCRIPTION_ID.
@@ -85,7 +85,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.node.subscriptions_offset;
     let known = cx.telemetry.of.get(&cx.request.conn);
     if known.is_some_and(|instance| instance.id == id && instance.version == version) {
-        return answer(cx, body);
+        return handle(cx, body);
     }
     let (image, traits, request) = (Arc::clone(&cx.node.image), traits(id, cx.client), cx.request);
     cx.effects.job(JobQueue::Compute, move |_| {
@@ -110,10 +110,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Resumes the request once a job has computed the client's subscription.
 pub fn subscribed(cx: &mut Cx<'_>, body: BytesMut, found: NewSubscription) -> Outcome {
     cx.telemetry.enter(cx.request.conn, found.instance);
-    answer(cx, body)
+    handle(cx, body)
 }
 
-fn answer(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+fn handle(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let (now, version, request) = (cx.now.mono, cx.head.version, cx.request);
     let size_max: i32 = cx.node.layers.settings.read("telemetry.max.bytes");
     let Some(instance) = cx.telemetry.of.get_mut(&request.conn) else { return Outcome::Close };
@@ -121,19 +121,19 @@ fn answer(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let Ok(message) = PushTelemetryRequest::decode(&mut Reader::new(&body), version) else {
             return Outcome::Close;
         };
-        let code = instance.tell(now, &message, size_max);
+        let code = instance.on_push(now, &message, size_max);
         if code != ErrorCode::None || message.metrics.is_empty() || !cx.node.identity.takes_telemetry {
             cx.telemetry.unknown_subscriptions += u64::from(code == ErrorCode::UnknownSubscriptionId);
             return respond(cx, code);
         }
-        let (asked, before) = (Arc::clone(&instance.subscription), instance.series.clone());
+        let (subscribed, before) = (Arc::clone(&instance.subscription), instance.series.clone());
         cx.effects.job(JobQueue::Compute, move |_| {
-            let series = read(&body, version, size_max, &asked, before.as_deref());
+            let series = read(&body, version, size_max, &subscribed, before.as_deref());
             JobResult::TelemetryPushed(Box::new(PushedMetrics { request, series }))
         });
         return cx.wait(Wait::Pushed(cx.head));
     }
-    if !instance.ask(now) {
+    if !instance.on_get_subscriptions(now) {
         let error_code = ErrorCode::ThrottlingQuotaExceeded.code();
         return cx.respond(GetTelemetrySubscriptionsResponse { error_code, ..Default::default() });
     }
@@ -167,7 +167,7 @@ fn read(
     body: &[u8],
     version: i16,
     size_max: i32,
-    asked: &Subscription,
+    subscribed: &Subscription,
     before: Option<&Series>,
 ) -> Result<Series, ErrorCode> {
     let message = PushTelemetryRequest::decode(&mut Reader::new(body), version);
@@ -182,20 +182,20 @@ fn read(
         UnpackError::Budget => ErrorCode::TelemetryTooLarge,
         UnpackError::Corrupt => ErrorCode::InvalidRecord,
     })?;
-    Series::read(&data, |name| asked.wants(name), before).map_err(|_| ErrorCode::InvalidRecord)
+    Series::read(&data, |name| subscribed.wants(name), before).map_err(|_| ErrorCode::InvalidRecord)
 }
 
 impl Instances {
     /// `memory` is the node's total, in bytes.
     #[must_use]
     pub fn new(memory: u64, shards: u16) -> Self {
-        let room = (memory / MEMORY_SHARE).min(SIZE_MAX) / u64::from(shards.max(1));
+        let size_max = (memory / MEMORY_SHARE).min(SIZE_MAX) / u64::from(shards.max(1));
         Self {
             of: BTreeMap::new(),
             held: 0,
             by_size: BTreeSet::new(),
-            room: room as usize,
-            without_room: 0,
+            size_max: size_max as usize,
+            over_capacity: 0,
             left_out: 0,
             unknown_subscriptions: 0,
         }
@@ -251,12 +251,12 @@ impl Instances {
     /// Stores the series of a client that has none, if the memory budget allows.
     fn store(&mut self, now: Mono, conn: ConnId, series: Arc<Series>) {
         let size = series.size();
-        if self.held + size > self.room {
+        if self.held + size > self.size_max {
             let Some(&(_, largest)) = self.by_size.last().filter(|(most, _)| *most > size) else {
-                self.without_room += series.rows().len() as u64;
+                self.over_capacity += series.rows().len() as u64;
                 return;
             };
-            self.without_room += self.release(largest);
+            self.over_capacity += self.release(largest);
         }
         let Some(instance) = self.of.get_mut(&conn) else { return };
         (instance.series, instance.series_at) = (Some(series), now);
@@ -275,14 +275,14 @@ impl Instances {
 
     /// One slice of the pushed metrics, starting after the given connection.
     #[must_use]
-    pub fn report(&self, behind: Option<ConnId>) -> Report {
-        let rest = self.of.range((behind.map_or(Unbounded, Excluded), Unbounded)).take(SLICE_COUNT);
+    pub fn report(&self, after: Option<ConnId>) -> Report {
+        let rest = self.of.range((after.map_or(Unbounded, Excluded), Unbounded)).take(SLICE_COUNT);
         let next = rest.clone().nth(SLICE_COUNT - 1).map(|(conn, _)| *conn);
-        let told = rest.filter_map(|(_, instance)| {
+        let reports = rest.filter_map(|(_, instance)| {
             let series = Arc::clone(instance.series.as_ref()?);
             Some(ClientReport { traits: Arc::clone(&instance.traits), series, pushed_at: instance.series_at })
         });
-        Report::Clients { rows: told.collect(), next }
+        Report::Clients { rows: reports.collect(), next }
     }
 }
 
@@ -292,7 +292,7 @@ impl ClientInstance {
     }
 
     /// Returns false if a GetTelemetrySubscriptions comes too early.
-    fn ask(&mut self, now: Mono) -> bool {
+    fn on_get_subscriptions(&mut self, now: Mono) -> bool {
         let must_resubscribe = std::mem::take(&mut self.must_resubscribe);
         let is_due = self.is_due(now, self.asked_at.max(self.pushed_at));
         if is_due {
@@ -302,7 +302,7 @@ impl ClientInstance {
     }
 
     /// Validates a PushTelemetry and records its time.
-    fn tell(&mut self, now: Mono, request: &PushTelemetryRequest<'_>, size_max: i32) -> ErrorCode {
+    fn on_push(&mut self, now: Mono, request: &PushTelemetryRequest<'_>, size_max: i32) -> ErrorCode {
         self.must_resubscribe = false;
         if self.is_over {
             return ErrorCode::InvalidRequest;
@@ -357,10 +357,10 @@ impl Subscription {
             metrics = BTreeSet::from([ALL.to_owned()]);
         }
         // The id is stable for the same metrics and differs between clients.
-        let asked = metrics.iter().fold(interval_ms.to_string(), |text, name| text + "," + name);
+        let subscribed = metrics.iter().fold(interval_ms.to_string(), |text, name| text + "," + name);
         let halves = u128::from_be_bytes(id.0);
         let folded = (halves ^ halves >> 64) as u64;
-        let id = java::hash_code(&asked) ^ (folded ^ folded >> 32) as u32;
+        let id = java::hash_code(&subscribed) ^ (folded ^ folded >> 32) as u32;
         Self { id: id as i32, metrics, interval_ms }
     }
 

@@ -133,11 +133,11 @@ impl Wait {
     /// waiting.
     pub fn absorb(&mut self, now: Mono, wake: Wake) -> Option<Wake> {
         match (self, wake) {
-            (Self::Gather(gather), Wake::Response(row, answer)) => {
-                gather.fill(row, answer).then_some(Wake::Complete)
+            (Self::Gather(gather), Wake::Response(row, result)) => {
+                gather.fill(row, result).then_some(Wake::Complete)
             }
-            (Self::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(answer))) => {
-                fetch.fill(row, answer);
+            (Self::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) => {
+                fetch.fill(row, result);
                 // `idle_partitions::park` shortens the wait of a follower that lacks the high watermark.
                 let has_newer_hw = || fetch.rows.get(row as usize).is_some_and(FetchEntry::has_newer_hw);
                 (fetch.reading == 0 && (fetch.is_due(now) || (fetch.is_from_follower() && has_newer_hw())))
@@ -192,8 +192,8 @@ impl Wait {
             }
             (Self::Fetch(fetch), Wake::Complete) => fetch::proceed(cx, fetch),
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::retry_partition(cx, fetch, row),
-            (Self::Fetch(fetch), Wake::IdlePartitionWoken(place)) => {
-                fetch::idle_partitions::add_row(cx, fetch, place)
+            (Self::Fetch(fetch), Wake::IdlePartitionWoken(slot)) => {
+                fetch::idle_partitions::add_row(cx, fetch, slot)
             }
             (Self::Fetch(fetch), Wake::Expedite) => fetch::idle_partitions::expedite(cx, fetch),
             (Self::Share(share), Wake::Response(row, ShardResponse::Share(response))) => {
@@ -369,7 +369,7 @@ impl Waiting {
         request: RequestRef,
         fetch: Box<FetchWait>,
     ) -> bool {
-        self.cold.give(fetch.held);
+        self.cold.release(fetch.held);
         self.absent_size -= fetch.absent_size;
         self.fetches_size -= fetch.size;
         if fetch.timed {
@@ -415,7 +415,7 @@ mod tests {
     use crate::metrics::TopicSlot;
 
     #[test]
-    fn the_memory_of_a_large_request_is_kept_for_no_other() {
+    fn buffers_of_a_large_request_are_not_pooled() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
         let (mut waiting, mut timers) =
             (Waiting::new(ColdMemory::new(Default::default(), 0, 1), 256 << 20, 1), Wheel::default());
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fetch_that_is_over_leaves_no_timer() {
+    fn completed_fetch_leaves_no_timer() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
         let (mut waiting, mut timers) =
             (Waiting::new(ColdMemory::new(Default::default(), 0, 1), 256 << 20, 1), Wheel::default());
@@ -447,7 +447,7 @@ mod tests {
             fetch.deadline = Mono(0).after_ms(i64::from(i32::MAX));
             waiting.insert(Mono(0), &mut timers, request, Wait::Fetch(fetch));
             assert_eq!(timers.len(), 1);
-            let Some(Wait::Fetch(fetch)) = waiting.remove(request) else { panic!("it waits") };
+            let Some(Wait::Fetch(fetch)) = waiting.remove(request) else { panic!("the fetch is pending") };
             waiting.end_fetch(&mut timers, request, fetch);
         }
         assert_eq!(timers.deadline(), Mono::NEVER);

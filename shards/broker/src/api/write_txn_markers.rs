@@ -55,7 +55,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                     continue;
                 }
                 let row = gather.row(partition);
-                let answer = match known {
+                let result = match known {
                     _ if !is_allowed => {
                         Some(ShardResponse::WriteMarker(ErrorCode::ClusterAuthorizationFailed))
                     }
@@ -65,8 +65,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                         mark(cx, row, key, &topic.name, marker)
                     }
                 };
-                if let Some(answer) = answer {
-                    gather.fill(row, answer);
+                if let Some(result) = result {
+                    gather.fill(row, result);
                 }
             }
         }
@@ -100,7 +100,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         results
             .entry(name)
             .or_default()
-            .extend(rows.iter().map(|row| (row.partition, result(row.answer.as_ref()))));
+            .extend(rows.iter().map(|row| (row.partition, result(row.result.as_ref()))));
     }
     let markers = markers
         .into_iter()
@@ -111,8 +111,8 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 /// Orders a producer's results as Kafka does: it iterates over a map of partitions to build a map of topics.
 fn by_topic(results: Results<'_>) -> Vec<WritableTxnMarkerTopicResult<'static>> {
     let buckets = list_offsets::buckets(results.values().map(BTreeMap::len).sum());
-    let place = |hash, row: &WritableTxnMarkerPartitionResult| {
-        list_offsets::place(hash, row.partition_index, buckets).0
+    let hash_order = |hash, row: &WritableTxnMarkerPartitionResult| {
+        list_offsets::hash_order(hash, row.partition_index, buckets).0
     };
     let mut topics = Vec::new();
     for (name, codes) in results {
@@ -121,11 +121,11 @@ fn by_topic(results: Results<'_>) -> Vec<WritableTxnMarkerTopicResult<'static>> 
             error_code: code.code(),
         };
         let (hash, mut partitions) = (java::hash_code(name), codes.into_iter().map(row).collect::<Vec<_>>());
-        partitions.sort_by_key(|row| place(hash, row));
+        partitions.sort_by_key(|row| hash_order(hash, row));
         topics.push(WritableTxnMarkerTopicResult { name: Cow::Owned(name.to_owned()), partitions });
     }
     topics.sort_by_cached_key(|topic| {
-        topic.partitions.first().map(|row| place(java::hash_code(&topic.name), row))
+        topic.partitions.first().map(|row| hash_order(java::hash_code(&topic.name), row))
     });
     let buckets = java::buckets_grown_to(topics.len());
     java::sort_as_hash_map(&mut topics, buckets, |topic| &topic.name);
@@ -134,8 +134,8 @@ fn by_topic(results: Results<'_>) -> Vec<WritableTxnMarkerTopicResult<'static>> 
 
 /// A marker's error code. An unavailable coordinator maps to NOT_LEADER_OR_FOLLOWER, so that the sender
 /// retries.
-fn result(answer: Option<&ShardResponse>) -> ErrorCode {
-    match answer.and_then(coordinators::markers::result).unwrap_or(ErrorCode::UnknownServerError) {
+fn result(result: Option<&ShardResponse>) -> ErrorCode {
+    match result.and_then(coordinators::markers::result).unwrap_or(ErrorCode::UnknownServerError) {
         ErrorCode::CoordinatorNotAvailable
         | ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::NotCoordinator => ErrorCode::NotLeaderOrFollower,

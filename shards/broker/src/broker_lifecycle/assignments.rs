@@ -35,10 +35,10 @@ pub struct Assignments {
     open: BTreeMap<PartitionKey, Uuid>,
     /// The highest metadata offset at which a shard has reported a replica. Shard 0 may lag behind it.
     seen: Offset,
-    asked: Option<Token>,
+    in_flight: Option<Token>,
     next: Mono,
     /// The last logged error, so that a repeat is not logged.
-    refused: Option<&'static str>,
+    last_error: Option<&'static str>,
 }
 
 impl Assignments {
@@ -48,9 +48,9 @@ impl Assignments {
             identity,
             open: BTreeMap::new(),
             seen: Offset::NONE,
-            asked: None,
+            in_flight: None,
             next: Mono(0),
-            refused: None,
+            last_error: None,
         }
     }
 
@@ -64,7 +64,7 @@ impl Assignments {
     /// When `tick` wants to be called next, while the broker is registered.
     #[must_use]
     pub fn deadline(&self) -> Mono {
-        if self.open.is_empty() || self.asked.is_some() { Mono::NEVER } else { self.next }
+        if self.open.is_empty() || self.in_flight.is_some() { Mono::NEVER } else { self.next }
     }
 
     /// Sends the pending assignments if a request is due.
@@ -102,7 +102,7 @@ impl Assignments {
                 .collect(),
         };
         match peers::send(node, Issuer::Assignments, Peer::Controller, &request, None, effects) {
-            Ok(token) => self.asked = Some(token),
+            Ok(token) => self.in_flight = Some(token),
             Err(error) => {
                 let why = format!("failed to encode AssignReplicasToDirs: {error}");
                 effects.push(Effect::Fatal(why.into()));
@@ -118,10 +118,10 @@ impl Assignments {
         result: &Result<Bytes, PeerError>,
         effects: &mut Effects,
     ) -> bool {
-        if self.asked != Some(token) {
+        if self.in_flight != Some(token) {
             return false;
         }
-        self.asked = None;
+        self.in_flight = None;
         self.next = now.mono.after_ms(RETRY_MS);
         let Ok(body) = result else { return true };
         let Ok(response) = peers::read::<AssignReplicasToDirsRequest>(body) else {
@@ -129,13 +129,13 @@ impl Assignments {
         };
         if response.error_code != 0 {
             let code = ErrorCode::try_from(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
-            if self.refused.replace(code.name()) != Some(code.name()) {
+            if self.last_error.replace(code.name()) != Some(code.name()) {
                 let what = vec![("error", code.name().to_owned())];
                 effects.log(Level::Warn, "controller rejected AssignReplicasToDirs; retrying", what);
             }
             return true;
         }
-        self.refused = None;
+        self.last_error = None;
         // Failed assignments are retried after the back-off. If none failed, new ones are sent at once.
         let mut all = true;
         for dir in &response.directories {

@@ -27,7 +27,7 @@ use crate::node::Node;
 use crate::peers;
 
 /// The most topics that a shard has in flight. Further ones are skipped until a response arrives.
-const ASKED_MAX: usize = 10_000;
+const IN_FLIGHT_COUNT_MAX: usize = 10_000;
 const WARNING_INTERVAL_MS: i64 = 60_000;
 /// How long a streams group's topic is not requested again after an error: two heartbeats, by default.
 const FAILURE_KEPT_MS: i64 = 10_000;
@@ -62,15 +62,15 @@ impl AutoCreate {
         self.failures.retain(|_, (until, _)| *until > now);
         let successes = [ErrorCode::None, ErrorCode::TopicAlreadyExists].map(ErrorCode::code);
         let failed = response.topics.iter().filter(|topic| !successes.contains(&topic.error_code));
-        for topic in failed.take(ASKED_MAX - self.failures.len()) {
+        for topic in failed.take(IN_FLIGHT_COUNT_MAX - self.failures.len()) {
             let name = ErrorCode::try_from(topic.error_code).map_or("", ErrorCode::name);
             let message = topic.error_message.as_deref().unwrap_or(name);
             let message = message[..message.floor_char_boundary(FAILURE_LEN_MAX)].to_owned();
             self.failures.insert((*topic.name).into(), (now.after_ms(FAILURE_KEPT_MS), message));
         }
         let code = ErrorCode::InvalidReplicationFactor.code();
-        let refused = response.topics.iter().find(|topic| topic.error_code == code);
-        let Some(topic) = refused.filter(|_| self.quiet_until <= now) else { return };
+        let rejected = response.topics.iter().find(|topic| topic.error_code == code);
+        let Some(topic) = rejected.filter(|_| self.quiet_until <= now) else { return };
         self.quiet_until = now.after_ms(WARNING_INTERVAL_MS);
         let key = match &*topic.name {
             "__consumer_offsets" => "offsets.topic.replication.factor",
@@ -101,8 +101,8 @@ impl AutoCreate {
         if names.is_empty() {
             return;
         }
-        let asked: Set<&str> = names.iter().copied().collect();
-        missing.sort_by_cached_key(|name| asked.contains(name));
+        let requested: Set<&str> = names.iter().copied().collect();
+        missing.sort_by_cached_key(|name| requested.contains(name));
         let topics = names.into_iter().map(|name| topic(&node.identity.config, name)).collect();
         self.send(node, client, topics, effects);
     }
@@ -133,7 +133,7 @@ impl AutoCreate {
 
     /// Notes that a topic is about to be requested, unless it is in flight or too many are.
     fn admit(&mut self, node: &mut Node, name: &str) -> bool {
-        if self.names.len() >= ASKED_MAX {
+        if self.names.len() >= IN_FLIGHT_COUNT_MAX {
             node.metrics.rejected.topic_creations += u64::from(!self.names.contains(name));
             return false;
         }

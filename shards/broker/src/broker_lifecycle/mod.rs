@@ -52,7 +52,7 @@ const RETRY_MS_MAX: i64 = 160;
 /// The back-off while the previous incarnation's session is still active.
 const SESSION_RETRY_MS: i64 = 50;
 /// The back-off after the controller has rejected a request.
-const REFUSED_RETRY_MS: i64 = 500;
+const REJECTED_RETRY_MS: i64 = 500;
 /// How long the controller may be unreachable before a warning is logged.
 const SILENCE_MS: i64 = 5_000;
 /// The timeout of a controlled shutdown while the controller responds. Kafka with KRaft has a fixed five
@@ -74,7 +74,7 @@ enum State {
 pub struct Lifecycle {
     identity: Arc<Identity>,
     state: State,
-    asked: Option<Token>,
+    in_flight: Option<Token>,
     next: Mono,
     retry_ms: i64,
     /// Bounds the controlled shutdown. By this time the controller has fenced the broker, or there is no
@@ -93,9 +93,9 @@ pub struct Lifecycle {
     report_by: Mono,
     /// When a controlled shutdown gives up waiting for the controller.
     leave_by: Mono,
-    ready_said: bool,
+    has_reported_ready: bool,
     /// The last logged error, so that a repeat is not logged.
-    refused: Option<&'static str>,
+    last_error: Option<&'static str>,
     /// When the next warning about an unreachable controller is due.
     silent_from: Mono,
     /// Since when every registration has been rejected.
@@ -117,7 +117,7 @@ impl Lifecycle {
             identity,
             retry_ms: RETRY_MS,
             session_end: Mono::NEVER,
-            asked: None,
+            in_flight: None,
             next: Mono(0),
             open_cores: 0,
             open_partitions: 0,
@@ -127,8 +127,8 @@ impl Lifecycle {
             failed_dirs_sent_count: 0,
             report_by: Mono::NEVER,
             leave_by: Mono::NEVER,
-            ready_said: false,
-            refused: None,
+            has_reported_ready: false,
+            last_error: None,
             silent_from: Mono::NEVER,
             rejected_since: None,
             is_metadata_stalled: false,
@@ -140,7 +140,7 @@ impl Lifecycle {
     #[must_use]
     pub fn deadline(&self) -> Mono {
         // No request is due while one is in flight, or a slow controller would make the shard spin.
-        let next = if self.asked.is_some() { Mono::NEVER } else { self.next };
+        let next = if self.in_flight.is_some() { Mono::NEVER } else { self.next };
         match self.state {
             State::NoBroker | State::Closing | State::Stopped => Mono::NEVER,
             State::Leaving => next.min(self.leave_by).min(self.session_end),
@@ -165,7 +165,7 @@ impl Lifecycle {
             }
             self.assignments.tick(now, node, effects);
         }
-        if self.asked.is_some() || now.mono < self.next {
+        if self.in_flight.is_some() || now.mono < self.next {
             return;
         }
         match self.state {
@@ -203,7 +203,7 @@ impl Lifecycle {
             log_dirs: identity.dirs.iter().filter(|dir| !dir.is_lost()).map(|dir| dir.id).collect(),
             previous_broker_epoch: identity.previous_epoch.0,
         };
-        self.ask(now, node, &request, effects);
+        self.send_request(now, node, &request, effects);
     }
 
     fn heartbeat(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
@@ -223,19 +223,25 @@ impl Lifecycle {
             // Older metadata versions cannot record cordoned log dirs.
             cordoned_log_dirs: node.image.metadata_version().has_cordoned_log_dirs().then(|| {
                 let dirs = (0..).zip(&self.identity.dirs);
-                dirs.filter(|(place, dir)| !dir.is_lost() && node.is_cordoned(*place))
+                dirs.filter(|(index, dir)| !dir.is_lost() && node.is_cordoned(*index))
                     .map(|(_, dir)| dir.id)
                     .collect()
             }),
         };
-        self.ask(now, node, &request, effects);
+        self.send_request(now, node, &request, effects);
     }
 
-    fn ask<'m, Q: Request<'m>>(&mut self, now: Now, node: &mut Node, request: &Q, effects: &mut Effects) {
+    fn send_request<'m, Q: Request<'m>>(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        request: &Q,
+        effects: &mut Effects,
+    ) {
         match peers::send(node, Issuer::Lifecycle, Peer::Controller, request, None, effects) {
             Ok(token) => {
                 let interval_ms = self.identity.config.fixed.broker_heartbeat_interval_ms;
-                self.asked = Some(token);
+                self.in_flight = Some(token);
                 self.next = now.mono.after_ms(i64::from(interval_ms).max(1));
             }
             Err(error) => {
@@ -253,15 +259,15 @@ impl Lifecycle {
         result: &Result<Bytes, PeerError>,
         effects: &mut Effects,
     ) -> bool {
-        if self.asked != Some(token) {
+        if self.in_flight != Some(token) {
             return self.assignments.on_response(now, token, result, effects);
         }
-        self.asked = None;
+        self.in_flight = None;
         let done = match (result, self.state) {
             (Ok(body), State::Registering) => self.on_registration_response(now, node, body, effects),
             (Ok(body), _) => self.on_heartbeat_response(now, node, body, effects),
             (Err(_), _) => {
-                self.silent(now, effects);
+                self.on_unreachable(now, effects);
                 false
             }
         };
@@ -280,7 +286,7 @@ impl Lifecycle {
     }
 
     /// Warns after `SILENCE_MS` without a response from the controller, and then periodically.
-    fn silent(&mut self, now: Now, effects: &mut Effects) {
+    fn on_unreachable(&mut self, now: Now, effects: &mut Effects) {
         if self.silent_from == Mono::NEVER {
             self.silent_from = now.mono.after_ms(SILENCE_MS);
         } else if now.mono >= self.silent_from {
@@ -290,8 +296,14 @@ impl Lifecycle {
     }
 
     /// Logs the controller's error unless it repeats the previous one.
-    fn refused(&mut self, level: Level, message: &'static str, why: &'static str, effects: &mut Effects) {
-        if self.refused.replace(why) != Some(why) {
+    fn log_rejection(
+        &mut self,
+        level: Level,
+        message: &'static str,
+        why: &'static str,
+        effects: &mut Effects,
+    ) {
+        if self.last_error.replace(why) != Some(why) {
             effects.log(level, message, vec![("error", why.to_owned())]);
         }
     }
@@ -327,12 +339,12 @@ impl Lifecycle {
                 self.next = now.mono.after_ms(SESSION_RETRY_MS);
                 let message =
                     "waiting up to broker.session.timeout.ms for the previous broker session to expire";
-                self.refused(Level::Info, message, code.name(), effects);
+                self.log_rejection(Level::Info, message, code.name(), effects);
                 true
             }
             _ => {
-                self.next = now.mono.after_ms(REFUSED_RETRY_MS);
-                self.refused(
+                self.next = now.mono.after_ms(REJECTED_RETRY_MS);
+                self.log_rejection(
                     Level::Warn,
                     "controller rejected the broker registration; retrying",
                     code.name(),
@@ -381,8 +393,8 @@ impl Lifecycle {
             if code == ErrorCode::NotController {
                 return false;
             }
-            self.next = now.mono.after_ms(REFUSED_RETRY_MS);
-            self.refused(Level::Warn, "controller rejected the broker heartbeat", code.name(), effects);
+            self.next = now.mono.after_ms(REJECTED_RETRY_MS);
+            self.log_rejection(Level::Warn, "controller rejected the broker heartbeat", code.name(), effects);
             match (code, self.state) {
                 (ErrorCode::StaleBrokerEpoch, State::Fenced | State::Running) => {
                     (self.state, self.report_by) = (State::Registering, Mono::NEVER);
@@ -393,7 +405,7 @@ impl Lifecycle {
             }
             return true;
         }
-        self.refused = None;
+        self.last_error = None;
         if self.failed_dirs_sent_count == self.failed_dirs.len() {
             self.report_by = Mono::NEVER;
         } else {
@@ -413,8 +425,8 @@ impl Lifecycle {
         match self.state {
             State::Fenced if !response.is_fenced && is_listed => {
                 self.state = State::Running;
-                if !self.ready_said {
-                    self.ready_said = true;
+                if !self.has_reported_ready {
+                    self.has_reported_ready = true;
                     effects.push(Effect::Ready);
                 }
             }
@@ -529,10 +541,10 @@ impl Lifecycle {
 
     fn close(&mut self, node: &mut Node) {
         self.state = State::Closing;
-        self.tell_all(node, || Mesh::CloseLogs);
+        self.broadcast(node, || Mesh::CloseLogs);
     }
 
-    fn tell_all(&self, node: &mut Node, message: impl Fn() -> Mesh) {
+    fn broadcast(&self, node: &mut Node, message: impl Fn() -> Mesh) {
         for core in 0..self.identity.shards {
             node.send(CoreId(core), message());
         }
@@ -549,7 +561,7 @@ impl Lifecycle {
         let were_clean = self.identity.dirs.iter().all(|dir| dir.clean || dir.is_lost());
         if self.open_cores == self.identity.shards || (were_clean && node.broker_epoch != BrokerEpoch::NONE) {
             let epoch = node.broker_epoch;
-            self.tell_all(node, || Mesh::CloseDirs(epoch));
+            self.broadcast(node, || Mesh::CloseDirs(epoch));
         } else {
             self.stop_all(node);
         }
@@ -565,7 +577,7 @@ impl Lifecycle {
 
     fn stop_all(&mut self, node: &mut Node) {
         self.state = State::Stopped;
-        self.tell_all(node, || Mesh::Stop);
+        self.broadcast(node, || Mesh::Stop);
         node.send(self.identity.quorum(), Mesh::Stop);
     }
 

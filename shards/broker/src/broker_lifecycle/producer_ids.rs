@@ -25,7 +25,7 @@ pub struct ProducerIds {
     prefetch_at: i64,
     /// The prefetched block: its first id and its exclusive end.
     spare: Option<(i64, i64)>,
-    asked: Option<Token>,
+    in_flight: Option<Token>,
     retry_at: Mono,
     /// Requests that wait for a block.
     waiting: Vec<RequestRef>,
@@ -36,7 +36,7 @@ impl ProducerIds {
     pub fn take(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) -> Option<i64> {
         if self.next >= self.end {
             let Some((first, end)) = self.spare.take() else {
-                self.ask(now, node, effects);
+                self.send_request(now, node, effects);
                 return None;
             };
             (self.next, self.end) = (first, end);
@@ -45,7 +45,7 @@ impl ProducerIds {
         let id = self.next;
         self.next += 1;
         if id == self.prefetch_at {
-            self.ask(now, node, effects);
+            self.send_request(now, node, effects);
         }
         Some(id)
     }
@@ -62,17 +62,18 @@ impl ProducerIds {
     /// Whether an AllocateProducerIds is in flight.
     #[must_use]
     pub fn is_requested(&self) -> bool {
-        self.asked.is_some()
+        self.in_flight.is_some()
     }
 
     /// Requests a block unless one is prefetched or in flight, or the back-off is running.
-    fn ask(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
-        if self.spare.is_some() || self.asked.is_some() || now < self.retry_at {
+    fn send_request(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
+        if self.spare.is_some() || self.in_flight.is_some() || now < self.retry_at {
             return;
         }
         let request =
             AllocateProducerIdsRequest { broker_id: node.identity.id.0, broker_epoch: node.broker_epoch.0 };
-        self.asked = peers::send(node, Issuer::ProducerIds, Peer::Controller, &request, None, effects).ok();
+        self.in_flight =
+            peers::send(node, Issuer::ProducerIds, Peer::Controller, &request, None, effects).ok();
     }
 
     /// Stores the allocated block. Returns the requests to resume.
@@ -82,10 +83,10 @@ impl ProducerIds {
         token: Token,
         result: &Result<Bytes, PeerError>,
     ) -> Vec<RequestRef> {
-        if self.asked != Some(token) {
+        if self.in_flight != Some(token) {
             return Vec::new();
         }
-        self.asked = None;
+        self.in_flight = None;
         self.spare = result.as_ref().ok().and_then(|body| self.block(body));
         if self.spare.is_none() {
             self.retry_at = now.after_ms(RETRY_MS);
@@ -95,10 +96,10 @@ impl ProducerIds {
 
     /// Decodes and validates the block in a response.
     fn block(&self, body: &[u8]) -> Option<(i64, i64)> {
-        let answer = peers::read::<AllocateProducerIdsRequest>(body).ok()?;
-        let first = answer.producer_id_start;
-        let end = first.checked_add(i64::from(answer.producer_id_len))?;
-        let fits = answer.error_code == 0 && first >= self.end && first < end;
+        let response = peers::read::<AllocateProducerIdsRequest>(body).ok()?;
+        let first = response.producer_id_start;
+        let end = first.checked_add(i64::from(response.producer_id_len))?;
+        let fits = response.error_code == 0 && first >= self.end && first < end;
         fits.then_some((first, end))
     }
 }

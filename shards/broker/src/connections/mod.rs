@@ -108,7 +108,7 @@ enum Gate {
 struct Started {
     is_produce: bool,
     /// The buffered response frame with its size prefix, once the request is complete; empty for `acks=0`.
-    answer: Option<Vec<u8>>,
+    response: Option<Vec<u8>>,
 }
 
 /// How a request ended.
@@ -172,16 +172,18 @@ impl Connections {
     /// Whether the request's response would still be sent.
     #[must_use]
     pub fn is_pending(&self, request: RequestRef) -> bool {
-        self.connections.get(&request.conn).is_some_and(|connection| connection.owes(request.sequence))
+        self.connections
+            .get(&request.conn)
+            .is_some_and(|connection| connection.should_respond(request.sequence))
     }
 
     /// The requests that have started and are not complete.
     pub fn unanswered(&self) -> impl Iterator<Item = RequestRef> {
         self.connections.iter().flat_map(|(conn, connection)| {
             let unanswered =
-                connection.started.iter().zip(0_u32..).filter(|(started, _)| started.answer.is_none());
+                connection.started.iter().zip(0_u32..).filter(|(started, _)| started.response.is_none());
             let first = connection.first_sequence;
-            unanswered.map(move |(_, place)| RequestRef { conn: *conn, sequence: first.wrapping_add(place) })
+            unanswered.map(move |(_, index)| RequestRef { conn: *conn, sequence: first.wrapping_add(index) })
         })
     }
 
@@ -305,7 +307,7 @@ impl Connections {
         let frame = connection.waiting.pop_front()?;
         connection.maybe_read(conn, effects);
         let sequence = connection.first_sequence.wrapping_add(connection.started.len() as u32);
-        connection.started.push_back(Started { is_produce, answer: None });
+        connection.started.push_back(Started { is_produce, response: None });
         Some((RequestRef { conn, sequence }, frame, &mut connection.client))
     }
 
@@ -318,9 +320,9 @@ impl Connections {
             effects.bytes.truncate(from);
             return false;
         };
-        let place = sequence.wrapping_sub(connection.first_sequence) as usize;
-        let is_open = connection.started.get(place).is_some_and(|request| request.answer.is_none());
-        debug_assert!(is_open, "a request is answered once");
+        let index = sequence.wrapping_sub(connection.first_sequence) as usize;
+        let is_open = connection.started.get(index).is_some_and(|request| request.response.is_none());
+        debug_assert!(is_open, "a request completes once");
         if !is_open {
             effects.bytes.truncate(from);
             return false;
@@ -328,14 +330,14 @@ impl Connections {
         if let Reply::Close = reply {
             connection.fail(sequence);
         }
-        let is_sent = matches!(reply, Reply::Bytes) && connection.owes(sequence);
-        if place > 0 {
+        let is_sent = matches!(reply, Reply::Bytes) && connection.should_respond(sequence);
+        if index > 0 {
             let mut kept = Vec::new();
             if is_sent {
                 kept = self.spare.pop().unwrap_or_default();
                 kept.extend_from_slice(&effects.bytes[from..]);
             }
-            connection.started[place].answer = Some(kept);
+            connection.started[index].response = Some(kept);
             effects.bytes.truncate(from);
             return false;
         }
@@ -345,8 +347,9 @@ impl Connections {
             effects.bytes.truncate(from);
         }
         connection.end_first();
-        while let Some(mut kept) = connection.started.front_mut().and_then(|request| request.answer.take()) {
-            if connection.owes(connection.first_sequence) {
+        while let Some(mut kept) = connection.started.front_mut().and_then(|request| request.response.take())
+        {
+            if connection.should_respond(connection.first_sequence) {
                 let from = effects.bytes.len();
                 effects.bytes.extend_from_slice(&kept);
                 connection.send_since(conn, from, effects);
@@ -399,7 +402,7 @@ impl Connections {
 
 impl Connection {
     /// Whether the response to the request with this sequence number should be sent.
-    fn owes(&self, request: u32) -> bool {
+    fn should_respond(&self, request: u32) -> bool {
         match self.state {
             State::Open { .. } | State::Finished => true,
             // Sequence numbers wrap around.
@@ -437,7 +440,7 @@ impl Connection {
     /// A request closes the connection.
     fn fail(&mut self, sequence: u32) {
         self.waiting.clear();
-        if self.owes(sequence) {
+        if self.should_respond(sequence) {
             self.state = State::Failed { sequence };
         }
     }
@@ -474,7 +477,7 @@ impl Connection {
     fn maybe_close(&mut self, conn: ConnId, effects: &mut Effects) {
         let is_due = match self.state {
             State::Finished => self.started.is_empty() && self.waiting.is_empty(),
-            State::Failed { .. } => !self.owes(self.first_sequence),
+            State::Failed { .. } => !self.should_respond(self.first_sequence),
             State::Open { .. } | State::Rejected | State::Closing | State::Closed => false,
         };
         if is_due {
@@ -557,7 +560,7 @@ mod tests {
     }
 
     #[test]
-    fn produces_overlap_and_are_answered_in_order() {
+    fn pipelined_produces_get_responses_in_order() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for _ in 0..3 {
             connections.on_frame(CONN, produce(), &mut effects);
@@ -572,7 +575,7 @@ mod tests {
     }
 
     #[test]
-    fn another_request_waits_for_all_before_it_and_holds_up_all_behind_it() {
+    fn request_other_than_produce_runs_alone_on_its_connection() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for frame in [produce(), other(), produce()] {
             connections.on_frame(CONN, frame, &mut effects);
@@ -587,7 +590,7 @@ mod tests {
     }
 
     #[test]
-    fn while_too_much_is_unsent_nothing_starts_and_the_edge_is_asked_once_to_say_when_it_is_sent() {
+    fn unsent_responses_block_requests_until_the_connection_drains() {
         const SIZE: usize = 100 << 10;
         let (mut connections, mut effects) = (connections(), Effects::default());
         for _ in 0..10 {
@@ -601,22 +604,22 @@ mod tests {
             }
             started
         };
-        let asked = |effects: &Effects| {
+        let drains_count = |effects: &Effects| {
             effects.list.iter().filter(|effect| matches!(effect, Effect::Drain { conn: CONN })).count()
         };
         assert_eq!(start_all(&mut connections, &mut effects), UNSENT_SIZE_MAX / SIZE + 1);
         assert!(connections.start_next(CONN, &mut effects).is_none());
-        assert_eq!(asked(&effects), 1);
+        assert_eq!(drains_count(&effects), 1);
         connections.on_drained(CONN);
         assert_eq!(start_all(&mut connections, &mut effects), UNSENT_SIZE_MAX / SIZE + 1);
-        assert_eq!(asked(&effects), 2);
+        assert_eq!(drains_count(&effects), 2);
         // A disconnect drops the queued requests.
         connections.on_closed(CONN);
         assert!(connections.is_empty());
     }
 
     #[test]
-    fn a_close_comes_after_the_answers_before_it_and_drops_what_is_behind() {
+    fn failed_request_closes_the_connection_after_earlier_responses() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for _ in 0..3 {
             connections.on_frame(CONN, produce(), &mut effects);
@@ -632,7 +635,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_is_forgotten_when_all_its_requests_have_ended_whichever_closed_it() {
+    fn closed_connection_is_removed_once_its_requests_complete() {
         for closes in 0..3 {
             let (mut connections, mut effects) = (connections(), Effects::default());
             for _ in 0..3 {
@@ -654,7 +657,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_has_finished_gets_what_it_is_owed_and_then_the_end() {
+    fn half_closed_connection_gets_its_pending_responses() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for frame in [produce(), other()] {
             connections.on_frame(CONN, frame, &mut effects);
@@ -662,7 +665,7 @@ mod tests {
         let (first, ..) = connections.start_next(CONN, &mut effects).expect("the produce starts");
         connections.on_input_closed(CONN, &mut effects);
         assert!(reply(&mut connections, first, b"a", &mut effects));
-        assert!(!effects.list.iter().any(|e| matches!(e, Effect::Close { .. })), "one is still owed");
+        assert!(!effects.list.iter().any(|e| matches!(e, Effect::Close { .. })), "a response is pending");
         let (second, ..) = connections.start_next(CONN, &mut effects).expect("now the other one starts");
         assert!(!reply(&mut connections, second, b"b", &mut effects));
         assert_eq!(sent(&effects), b"ab");
@@ -670,11 +673,11 @@ mod tests {
         effects.clear();
         connections.open(ConnId(2), client());
         connections.on_input_closed(ConnId(2), &mut effects);
-        assert!(matches!(effects.list[..], [Effect::Close { .. }]), "nothing is owed");
+        assert!(matches!(effects.list[..], [Effect::Close { .. }]), "no response is pending");
     }
 
     #[test]
-    fn produces_that_arrived_before_the_client_left_are_done_and_answered_to_nobody() {
+    fn produces_received_before_a_disconnect_run_without_responses() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for frame in [produce(), produce(), other(), produce()] {
             connections.on_frame(CONN, frame, &mut effects);
@@ -702,28 +705,28 @@ mod tests {
     }
 
     #[test]
-    fn what_has_arrived_starts_although_the_client_is_to_wait_and_nothing_more_is_read() {
+    fn throttled_connection_is_muted_but_starts_queued_requests() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         for _ in 0..2 {
             connections.on_frame(CONN, other(), &mut effects);
         }
         let at = |ms| Mono(0).after_ms(ms);
         for (wait_ms, until) in [(100, Some(at(100))), (300, Some(at(300)))] {
-            let (request, _, client) = connections.start_next(CONN, &mut effects).expect("it is here");
+            let (request, _, client) = connections.start_next(CONN, &mut effects).expect("a frame is queued");
             client.throttled_ms = wait_ms;
             assert_eq!(connections.mute(at(0), CONN, &mut effects), until);
-            assert_eq!(connections.mute(at(0), CONN, &mut effects), None, "that is known");
+            assert_eq!(connections.mute(at(0), CONN, &mut effects), None, "already muted");
             reply(&mut connections, request, b"x", &mut effects);
         }
         let reading = |effects: &Effects| {
-            let said = effects.list.iter().filter_map(|effect| match effect {
+            let changes = effects.list.iter().filter_map(|effect| match effect {
                 Effect::SetReading { on, .. } => Some(*on),
                 _ => None,
             });
-            said.collect::<Vec<_>>()
+            changes.collect::<Vec<_>>()
         };
         connections.on_unmute_timer(at(100), CONN, &mut effects);
-        assert_eq!(reading(&effects), [false], "by now it is to wait longer");
+        assert_eq!(reading(&effects), [false], "the throttle time was extended");
         connections.on_unmute_timer(at(300), CONN, &mut effects);
         assert_eq!(reading(&effects), [false, true]);
     }

@@ -48,11 +48,11 @@ pub struct FetchSession {
     /// The session's own number for each topic that has a cached partition.
     pub(crate) topics: Map<Arc<TopicRef>, u64>,
     /// The slot of each topic number and partition index.
-    pub(crate) places: Map<(u64, i32), u64>,
+    pub(crate) slots: Map<(u64, i32), u64>,
     /// Approximate bytes of `topics`.
     topics_size: usize,
     /// The next slot, and the next topic number.
-    next_place: u64,
+    next_slot: u64,
 }
 
 /// Lets a follower's fetch skip idle partitions (`api/fetch/idle_partitions.rs`).
@@ -83,7 +83,7 @@ pub struct CachedPartition {
     /// Whether the topic ever existed, which tells a deleted topic id from an unknown one.
     found: bool,
     /// Idle: fetches skip it until its watch fires.
-    is_asleep: bool,
+    is_idle: bool,
 }
 
 /// The client's last fetch parameters for a partition.
@@ -109,7 +109,7 @@ pub struct TopicRef {
     pub id: Uuid,
 }
 
-/// A partition's result, as far as [`FetchSession::note`] needs it.
+/// A partition's result, as far as [`FetchSession::record_result`] needs it.
 #[derive(Clone, Copy, Debug)]
 pub struct SentPartition {
     pub error: ErrorCode,
@@ -136,25 +136,29 @@ impl FetchSession {
             used: now,
             members: BTreeMap::new(),
             topics: Map::default(),
-            places: Map::default(),
+            slots: Map::default(),
             topics_size: 0,
-            next_place: 0,
+            next_slot: 0,
         }
     }
 
     /// Adds partitions of a topic, or updates their fetch positions.
-    pub fn want(&mut self, topic: TopicRef, partitions: impl Iterator<Item = (i32, FetchPosition)>) {
+    pub fn update_partitions(
+        &mut self,
+        topic: TopicRef,
+        partitions: impl Iterator<Item = (i32, FetchPosition)>,
+    ) {
         let (topic, number) = match self.topics.get_key_value(&topic) {
             Some((topic, number)) => (Arc::clone(topic), *number),
-            None => (Arc::new(topic), self.next_place),
+            None => (Arc::new(topic), self.next_slot),
         };
         for (partition, wanted) in partitions {
-            if let Some(place) = self.places.get(&(number, partition)) {
-                let member = self.members.get_mut(place).expect("every place has a member");
+            if let Some(slot) = self.slots.get(&(number, partition)) {
+                let member = self.members.get_mut(slot).expect("every slot has a partition");
                 member.wanted = wanted;
                 if let Some(follower_state) = &mut self.follower_state {
-                    member.is_asleep = false;
-                    follower_state.awake.insert(*place);
+                    member.is_idle = false;
+                    follower_state.awake.insert(*slot);
                 }
                 continue;
             }
@@ -168,14 +172,14 @@ impl FetchSession {
                 log_start: -1,
                 failed: false,
                 found: false,
-                is_asleep: false,
+                is_idle: false,
             };
-            self.places.insert((number, partition), self.next_place);
-            self.members.insert(self.next_place, member);
+            self.slots.insert((number, partition), self.next_slot);
+            self.members.insert(self.next_slot, member);
             if let Some(follower_state) = &mut self.follower_state {
-                follower_state.awake.insert(self.next_place);
+                follower_state.awake.insert(self.next_slot);
             }
-            self.next_place += 1;
+            self.next_slot += 1;
         }
         // A topic without partitions is not kept.
         if Arc::strong_count(&topic) > 1 {
@@ -191,8 +195,8 @@ impl FetchSession {
         let Some((topic, number)) = self.topics.get_key_value(topic) else { return };
         let (topic, number) = (Arc::clone(topic), *number);
         for partition in partitions {
-            if let Some(place) = self.places.remove(&(number, partition)) {
-                self.members.remove(&place);
+            if let Some(slot) = self.slots.remove(&(number, partition)) {
+                self.members.remove(&slot);
             }
         }
         // Only this reference and the map's are left.
@@ -204,33 +208,33 @@ impl FetchSession {
 
     /// The partitions in the order in which they are read, with their slots.
     pub fn members(&self) -> impl Iterator<Item = (u64, &CachedPartition)> + '_ {
-        self.members.iter().map(|(place, member)| (*place, member))
+        self.members.iter().map(|(slot, member)| (*slot, member))
     }
 
     #[must_use]
-    pub fn member(&self, place: u64) -> Option<&CachedPartition> {
-        self.members.get(&place)
+    pub fn member(&self, slot: u64) -> Option<&CachedPartition> {
+        self.members.get(&slot)
     }
 
     /// Moves a woken partition from the next fetch into the pending one.
-    pub fn take_awake(&mut self, place: u64) -> Option<&CachedPartition> {
-        self.follower_state.as_mut()?.awake.take(&place).and_then(|place| self.members.get(&place))
+    pub fn take_awake(&mut self, slot: u64) -> Option<&CachedPartition> {
+        self.follower_state.as_mut()?.awake.take(&slot).and_then(|slot| self.members.get(&slot))
     }
 
     /// Marks a partition idle. Returns the number of its topic.
-    pub fn mark_idle(&mut self, place: u64) -> Option<u64> {
-        let member = self.members.get_mut(&place)?;
-        self.follower_state.as_mut()?.awake.remove(&place);
-        member.is_asleep = true;
+    pub fn mark_idle(&mut self, slot: u64) -> Option<u64> {
+        let member = self.members.get_mut(&slot)?;
+        self.follower_state.as_mut()?.awake.remove(&slot);
+        member.is_idle = true;
         Some(member.number)
     }
 
     /// Wakes an idle partition. Returns the pending fetch that lacks it, and its slot.
     pub fn wake(&mut self, topic: u64, partition: i32) -> Option<(RequestRef, u64)> {
-        let (place, follower_state) = (*self.places.get(&(topic, partition))?, self.follower_state.as_mut()?);
-        self.members.get_mut(&place).filter(|member| member.is_asleep)?.is_asleep = false;
-        follower_state.awake.insert(place);
-        Some((follower_state.parked?, place))
+        let (slot, follower_state) = (*self.slots.get(&(topic, partition))?, self.follower_state.as_mut()?);
+        self.members.get_mut(&slot).filter(|member| member.is_idle)?.is_idle = false;
+        follower_state.awake.insert(slot);
+        Some((follower_state.parked?, slot))
     }
 
     /// The session with the least weight is evicted first.
@@ -239,10 +243,10 @@ impl FetchSession {
     }
 
     /// Records whether a fetched partition exists now, and returns whether it ever did.
-    pub fn find(&mut self, place: u64, is_there: bool) -> bool {
-        let Some(member) = self.members.get_mut(&place) else { return is_there };
+    pub fn find(&mut self, slot: u64, is_there: bool) -> bool {
+        let Some(member) = self.members.get_mut(&slot) else { return is_there };
         member.found |= is_there;
-        member.is_asleep = false;
+        member.is_idle = false;
         member.found
     }
 
@@ -264,24 +268,24 @@ impl FetchSession {
     }
 
     /// Records a partition's result, and returns whether the response must include it.
-    pub fn note(&mut self, mut place: u64, row: SentPartition) -> bool {
-        let Some(member) = self.members.get_mut(&place) else { return true };
-        let mut say = row.records > 0 || row.is_urgent || row.error != ErrorCode::None;
-        say |= member.hw != row.hw.0 || member.log_start != row.log_start.0 || member.failed;
+    pub fn record_result(&mut self, mut slot: u64, row: SentPartition) -> bool {
+        let Some(member) = self.members.get_mut(&slot) else { return true };
+        let mut must_include = row.records > 0 || row.is_urgent || row.error != ErrorCode::None;
+        must_include |= member.hw != row.hw.0 || member.log_start != row.log_start.0 || member.failed;
         member.failed = row.error != ErrorCode::None;
         member.hw = row.hw.0;
         member.log_start = row.log_start.0;
         if row.records > 0 && self.members.len() > 1 {
-            let member = self.members.remove(&place).expect("it was there a line ago");
-            let last = self.next_place;
-            self.next_place += 1;
-            self.places.insert((member.number, member.partition), last);
+            let member = self.members.remove(&slot).expect("the slot was found above");
+            let last = self.next_slot;
+            self.next_slot += 1;
+            self.slots.insert((member.number, member.partition), last);
             self.members.insert(last, member);
-            place = last;
+            slot = last;
         }
         if let Some(follower_state) = &mut self.follower_state {
-            follower_state.awake.insert(place);
+            follower_state.awake.insert(slot);
         }
-        say
+        must_include
     }
 }

@@ -214,7 +214,7 @@ mod tests {
     use protocol::Rng;
 
     #[test]
-    fn everything_fires_once_not_early_and_within_a_millisecond_of_the_deadline_given() {
+    fn every_timer_fires_once_and_never_early() {
         let mut rng = Rng::new(3);
         let mut wheel = Wheel::default();
         let mut now = Mono(5_000_000_000);
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_out_leaves_nothing_and_never_fires() {
+    fn removed_timer_never_fires() {
         let mut wheel = Wheel::default();
         let mut due = Vec::new();
         let late = Mono(1_000_000_000_000_001);
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn long_waits_wake_nobody_before_their_time_and_none_is_late() {
+    fn long_timers_fire_on_time_without_spurious_wakeups() {
         for count in [50, 600] {
             let (mut wheel, mut due, mut wakes_count) = (Wheel::default(), Vec::new(), 0);
             for at in (0..count).map(|number| Mono(0).after_ms(45_000 + number * 977)) {
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_wait_ends_at_its_millisecond() {
+    fn timer_deadline_rounds_up_to_a_millisecond() {
         let mut wheel = Wheel::default();
         let mut due = Vec::new();
         wheel.expire(Mono(10_000_000), &mut due);

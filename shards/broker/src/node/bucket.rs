@@ -88,6 +88,6 @@ mod tests {
         set(None);
         bucket.add(at(0), 8000, 1.0, f64::INFINITY);
         set(Some(1));
-        assert_eq!(bucket.wait_ms(at(0)), 0, "nothing is owed from a time without a limit");
+        assert_eq!(bucket.wait_ms(at(0)), 0, "bytes sent without a limit do not count");
     }
 }

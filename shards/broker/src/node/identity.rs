@@ -127,7 +127,11 @@ const METADATA_DIR: &str = "__cluster_metadata-0";
 const TELEMETRY: &str = "corelog.client.telemetry";
 
 /// Reads the log dirs and builds the identity. Warnings and errors go to the log callback.
-pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Result<Identity, LogDirError> {
+pub fn read(
+    origin: Origin,
+    disk: &dyn Disk,
+    log_message: &mut dyn FnMut(LogLine),
+) -> Result<Identity, LogDirError> {
     let mut rng = Rng::new(origin.seed);
     let node = &origin.config.node;
     let metadata_path = PathBuf::from(&node.metadata_log_dir);
@@ -136,7 +140,8 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
     let mut all = Vec::new();
     for held in &origin.dirs {
         let found = (held.id != LOST).then(|| dir::open_log_dir(disk, &held.path)).transpose();
-        let found = found.or_else(|error| lose(node, &mut lost, &held.path, error, say).map(|()| None))?;
+        let found = found
+            .or_else(|error| mark_offline(node, &mut lost, &held.path, error, log_message).map(|()| None))?;
         all.push((&held.path, held, found.unwrap_or_default()));
     }
     let is_alone = is_only_voter(disk, &metadata_path, &raft_config(&origin, Uuid::ZERO));
@@ -149,14 +154,14 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         let epoch = found.clean_shutdown.unwrap_or(-1);
         previous_epoch = Some(previous_epoch.map_or(epoch, |other: i64| other.min(epoch)));
         let mut take_over = || {
-            mend(disk, path, &mut found, say)?;
+            repair(disk, path, &mut found, log_message)?;
             // Only the metadata log needs the old boot note: partitions keep all their valid batches.
             held.restarted.as_ref().filter(|_| *path != metadata_path).map_or(Ok(()), |note| note.write(disk))
         };
         if !lost.contains(&path)
             && let Err(error) = take_over()
         {
-            lose(node, &mut lost, path, error, say)?;
+            mark_offline(node, &mut lost, path, error, log_message)?;
         }
         dirs.push(LogDir::new(path.clone(), if lost.contains(&path) { LOST } else { held.id }, &found));
     }
@@ -167,13 +172,15 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
             let is_controller = node.is_controller_listener(&listener.name);
             let advertised =
                 if is_controller { &node.advertised_controller } else { &node.advertised_broker };
-            let told = advertised.iter().find(|other| other.name == listener.name);
-            let told = told.map(|told| (told.host.clone().unwrap_or_else(|| origin.host.clone()), told.port));
+            let endpoint = advertised.iter().find(|other| other.name == listener.name);
+            let endpoint = endpoint.map(|endpoint| {
+                (endpoint.host.clone().unwrap_or_else(|| origin.host.clone()), endpoint.port)
+            });
             Listener {
                 name: listener.name.clone(),
                 kind: if is_controller { ListenerKind::Controller } else { ListenerKind::Broker },
                 protocol: listener.protocol,
-                advertised: told,
+                advertised: endpoint,
             }
         })
         .collect();
@@ -213,12 +220,12 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
 }
 
 /// Takes a failed log dir offline. Fails if it holds the metadata log or is the last one for partitions.
-fn lose<'a>(
+fn mark_offline<'a>(
     node: &NodeConfig,
     lost: &mut Vec<&'a PathBuf>,
     path: &'a PathBuf,
     error: io::Error,
-    say: &mut dyn FnMut(LogLine),
+    log_message: &mut dyn FnMut(LogLine),
 ) -> Result<(), LogDirError> {
     if !dir::is_failure(&error)
         || path == Path::new(&node.metadata_log_dir)
@@ -227,7 +234,7 @@ fn lose<'a>(
         return Err(LogDirError::Unreadable(path.clone(), error));
     }
     let fields = vec![("dir", path.display().to_string()), ("error", error.to_string())];
-    say(LogLine::new(Level::Error, "log dir failed; it is offline until restart", fields));
+    log_message(LogLine::new(Level::Error, "log dir failed; it is offline until restart", fields));
     lost.push(path);
     Ok(())
 }
@@ -334,15 +341,15 @@ impl MetadataLog {
 
 /// Warns about unexpected directories, and replaces corrupt checkpoint files, on which Kafka would not start,
 /// with empty ones. Log start offsets are recovered from the logs, so that deleted records do not reappear.
-fn mend(
+fn repair(
     disk: &dyn Disk,
     path: &Path,
     found: &mut dir::LogDir,
-    say: &mut dyn FnMut(LogLine),
+    log_message: &mut dyn FnMut(LogLine),
 ) -> io::Result<()> {
     let mut warn = |message: &'static str, name: &str| {
         let fields = vec![("dir", path.display().to_string()), ("name", name.to_owned())];
-        say(LogLine::new(Level::Warn, message, fields));
+        log_message(LogLine::new(Level::Warn, message, fields));
     };
     for name in &found.odd {
         warn("ignoring a directory that is not a partition", name);

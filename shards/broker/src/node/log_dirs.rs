@@ -53,8 +53,8 @@ impl LogDirs {
 
     /// Records whether a write found free space. Returns whether the state changed; a failed log dir stays
     /// failed.
-    pub fn record_space(&mut self, dir: u16, has_room: bool) -> bool {
-        let condition = if has_room { Condition::Online } else { Condition::Full };
+    pub fn record_space(&mut self, dir: u16, has_space: bool) -> bool {
+        let condition = if has_space { Condition::Online } else { Condition::Full };
         let before = &mut self.dirs[usize::from(dir)].condition;
         *before != Condition::Failed && std::mem::replace(before, condition) != condition
     }

@@ -98,9 +98,9 @@ impl Loggers {
     pub fn filter(&self, effects: &mut Effects) {
         // Until a level is set, only the startup level applies, which may be more verbose.
         if self.are_set {
-            let is_said =
+            let is_enabled =
                 |effect: &Effect| !matches!(effect, Effect::Log(line) if line.level > self.level_of(line));
-            effects.list.retain(is_said);
+            effects.list.retain(is_enabled);
         }
     }
 }
@@ -133,11 +133,11 @@ mod tests {
     use super::*;
 
     fn set(loggers: &mut Loggers, name: &str, wanted: &str) {
-        loggers.set(number(name).expect("it is known"), level(wanted));
+        loggers.set(number(name).expect("the logger exists"), level(wanted));
     }
 
     /// Logs a debug message and a warning, and returns the levels that pass the filter.
-    fn said(loggers: &Loggers) -> Vec<Level> {
+    fn logged(loggers: &Loggers) -> Vec<Level> {
         let mut effects = Effects::default();
         effects.log(Level::Debug, "", Vec::new());
         effects.log(Level::Warn, "", Vec::new());
@@ -156,23 +156,23 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_as_loud_as_its_loggers_are_set_or_as_the_root() {
+    fn log_message_uses_the_level_of_its_loggers_or_of_the_root() {
         let mut loggers = Loggers::default();
-        assert_eq!(said(&loggers), [Level::Debug, Level::Warn], "the edge decides");
+        assert_eq!(logged(&loggers), [Level::Debug, Level::Warn], "only the startup level applies");
         set(&mut loggers, "kafka.log.LogCleaner", "DEBUG");
-        assert_eq!((said(&loggers), loggers.most()), (vec![Level::Warn], Level::Debug), "another's lines");
+        assert_eq!((logged(&loggers), loggers.most()), (vec![Level::Warn], Level::Debug), "unrelated logger");
         set(&mut loggers, "broker", "ERROR");
-        assert!(said(&loggers).is_empty());
+        assert!(logged(&loggers).is_empty());
         set(&mut loggers, "root", "TRACE");
-        assert!(said(&loggers).is_empty());
-        loggers.set(number("broker").expect("it is known"), None);
-        assert_eq!(said(&loggers), [Level::Debug, Level::Warn]);
+        assert!(logged(&loggers).is_empty());
+        loggers.set(number("broker").expect("the logger exists"), None);
+        assert_eq!(logged(&loggers), [Level::Debug, Level::Warn]);
         let shown: Vec<_> = loggers.all().filter(|(_, level)| *level != "TRACE").collect();
         assert_eq!(shown, [("kafka.log.LogCleaner", "DEBUG")]);
     }
 
     #[test]
-    fn a_package_has_a_say_for_all_below_that_have_no_level_of_their_own() {
+    fn logger_inherits_the_level_of_its_nearest_package() {
         let mut loggers = Loggers::default();
         set(&mut loggers, "org.apache.kafka.controller", "ERROR");
         set(&mut loggers, "org.apache.kafka", "DEBUG");

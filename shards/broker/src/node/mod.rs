@@ -396,7 +396,7 @@ impl Node {
             advertised: None,
         });
         let place = usize::from(id.0);
-        assert!(place <= self.listeners.len(), "numbers are given out one after the other");
+        assert!(place <= self.listeners.len(), "listener ids are consecutive");
         if place == self.listeners.len() {
             self.listeners.push(Arc::new(listener));
         } else {

@@ -38,7 +38,7 @@ struct Limit {
 }
 
 /// The static quotas, which all clients share.
-struct Together {
+struct SharedQuotas {
     quotas: StaticQuotas,
     /// The single entity that all usage is charged to.
     payer: Payer,
@@ -46,7 +46,7 @@ struct Together {
     full_dirs: BTreeSet<u16>,
 }
 
-impl Together {
+impl SharedQuotas {
     fn per_second(&self, kind: QuotaKind) -> f64 {
         match kind {
             // This is the lowest possible quota.
@@ -68,9 +68,9 @@ pub struct Quotas {
     /// Whether any quota of each kind exists. Usually none does, and usage is not tracked.
     are_set: [bool; QuotaKind::ALL.len()],
     /// Static quotas, which replace all others.
-    together: Option<Box<Together>>,
+    shared: Option<Box<SharedQuotas>>,
     /// Whether a quota has ever existed, so that throttled clients are still unmuted after its removal.
-    have_been: bool,
+    were_ever_set: bool,
     /// By user and client id.
     limits: Map<Arc<str>, Map<Arc<str>, Limits>>,
     limits_size: usize,
@@ -88,13 +88,14 @@ impl Quotas {
     #[must_use]
     pub fn new(core: CoreId, window: Window, quotas: Option<StaticQuotas>) -> Self {
         let payer = Payer { user: "".into(), client_id: "".into() };
-        let together = quotas.map(|quotas| Box::new(Together { quotas, payer, full_dirs: BTreeSet::new() }));
+        let shared =
+            quotas.map(|quotas| Box::new(SharedQuotas { quotas, payer, full_dirs: BTreeSet::new() }));
         let mut this = Self {
             window,
             core,
             are_set: Default::default(),
-            together,
-            have_been: false,
+            shared,
+            were_ever_set: false,
             limits: Map::default(),
             limits_size: 0,
             usages: Map::default(),
@@ -102,42 +103,42 @@ impl Quotas {
             uncounted: 0,
             created: Vec::new(),
         };
-        this.together_changed();
+        this.on_shared_changed();
         this
     }
 
-    fn together_changed(&mut self) {
-        if let Some(together) = &self.together {
-            self.are_set = QuotaKind::ALL.map(|kind| together.per_second(kind) < f64::MAX);
-            self.have_been |= self.are_set.contains(&true);
+    fn on_shared_changed(&mut self) {
+        if let Some(shared) = &self.shared {
+            self.are_set = QuotaKind::ALL.map(|kind| shared.per_second(kind) < f64::MAX);
+            self.were_ever_set |= self.are_set.contains(&true);
         }
     }
 
     /// Records a log dir's free space; `None` if it could not be measured.
-    pub fn on_free_space(&mut self, dir: u16, room: Option<DiskSpace>) {
-        let Some(together) = &mut self.together else { return };
-        let is_full = match (together.quotas.least_free, room) {
+    pub fn on_free_space(&mut self, dir: u16, space: Option<DiskSpace>) {
+        let Some(shared) = &mut self.shared else { return };
+        let is_full = match (shared.quotas.least_free, space) {
             (None, _) | (_, None) => false,
-            (Some(LeastFree::Bytes(least)), Some(room)) => room.free_bytes <= least,
-            (Some(LeastFree::Part(least)), Some(room)) => {
-                room.free_bytes as f64 / room.total_bytes.max(1) as f64 <= least
+            (Some(LeastFree::Bytes(least)), Some(space)) => space.free_bytes <= least,
+            (Some(LeastFree::Part(least)), Some(space)) => {
+                space.free_bytes as f64 / space.total_bytes.max(1) as f64 <= least
             }
         };
         match is_full {
-            true => together.full_dirs.insert(dir),
-            false => together.full_dirs.remove(&dir),
+            true => shared.full_dirs.insert(dir),
+            false => shared.full_dirs.remove(&dir),
         };
-        self.together_changed();
+        self.on_shared_changed();
     }
 
     /// Clears the cache after a quota change. Recorded usage is kept.
     pub fn changed(&mut self, image: &Image) {
-        if self.together.is_some() {
+        if self.shared.is_some() {
             return;
         }
         self.limits.clear();
         self.limits_size = 0;
-        self.have_been |= !image.quotas.is_empty();
+        self.were_ever_set |= !image.quotas.is_empty();
         self.are_set =
             QuotaKind::ALL.map(|kind| image.quotas.values().any(|quotas| quotas.contains_key(kind.key())));
     }
@@ -145,7 +146,7 @@ impl Quotas {
     /// Whether any client may be throttled.
     #[must_use]
     pub fn may_throttle(&self) -> bool {
-        self.have_been
+        self.were_ever_set
     }
 
     /// Whether any quota of this kind exists.
@@ -165,7 +166,7 @@ impl Quotas {
     ) -> i32 {
         let Some(Limit { payer, per_second }) = self.limit(image, kind, client) else { return 0 };
         let key = (kind, payer);
-        if !self.has_room(now, &key) {
+        if !self.has_capacity(now, &key) {
             self.uncounted += 1;
             return 0;
         }
@@ -184,7 +185,7 @@ impl Quotas {
     }
 
     /// Whether the entity has or may get a meter. Removes idle meters once per window.
-    fn has_room(&mut self, now: Mono, key: &(QuotaKind, Payer)) -> bool {
+    fn has_capacity(&mut self, now: Mono, key: &(QuotaKind, Payer)) -> bool {
         if self.forget_at <= now {
             self.usages.retain(|_, meter| {
                 meter.maybe_retire(now);
@@ -207,7 +208,7 @@ impl Quotas {
     pub fn adopt(&mut self, now: Mono, meters: &[QuotaMeter]) {
         for QuotaMeter { kind, payer, meter } in meters {
             let key = (*kind, payer.clone());
-            if meter.is_retired() || !self.has_room(now, &key) {
+            if meter.is_retired() || !self.has_capacity(now, &key) {
                 continue;
             }
             let own = self.usages.entry(key).or_insert_with(|| Arc::clone(meter));
@@ -224,9 +225,9 @@ impl Quotas {
         if !self.are_set(kind) {
             return None;
         }
-        if let Some(together) = &self.together {
-            let is_excluded = together.quotas.excluded.iter().any(|excluded| excluded == user);
-            let limit = Limit { payer: together.payer.clone(), per_second: together.per_second(kind) };
+        if let Some(shared) = &self.shared {
+            let is_excluded = shared.quotas.excluded.iter().any(|excluded| excluded == user);
+            let limit = Limit { payer: shared.payer.clone(), per_second: shared.per_second(kind) };
             return (!is_excluded).then_some(limit);
         }
         if let Some(limits) = self.limits.get(user).and_then(|clients| clients.get(client_id)) {
@@ -275,13 +276,13 @@ mod tests {
     /// A quota of 100 a second over 11 samples: 1,000 may be used at once, and 1,100 make an excess of a
     /// tenth of ten seconds.
     #[test]
-    fn whoever_uses_more_waits_until_the_rate_is_right_again() {
+    fn client_over_producer_byte_rate_is_throttled() {
         let image = image(&[(&[("user", None)], 100.0)]);
         let mut quotas = Quotas::new(CoreId(0), Window::default(), None);
         assert_eq!(
             quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 1e9),
             0,
-            "nobody has told of quotas"
+            "no quota is published yet"
         );
         quotas.changed(&image);
         assert_eq!(quotas.burst_max(&image, QuotaKind::Produce, ("u", "c")), 1000.0);
@@ -298,12 +299,12 @@ mod tests {
         assert_eq!(
             quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(30_000), 1000.0),
             0,
-            "all that is forgotten"
+            "the usage has expired"
         );
     }
 
     #[test]
-    fn made_up_client_ids_take_bounded_room() {
+    fn quota_memory_is_bounded_for_many_client_ids() {
         let image = image(&[(&[("client-id", None)], 100.0)]);
         let mut quotas = Quotas::new(CoreId(0), Window::default(), None);
         quotas.changed(&image);
@@ -327,27 +328,27 @@ mod tests {
     }
 
     #[test]
-    fn static_quotas_are_shared_by_all_but_those_who_are_excluded() {
+    fn static_quotas_are_shared_by_all_but_excluded_users() {
         let image = image(&[(&[("user", None)], 1.0)]);
-        let together = StaticQuotas {
+        let shared = StaticQuotas {
             produce: 100.0,
             fetch: f64::MAX,
             request: f64::MAX,
             excluded: vec!["e".to_owned()],
             least_free: Some(LeastFree::Part(0.1)),
         };
-        let mut quotas = Quotas::new(CoreId(0), Window::default(), Some(together));
+        let mut quotas = Quotas::new(CoreId(0), Window::default(), Some(shared));
         quotas.changed(&image);
         assert!(quotas.may_throttle() && !quotas.are_set(QuotaKind::Fetch));
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 1000.0), 0);
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("v", "d"), at(0), 100.0), 1000);
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("e", "c"), at(0), 1e9), 0);
         // A full log dir throttles all producers until it has free space again.
-        let room = |free_bytes| Some(DiskSpace { total_bytes: 1000, free_bytes });
-        quotas.on_free_space(1, room(100));
-        quotas.on_free_space(0, room(900));
+        let space = |free_bytes| Some(DiskSpace { total_bytes: 1000, free_bytes });
+        quotas.on_free_space(1, space(100));
+        quotas.on_free_space(0, space(900));
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(20_000), 100.0), 90_000);
-        quotas.on_free_space(1, room(101));
+        quotas.on_free_space(1, space(101));
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(20_000), 0.0), 0);
     }
 
@@ -382,7 +383,7 @@ mod tests {
 
     /// Four connections that always have something to send, for two minutes.
     #[test]
-    fn a_client_waits_as_long_on_four_shards_as_on_one_for_one_message() {
+    fn throttle_time_is_the_same_on_four_shards_as_on_one() {
         let [on_one, on_four] = [1, 4].map(|count| {
             let mut shards = Shards::new(count);
             let mut next = BTreeSet::from([(0, 0), (1, 1), (2, 2), (3, 3)]);
@@ -403,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn shards_that_meet_a_payer_at_once_end_with_one_meter_and_all_usage() {
+    fn concurrently_created_quota_meters_merge_without_losing_usage() {
         for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
             let mut shards = Shards::new(4);
             (0..3).for_each(|shard| assert_eq!(shards.charge(shard, "c", 0, 100.0), 0));

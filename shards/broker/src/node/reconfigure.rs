@@ -20,7 +20,7 @@ pub fn reconfigure_io(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
     let is_other = !Arc::ptr_eq(before, layers);
     if is_other {
         log_sasl_error(node.authentication.error.as_ref(), effects);
-        tell_ignored(layers, effects);
+        log_ignored(layers, effects);
     }
     if is_other || !delta.brokers.is_empty() || delta.quotas.iter().any(|entity| entity.get(IP).is_some()) {
         let quotas = node.image.quotas.iter();
@@ -75,7 +75,7 @@ fn log_sasl_error(error: Option<&String>, effects: &mut Effects) {
 }
 
 /// Warns about dynamic configs that cannot be applied.
-fn tell_ignored(layers: &Arc<Layers>, effects: &mut Effects) {
+fn log_ignored(layers: &Arc<Layers>, effects: &mut Effects) {
     if let Some(error) = &layers.ignored {
         let why = vec![("error", error.message.clone())];
         effects.log(Level::Warn, "dynamic configs are inconsistent; ignoring them", why);

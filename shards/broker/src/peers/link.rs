@@ -36,7 +36,7 @@ pub struct Call {
     pub core: CoreId,
     pub token: Token,
     pub request: Box<PeerRequest>,
-    pub asked_at: Mono,
+    pub queued_at: Mono,
 }
 
 impl Call {
@@ -64,7 +64,7 @@ enum State {
         token: Token,
     },
     /// ApiVersions is in flight.
-    Greeting {
+    Negotiating {
         conn: ConnId,
         sent: Sent,
         deadline: Mono,
@@ -126,7 +126,7 @@ impl Link {
 
     pub fn conn(&self) -> Option<ConnId> {
         match self.state {
-            State::Greeting { conn, .. }
+            State::Negotiating { conn, .. }
             | State::Authenticating { conn, .. }
             | State::Idle { conn }
             | State::InFlight { conn, .. } => Some(conn),
@@ -155,7 +155,7 @@ impl Link {
     /// Expires requests, connects and sends. Returns the link's next deadline.
     pub fn advance(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) -> Mono {
         let request_ms = self.limits.request_ms;
-        let expiry = |call: &Call| call.asked_at.after_ms(request_ms);
+        let expiry = |call: &Call| call.queued_at.after_ms(request_ms);
         while let Some(call) = self.queue.pop_front_if(|call| expiry(call) <= now) {
             call.respond(Err(PeerError::Unreachable), effects);
         }
@@ -176,7 +176,7 @@ impl Link {
                 // The I/O layer enforces the timeout. A slow DNS lookup may exceed it, and its result then
                 // serves the next request.
                 State::Dialing { .. } => break Mono::NEVER,
-                State::Greeting { deadline, .. }
+                State::Negotiating { deadline, .. }
                 | State::Authenticating { deadline, .. }
                 | State::InFlight { deadline, .. } => {
                     if now < deadline {
@@ -196,7 +196,7 @@ impl Link {
                 let from = effects.bytes.len();
                 let sent = wire::put_api_versions(&mut effects.bytes, &self.client_id);
                 effects.send_since(conn, from);
-                self.state = State::Greeting { conn, sent, deadline };
+                self.state = State::Negotiating { conn, sent, deadline };
             }
             Err(DialError::Refused) => self.fail(now, "connection refused", effects),
             Err(DialError::Unreachable) => self.fail(now, "no connection", effects),
@@ -205,7 +205,7 @@ impl Link {
 
     pub fn on_frame(&mut self, now: Mono, node: &mut Node, frame: Bytes, effects: &mut Effects) {
         match self.state {
-            State::Greeting { conn, sent, .. } if let Some(versions) = Versions::read(sent, &frame) => {
+            State::Negotiating { conn, sent, .. } if let Some(versions) = Versions::read(sent, &frame) => {
                 let config = &node.identity.config;
                 let protocol = match (self.kind, &config.remote_log) {
                     (LinkKind::Broker, _) => config.node.inter_broker_protocol,

@@ -69,7 +69,7 @@ impl Links {
     #[inline]
     pub fn finish(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
         if effects.list.iter().any(is_for_another_node) {
-            self.take_asks(now, node, effects);
+            self.take_requests(now, node, effects);
         }
     }
 
@@ -179,10 +179,11 @@ impl Links {
         self.deadline
     }
 
-    fn take_asks(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
-        let asks: Vec<Effect> = effects.list.extract_if(.., |effect| is_for_another_node(effect)).collect();
-        for ask in asks {
-            let Effect::PeerRequest { token, peer, request } = ask else { continue };
+    fn take_requests(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
+        let requests: Vec<Effect> =
+            effects.list.extract_if(.., |effect| is_for_another_node(effect)).collect();
+        for effect in requests {
+            let Effect::PeerRequest { token, peer, request } = effect else { continue };
             let to = match peer {
                 Peer::Broker(id) => broker(node, id),
                 Peer::RemoteLogMetadata(id) => remote_log_broker(node, id),
@@ -202,7 +203,7 @@ impl Links {
         request: Box<PeerRequest>,
         effects: &mut Effects,
     ) {
-        let call = Call { core, token, request, asked_at: now };
+        let call = Call { core, token, request, queued_at: now };
         let api = match ApiKey::try_from(call.request.key) {
             Ok(_) if call.request.client.is_some() => ApiKey::Envelope,
             // Registration and heartbeats share one connection.

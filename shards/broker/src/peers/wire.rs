@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_older_controller_says_of_one_feature_is_said_of_all() {
+    fn update_features_v1_error_becomes_the_top_level_error() {
         let (sent, request) = send(&UpdateFeaturesRequest::default(), 1).unwrap();
         let results = vec![UpdatableFeatureResult { error_code: 95, ..Default::default() }];
         let frame = frame(sent, &UpdateFeaturesResponse { results, ..Default::default() });
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_that_is_cut_or_of_another_request_is_no_answer() {
+    fn truncated_or_mismatched_response_frame_is_rejected() {
         let (sent, request) = send(&UpdateFeaturesRequest::default(), 1).unwrap();
         let frame = frame(sent, &UpdateFeaturesResponse::default());
         assert!(read_response(sent, &request, &frame).is_some());

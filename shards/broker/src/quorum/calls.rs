@@ -52,7 +52,7 @@ impl Quorum {
     }
 
     /// Handles the response to one of this core's own requests.
-    pub(super) fn answered(
+    pub(super) fn on_peer_response(
         &mut self,
         now: Now,
         token: Token,
@@ -63,14 +63,14 @@ impl Quorum {
             return self.on_diskless_response(now, result, effects);
         }
         let Some(Call { call, key, version }) = self.calls.remove(&token) else {
-            return self.registration.answered(now.mono, token);
+            return self.registration.on_peer_response(now.mono, token);
         };
         let listener = &self.identity.raft.listener;
         let event = match result.map(|body| decode_response(key, version, &body, listener)) {
             Ok(Some(Ok(response))) => {
                 if let (Response::Fetch(fetched), Some(running)) = (&response, &mut self.running) {
                     if fetched.at.error == code::NONE {
-                        running.last_heard = Some((fetched.at.leader, now.mono));
+                        running.last_leader_contact = Some((fetched.at.leader, now.mono));
                         let reported = Some(fetched.high_watermark).filter(|offset| offset.0 >= 0);
                         running.leader_high_watermark = running.leader_high_watermark.max(reported);
                     }

@@ -78,11 +78,11 @@ impl Quorum {
             self.seal(request, head, None, ErrorCode::UnknownServerError, effects);
             return;
         };
-        let mut answer = Vec::with_capacity(body.len() + 16);
-        reply::begin(&mut answer, inner);
-        answer.extend_from_slice(&body);
+        let mut frame = Vec::with_capacity(body.len() + 16);
+        reply::begin(&mut frame, inner);
+        frame.extend_from_slice(&body);
         // The inner response has no size prefix.
-        let data = answer.split_off(4);
+        let data = frame.split_off(4);
         self.seal(request, head, Some(data), ErrorCode::None, effects);
     }
 

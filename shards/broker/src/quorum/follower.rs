@@ -61,7 +61,7 @@ impl Quorum {
         });
     }
 
-    pub(super) fn performed(
+    pub(super) fn on_performed(
         &mut self,
         now: Now,
         effect: RaftEffect,
@@ -106,7 +106,7 @@ impl Quorum {
             Ok(RaftWorkResult::BadSnapshot(why)) => return effects.push(Effect::Fatal(why.into())),
             // The next start finds the log as after a crash.
             Err(IoFailure::Full(_)) if self.stopping && running.is_rewriting => {
-                return self.job_done(now, QuorumJobResult::Closed, effects);
+                return self.on_job(now, QuorumJobResult::Closed, effects);
             }
             // A broker-only node does not vote, so it can continue without `quorum-state`.
             Err(IoFailure::Full(shortage)) if is_vote && !self.identity.raft.controller => {

@@ -54,7 +54,7 @@ impl Forwarding {
 
 impl Quorum {
     /// A request for the controller from a core of this process.
-    pub(super) fn asked(
+    pub(super) fn on_peer_request(
         &mut self,
         now: Now,
         core: CoreId,
@@ -87,9 +87,9 @@ impl Quorum {
         while let Some(Deferred { core, token, request, .. }) =
             self.forwarding.deferred.pop_front_if(|deferred| !may_wait || deferred.until <= now.mono)
         {
-            let refusal = |error| Effect::PeerResponse { to: core, token, result: Err(error) };
+            let rejection = |error| Effect::PeerResponse { to: core, token, result: Err(error) };
             match &active {
-                Active::Unknown => effects.push(refusal(PeerError::Unreachable)),
+                Active::Unknown => effects.push(rejection(PeerError::Unreachable)),
                 Active::At(address) => {
                     let address = Arc::clone(address);
                     self.links.forward(now.mono, &mut self.node, address, (core, token), request, effects);
@@ -98,7 +98,7 @@ impl Quorum {
                     let PeerRequest { key, version, body, client } = *request;
                     let origin = Origin::Core { core, token, client };
                     if self.request(now, origin, (key, version), &body, effects).is_err() {
-                        effects.push(refusal(PeerError::Unsupported));
+                        effects.push(rejection(PeerError::Unsupported));
                     }
                     self.drive(now, effects);
                 }

@@ -45,7 +45,7 @@ const RESERVE_PIECE_BYTES: u64 = 128 << 10;
 pub(super) struct Writes {
     waiting: VecDeque<Write>,
     /// The count of leading batches in flight. They are contiguous in one file.
-    under_way: usize,
+    in_flight_count: usize,
     /// When to retry after a full disk.
     pub(super) retry_at: Option<Mono>,
     pub(super) is_full: bool,
@@ -100,7 +100,7 @@ impl Quorum {
             let Placement { file, position, .. } = placement;
             running.writes.size += bytes.len();
             running.writes.waiting.push_back(Write { end, file: FileRef::clone(&file), position, bytes });
-            self.keep_space(&file, position, effects);
+            self.preallocate(&file, position, effects);
         }
         self.write_next(effects);
     }
@@ -109,21 +109,21 @@ impl Quorum {
     pub(super) fn write_next(&mut self, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let writes = &mut running.writes;
-        if writes.under_way > 0 || writes.retry_at.is_some() {
+        if writes.in_flight_count > 0 || writes.retry_at.is_some() {
             return;
         }
         let Some(first) = writes.waiting.front() else { return };
         let (file, position) = (FileRef::clone(&first.file), first.position);
         let together = writes.waiting.iter().take_while(|write| Arc::ptr_eq(&write.file, &file));
         let buffers: Vec<Bytes> = together.map(|write| Bytes::copy_from_slice(&write.bytes)).collect();
-        writes.under_way = buffers.len();
+        writes.in_flight_count = buffers.len();
         let token = self.node.token(Issuer::Quorum);
         self.operations.insert(token, Operation::Append);
         effects.push(Effect::Append { token, file, position, buffers });
     }
 
     /// Preallocates space after `position`.
-    fn keep_space(&mut self, file: &FileRef, position: u64, effects: &mut Effects) {
+    fn preallocate(&mut self, file: &FileRef, position: u64, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let segment = running.log.active_base();
         let limit = u64::from(running.log.config().segment_bytes);
@@ -142,11 +142,17 @@ impl Quorum {
         }
     }
 
-    pub(super) fn appended(&mut self, now: Now, token: Token, result: IoResult<()>, effects: &mut Effects) {
+    pub(super) fn on_appended(
+        &mut self,
+        now: Now,
+        token: Token,
+        result: IoResult<()>,
+        effects: &mut Effects,
+    ) {
         let Some(Operation::Append) = self.operations.remove(&token) else { return };
         let Some(running) = &mut self.running else { return };
         let writes = &mut running.writes;
-        let written = std::mem::take(&mut writes.under_way);
+        let written = std::mem::take(&mut writes.in_flight_count);
         match result {
             Ok(()) => {
                 writes.has_tried_reserve = false;
@@ -294,7 +300,7 @@ impl Quorum {
         }
     }
 
-    pub(super) fn work_done(&mut self, now: Now, work: Work, done: bool) {
+    pub(super) fn on_file_work(&mut self, now: Now, work: Work, done: bool) {
         let Some(running) = &mut self.running else { return };
         match work {
             Work::Finish(finish) if done => running.log.finished(&finish),
@@ -336,7 +342,7 @@ impl Quorum {
         };
         let writes = &running.writes;
         self.stopping = true;
-        let is_busy = writes.under_way > 0 || running.is_rewriting;
+        let is_busy = writes.in_flight_count > 0 || running.is_rewriting;
         if self.closing || is_busy || (running.sync.is_some() && writes.waiting.is_empty()) {
             return;
         }

@@ -64,8 +64,8 @@ use crate::peers::links::Links;
 use crate::report::{Report, ReportRequest};
 
 /// The rate limit on log messages that remote nodes can trigger: a count per window.
-const STRANGER_LINES_MAX: u32 = 10;
-const STRANGER_LINES_MS: i64 = 60_000;
+const FAULT_LOGS_COUNT_MAX: u32 = 10;
+const FAULT_LOGS_WINDOW_MS: i64 = 60_000;
 
 /// The destination of a controller response.
 enum Origin {
@@ -149,7 +149,7 @@ struct Running {
     /// Whether an image has had the registration of this run's broker.
     was_registered: bool,
     /// The last other node that responded as the leader, and when.
-    last_heard: Option<(BrokerId, Mono)>,
+    last_leader_contact: Option<(BrokerId, Mono)>,
     /// The previous leader, while the session of its broker is shortened.
     predecessor: Option<BrokerId>,
     /// The largest high watermark that a leader has reported in a Fetch response.
@@ -178,19 +178,19 @@ impl Running {
 
 /// Rate-limits the log messages that remote nodes can trigger.
 #[derive(Default)]
-struct StrangerLines {
+struct FaultLogLimiter {
     since: Mono,
     count: u32,
 }
 
-impl StrangerLines {
+impl FaultLogLimiter {
     /// Counts a message and returns whether it may be logged.
     fn allows(&mut self, now: Mono) -> bool {
-        if now >= self.since.after_ms(STRANGER_LINES_MS) {
+        if now >= self.since.after_ms(FAULT_LOGS_WINDOW_MS) {
             *self = Self { since: now, count: 0 };
         }
         self.count = self.count.saturating_add(1);
-        self.count <= STRANGER_LINES_MAX
+        self.count <= FAULT_LOGS_COUNT_MAX
     }
 }
 
@@ -218,7 +218,7 @@ pub struct Quorum {
     /// A blocking effect has found the disk full. Meanwhile Raft gets no requests or ticks, or its effects
     /// would pile up.
     is_full: bool,
-    stranger_lines: StrangerLines,
+    fault_log_limiter: FaultLogLimiter,
     calls: Map<Token, calls::Call>,
     registration: registration::Registration,
     probes: probes::Probes,
@@ -258,7 +258,7 @@ impl Quorum {
             stopping: false,
             closing: false,
             is_full: false,
-            stranger_lines: StrangerLines::default(),
+            fault_log_limiter: FaultLogLimiter::default(),
             calls: Map::default(),
             registration: registration::Registration::default(),
             probes: probes::Probes::default(),
@@ -375,7 +375,7 @@ impl Quorum {
                 self.maybe_sync(effects);
             }
             RaftEffect::Committed { end } => self.committed(now, end, effects),
-            RaftEffect::LeaderChanged(at) => self.leader_changed(now, at, effects),
+            RaftEffect::LeaderChanged(at) => self.on_leader_changed(now, at, effects),
             RaftEffect::DeletePrefix { snapshot } => self.delete_prefix(now, snapshot, effects),
             RaftEffect::ShutdownComplete => self.close(effects),
             RaftEffect::Send { to, call, request } => self.call(now, to, call, request, effects),
@@ -392,7 +392,7 @@ impl Quorum {
                     Fault::InconsistentLeader { .. } => Level::Warn,
                     _ => Level::Error,
                 };
-                if !self.stranger_lines.allows(now.mono) {
+                if !self.fault_log_limiter.allows(now.mono) {
                     return;
                 }
                 if fault
@@ -415,7 +415,7 @@ impl Quorum {
         }
     }
 
-    fn leader_changed(&mut self, now: Now, at: LeaderAndEpoch, effects: &mut Effects) {
+    fn on_leader_changed(&mut self, now: Now, at: LeaderAndEpoch, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         running.leaders_seen += u64::from(at.leader.is_some());
         if !running.raft.voters().is_only(self.identity.raft.key()) {
@@ -434,8 +434,8 @@ impl Quorum {
             running.control(now, event, made);
             let end = running.raft.committed();
             running.control(now, controller::Event::Committed { end }, made);
-            running.predecessor = running.last_heard.map(|(id, _)| id);
-            if let Some((id, at)) = running.last_heard.take() {
+            running.predecessor = running.last_leader_contact.map(|(id, _)| id);
+            if let Some((id, at)) = running.last_leader_contact.take() {
                 running.control(now, controller::Event::LastHeard { id, at }, made);
             }
             if let Some(gone) = probes::own_earlier_run(&self.identity, running.replay.image()) {
@@ -502,7 +502,7 @@ impl Quorum {
         }
     }
 
-    fn job_done(&mut self, now: Now, done: QuorumJobResult, effects: &mut Effects) {
+    fn on_job(&mut self, now: Now, done: QuorumJobResult, effects: &mut Effects) {
         match done {
             QuorumJobResult::Loaded(Ok(found)) => self.begin(now, found, effects),
             // Opening a log may rebuild missing files, which needs space.
@@ -515,14 +515,14 @@ impl Quorum {
                 let why = format!("failed to open the metadata log in {}: {failure}", self.path.display());
                 effects.push(Effect::Fatal(why.into()));
             }
-            QuorumJobResult::Performed(effect, result) => self.performed(now, effect, result, effects),
+            QuorumJobResult::Performed(effect, result) => self.on_performed(now, effect, result, effects),
             QuorumJobResult::Synced(sync, plan, result) => self.synced(now, sync, plan, result, effects),
             QuorumJobResult::Allocated { is_granted } => self.on_allocated(now, is_granted, effects),
             QuorumJobResult::SpaceChecked { is_free } => self.on_space_checked(now, is_free, effects),
-            QuorumJobResult::Snapshot(id, result) => self.snapshot_done(now, id, result, effects),
-            QuorumJobResult::LookedUp(reading, result) => self.looked_up(reading, result, effects),
-            QuorumJobResult::ReadSnapshot(reading, result) => self.read_done(reading, result, effects),
-            QuorumJobResult::FileWork(work, result) => self.work_done(now, work, result.is_ok()),
+            QuorumJobResult::Snapshot(id, result) => self.on_snapshot_written(now, id, result, effects),
+            QuorumJobResult::LookedUp(reading, result) => self.on_looked_up(reading, result, effects),
+            QuorumJobResult::ReadSnapshot(reading, result) => self.on_read(reading, result, effects),
+            QuorumJobResult::FileWork(work, result) => self.on_file_work(now, work, result.is_ok()),
             QuorumJobResult::MarkersRemoved(results) => self.on_markers_removed(now, &results, effects),
             QuorumJobResult::ResponseBody(number, body) => {
                 if let Some((origin, _)) = self.pending_requests.remove(&number) {
@@ -542,8 +542,8 @@ impl Machine for Quorum {
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects) {
         match event {
             event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
-            Event::Dialed { token, result } => self.probed(now, token, result, effects),
-            Event::PeerResponse { token, result } => self.answered(now, token, result, effects),
+            Event::Dialed { token, result } => self.on_probed(now, token, result, effects),
+            Event::PeerResponse { token, result } => self.on_peer_response(now, token, result, effects),
             // Controller listeners do not change at run time.
             Event::ListenerAdded { .. } | Event::Security(_) => {}
             Event::Accepted { conn, listener, address } => {
@@ -566,7 +566,7 @@ impl Machine for Quorum {
                 self.connections.on_drained(conn);
                 self.ready.push_back(conn);
             }
-            Event::Appended { token, result, .. } => self.appended(now, token, result, effects),
+            Event::Appended { token, result, .. } => self.on_appended(now, token, result, effects),
             Event::Synced { token, result } => {
                 if let Some(Operation::Sync(sync, plan)) = self.operations.remove(&token) {
                     self.synced(now, sync, Some(plan), result, effects);
@@ -578,13 +578,15 @@ impl Machine for Quorum {
                     self.ready.push_back(conn);
                 }
             }
-            Event::Job(JobResult::Quorum(done)) => self.job_done(now, *done, effects),
+            Event::Job(JobResult::Quorum(done)) => self.on_job(now, *done, effects),
             Event::Job(JobResult::AuthenticationStep(step)) => {
                 let conn = self.connections.on_authentication_step(*step);
                 self.connections.on_validated(conn);
                 self.ready.push_back(conn);
             }
-            Event::PeerRequest { from, token, request } => self.asked(now, from, token, request, effects),
+            Event::PeerRequest { from, token, request } => {
+                self.on_peer_request(now, from, token, request, effects)
+            }
             // The broker needs its controller until the end, so this core stops after the shards.
             Event::Mesh { message: Mesh::Stop, .. } => self.stop(now, effects),
             Event::Mesh { message: Mesh::SetLogLevel { logger, level }, .. } => {
@@ -592,7 +594,7 @@ impl Machine for Quorum {
             }
             Event::Read { token, result } => {
                 if let Some(Operation::Read(reading)) = self.operations.remove(&token) {
-                    self.read_done(*reading, result, effects);
+                    self.on_read(*reading, result, effects);
                 }
             }
             Event::Stop
@@ -640,8 +642,8 @@ impl Machine for Quorum {
         self.node.loggers.filter(effects);
     }
 
-    fn report(&self, question: &ReportRequest) -> Option<Report> {
-        match question {
+    fn report(&self, request: &ReportRequest) -> Option<Report> {
+        match request {
             ReportRequest::Alive => Some(Report::Alive),
             ReportRequest::Core => Some(Report::Core(self.core_report())),
             ReportRequest::Topics(_)

@@ -196,7 +196,7 @@ pub(super) fn own_earlier_run(identity: &Identity, image: &Image) -> Option<cont
 }
 
 impl Quorum {
-    pub(super) fn probed(
+    pub(super) fn on_probed(
         &mut self,
         now: Now,
         token: Token,

@@ -254,7 +254,7 @@ impl Quorum {
             has_led: false,
             is_current: false,
             was_registered: false,
-            last_heard: None,
+            last_leader_contact: None,
             predecessor: None,
             leader_high_watermark: None,
         }))
@@ -291,9 +291,11 @@ fn check_new_voters(before: &[BrokerId], voters: &VoterSet) -> Result<(), String
     }
     let ids: Vec<String> = before.iter().map(ToString::to_string).collect();
     Err(format!(
-        "controller.quorum.voters had the ids {}, and most of those it has now are new: they could outvote this node and erase \
-         all metadata. Set it back. To add controllers, raise kraft.version to 1 (corelog features upgrade), format them anew with \
-         --no-initial-controllers, and use corelog metadata-quorum add-controller",
+        concat!(
+            "controller.quorum.voters had the ids {}, and most of those it has now are new: they could outvote this node and erase ",
+            "all metadata. Set it back. To add controllers, raise kraft.version to 1 (corelog features upgrade), format them anew with ",
+            "--no-initial-controllers, and use corelog metadata-quorum add-controller",
+        ),
         ids.join(", ")
     ))
 }
@@ -372,7 +374,7 @@ mod tests {
     use protocol::Uuid;
 
     #[test]
-    fn a_quorum_whose_voters_were_taken_out_of_the_settings_is_not_to_be_formatted() {
+    fn missing_controller_quorum_voters_suggests_formatting_only_for_a_new_log() {
         let me = ReplicaKey { id: BrokerId(7), directory: Uuid::ZERO };
         let why = |is_used| check_voters(&VoterSet::EMPTY, me, is_used).expect_err("it cannot lead");
         assert!(why(true).ends_with("controller.quorum.voters=7@localhost:9093"));

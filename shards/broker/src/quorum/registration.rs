@@ -22,7 +22,7 @@ const RETRY_MS: i64 = 1_000;
 #[derive(Default)]
 pub(super) struct Registration {
     is_done: bool,
-    asked: Option<Token>,
+    in_flight: Option<Token>,
     pub(super) retry_at: Option<Mono>,
     /// Since when the quorum has named this node's id as the leader of an epoch that this node never led.
     duplicate_since: Option<Mono>,
@@ -35,8 +35,8 @@ impl Registration {
         self.is_done
     }
 
-    pub(super) fn answered(&mut self, now: Mono, token: Token) {
-        if self.asked.take_if(|asked| *asked == token).is_some() {
+    pub(super) fn on_peer_response(&mut self, now: Mono, token: Token) {
+        if self.in_flight.take_if(|in_flight| *in_flight == token).is_some() {
             self.retry_at = Some(now.after_ms(RETRY_MS));
         }
     }
@@ -87,16 +87,22 @@ impl Quorum {
                 may_request_tokens: false,
                 allows: &|_, _, _| true,
             };
-            let request = Request::ControllerRegistration(&make(identity));
+            let request = Request::ControllerRegistration(&build_request(identity));
             running.control(
                 now,
                 controller::Event::Request { token, caller, request },
                 &mut self.controller_effects,
             );
-        } else if is_led && registration.asked.is_none() && registration.retry_at.is_none() {
-            let asked =
-                peers::send(&mut self.node, Issuer::Quorum, Peer::Controller, &make(identity), None, effects);
-            registration.asked = asked.ok();
+        } else if is_led && registration.in_flight.is_none() && registration.retry_at.is_none() {
+            let in_flight = peers::send(
+                &mut self.node,
+                Issuer::Quorum,
+                Peer::Controller,
+                &build_request(identity),
+                None,
+                effects,
+            );
+            registration.in_flight = in_flight.ok();
         }
     }
 }
@@ -105,7 +111,7 @@ fn has_registered(identity: &Identity, image: &Image) -> bool {
     image.controllers.get(&identity.id).is_some_and(|own| own.incarnation == identity.controller_incarnation)
 }
 
-fn make(identity: &Identity) -> wire::controller_registration::ControllerRegistrationRequest<'_> {
+fn build_request(identity: &Identity) -> wire::controller_registration::ControllerRegistrationRequest<'_> {
     let own = identity.listeners.iter().filter(|listener| listener.kind == ListenerKind::Controller);
     let listeners = own.filter_map(|listener| Some((listener, listener.advertised.as_ref()?)));
     wire::controller_registration::ControllerRegistrationRequest {

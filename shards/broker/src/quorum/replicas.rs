@@ -28,7 +28,7 @@ use crate::messages::quorum::{PendingRead, QuorumJobResult};
 
 /// The size limit of a response; its first batch may exceed it. This bounds the memory of each fetcher that
 /// does not read its response.
-const ANSWER_BYTES_MAX: i32 = 1 << 20;
+const RESPONSE_BYTES_MAX: i32 = 1 << 20;
 /// The most responses that wait for their records to be written. Further ones return no records.
 const PENDING_READS_MAX: usize = 4096;
 /// The most index lookups per response. One is enough unless the log changes meanwhile.
@@ -71,7 +71,7 @@ impl Quorum {
     ) -> Result<(), Origin> {
         let Some(running) = self.running.as_mut().filter(|_| !self.is_full) else { return Err(origin) };
         let decoded = decode_request(key, version, body);
-        let may = |client: &Client| client.allows_cluster(&self.node, needed(key));
+        let may = |client: &Client| client.allows_cluster(&self.node, required_operation(key));
         if let Some(Ok(_)) = decoded
             && let Some(client) = origin.client(&self.connections).filter(|client| !may(client))
         {
@@ -148,7 +148,7 @@ impl Quorum {
             Response::FetchSnapshot(piece) => {
                 let SnapshotBytes::Read { bytes_max } = piece.bytes else { return };
                 let (id, position) = (piece.snapshot, piece.position);
-                let len = piece.size.saturating_sub(position).min(bytes_max.min(ANSWER_BYTES_MAX).into());
+                let len = piece.size.saturating_sub(position).min(bytes_max.min(RESPONSE_BYTES_MAX).into());
                 let (path, len) = (self.path.clone(), usize::try_from(len).unwrap_or(0));
                 job(effects, move |disk| {
                     let bytes = io_result(read_snapshot(disk, &path, id, position, len));
@@ -162,17 +162,17 @@ impl Quorum {
     fn read_log(&mut self, mut reading: PendingRead, read: ReadLog, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         if running.is_rewriting {
-            return self.read_done(reading, Ok(Bytes::new()), effects);
+            return self.on_read(reading, Ok(Bytes::new()), effects);
         }
         if running.log.end() < read.end {
             if running.pending_reads.len() < PENDING_READS_MAX {
                 running.pending_reads.push(reading);
             } else {
-                self.read_done(reading, Ok(Bytes::new()), effects);
+                self.on_read(reading, Ok(Bytes::new()), effects);
             }
             return;
         }
-        let bytes_max = read.bytes_max.clamp(0, ANSWER_BYTES_MAX) as u32;
+        let bytes_max = read.bytes_max.clamp(0, RESPONSE_BYTES_MAX) as u32;
         match running.log.locate(read.from, bytes_max, read.end, true) {
             Ok(Located::Range(range)) => {
                 let token = self.node.token(Issuer::Quorum);
@@ -191,14 +191,14 @@ impl Quorum {
                     QuorumJobResult::LookedUp(reading, outcome)
                 });
             }
-            Ok(Located::Empty) => self.read_done(reading, Ok(Bytes::new()), effects),
+            Ok(Located::Empty) => self.on_read(reading, Ok(Bytes::new()), effects),
             Ok(Located::Lookup(_)) | Err(_) => {
-                self.read_done(reading, Err(IoFailure::NotFound), effects);
+                self.on_read(reading, Err(IoFailure::NotFound), effects);
             }
         }
     }
 
-    pub(super) fn looked_up(
+    pub(super) fn on_looked_up(
         &mut self,
         reading: PendingRead,
         result: IoResult<Outcome>,
@@ -209,13 +209,13 @@ impl Quorum {
                 running.log.learn(&outcome);
                 self.read(reading, effects);
             }
-            (Err(failure), _) => self.read_done(reading, Err(failure), effects),
+            (Err(failure), _) => self.on_read(reading, Err(failure), effects),
             (Ok(_), None) => {}
         }
     }
 
     /// Completes a response with the result of its read.
-    pub(super) fn read_done(
+    pub(super) fn on_read(
         &mut self,
         mut reading: PendingRead,
         result: IoResult<Bytes>,
@@ -250,7 +250,7 @@ impl Quorum {
 }
 
 /// The operation on the cluster that the API requires.
-fn needed(key: ApiKey) -> AclOperation {
+fn required_operation(key: ApiKey) -> AclOperation {
     match key {
         ApiKey::DescribeQuorum => AclOperation::Describe,
         ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter => AclOperation::Alter,

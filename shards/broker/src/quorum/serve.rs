@@ -129,9 +129,12 @@ impl Quorum {
         body: &[u8],
         effects: &mut Effects,
     ) -> Result<(), Origin> {
-        let refusal = controller::Refusal::new(ErrorCode::UnknownServerError, "The authorizer is not ready.");
+        let rejection =
+            controller::Refusal::new(ErrorCode::UnknownServerError, "The authorizer is not ready.");
         let mut response = None;
-        controller::Request::decode(key, version, body, |request| response = Some(request.refuse(&refusal)));
+        controller::Request::decode(key, version, body, |request| {
+            response = Some(request.refuse(&rejection))
+        });
         let Some(response) = response else { return Err(origin) };
         let mut body = Vec::new();
         let written = response.encode(&mut body, version);

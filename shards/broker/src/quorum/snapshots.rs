@@ -59,7 +59,7 @@ impl Quorum {
         job(effects, move |disk| QuorumJobResult::Snapshot(id, io_result(write(disk))));
     }
 
-    pub(super) fn snapshot_done(
+    pub(super) fn on_snapshot_written(
         &mut self,
         now: Now,
         id: SnapshotId,

@@ -107,14 +107,14 @@ pub fn find(
             continue;
         }
         let bytes = disk.read_all(&names::segment_path(path, segment.base, names::LOG), FILE_BYTES_MAX)?;
-        let mut sound = bytes.get(..segment.tip.size as usize).unwrap_or(&bytes);
+        let mut valid = bytes.get(..segment.tip.size as usize).unwrap_or(&bytes);
         let covered = loaded.holes.iter().rfind(|hole| hole.segment == segment.base && hole.end <= start);
         if let Some(hole) = covered {
             log.clear();
             log_from = hole.end;
-            sound = sound.get(hole.position_end as usize..).unwrap_or_default();
+            valid = valid.get(hole.position_end as usize..).unwrap_or_default();
         }
-        log.extend_from_slice(sound);
+        log.extend_from_slice(valid);
     }
     let state = path.join(QUORUM_STATE);
     let quorum_state = match disk.read_all(&state, 1 << 20) {
@@ -147,19 +147,19 @@ fn newest_snapshot(
 ) -> io::Result<(Option<Snapshot>, Option<SnapshotId>)> {
     let read = |id| disk.read_all(&path.join(snapshot::file_name(id)), FILE_BYTES_MAX).map(Bytes::from);
     // The bootstrap snapshot matters only for an empty log.
-    let is_sound = |id: SnapshotId, bytes: &[u8]| {
+    let is_valid = |id: SnapshotId, bytes: &[u8]| {
         id == SnapshotId::BOOTSTRAP || snapshot::read(bytes).is_ok_and(|contents| contents.is_complete)
     };
     let Some((newest, _)) = whole.pop() else { return Ok((None, None)) };
     let bytes = read(newest)?;
     if let Some(log) = log
         && log.end >= newest.end
-        && !is_sound(newest, &bytes)
+        && !is_valid(newest, &bytes)
     {
         let mut older = whole.clone();
         while let Some((id, _)) = older.pop().filter(|(id, _)| id.end >= log.log_start) {
             let bytes = read(id)?;
-            if is_sound(id, &bytes) {
+            if is_valid(id, &bytes) {
                 *whole = older;
                 return Ok((Some((id, bytes)), Some(newest)));
             }

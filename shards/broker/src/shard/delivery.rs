@@ -24,7 +24,7 @@ const OUTBOX_KEPT_MAX: usize = 64;
 
 impl Shard {
     /// Calls a handler of `Requests` for a connection event.
-    pub(super) fn tell_requests(
+    pub(super) fn on_connection_event(
         &mut self,
         now: Now,
         effects: &mut Effects,
@@ -45,13 +45,13 @@ impl Shard {
             self.post(now, effects);
             let mut responses = std::mem::take(&mut self.responses);
             std::mem::swap(&mut responses, &mut self.partitions.responses);
-            for (requester, answer) in responses.drain(..) {
+            for (requester, response) in responses.drain(..) {
                 if requester.core == self.node.core {
-                    self.on_response(now, requester, answer, effects);
+                    self.on_response(now, requester, response, effects);
                 } else {
                     effects.push(Effect::Mesh {
                         to: requester.core,
-                        message: Mesh::Response { requester, response: answer },
+                        message: Mesh::Response { requester, response },
                     });
                 }
             }
@@ -84,30 +84,41 @@ impl Shard {
     }
 
     /// Routes a response or a notification to its requester.
-    fn on_response(&mut self, now: Now, requester: Requester, answer: ShardResponse, effects: &mut Effects) {
+    fn on_response(
+        &mut self,
+        now: Now,
+        requester: Requester,
+        response: ShardResponse,
+        effects: &mut Effects,
+    ) {
         match requester.kind {
             RequesterKind::Client { conn, sequence } => {
-                self.wake(now, RequestRef { conn, sequence }, Wake::Response(requester.row, answer), effects);
+                self.wake(
+                    now,
+                    RequestRef { conn, sequence },
+                    Wake::Response(requester.row, response),
+                    effects,
+                );
             }
             RequesterKind::FetchSession { .. } => {}
             RequesterKind::Internal(token) => match token.issuer() {
                 Issuer::Partition => {
-                    self.partitions.on_verification_response(now, &mut self.node, token, answer)
+                    self.partitions.on_verification_response(now, &mut self.node, token, response)
                 }
                 Issuer::Coordinator => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
-                    coordinators.on_response(&mut turn, token, requester.row, answer);
+                    coordinators.on_response(&mut turn, token, requester.row, response);
                 }
                 Issuer::CommitVerification => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
-                    coordinators.on_verification(&mut turn, token, answer);
+                    coordinators.on_verification(&mut turn, token, response);
                 }
                 Issuer::InDoubt => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
-                    coordinators.on_in_doubt_response(&mut turn, token, requester.row, answer);
+                    coordinators.on_in_doubt_response(&mut turn, token, requester.row, response);
                 }
                 Issuer::Persister => {
-                    if let ShardResponse::ShareState(response) = answer {
+                    if let ShardResponse::ShareState(response) = response {
                         self.coordinators.persister.on_response(
                             now.mono,
                             &mut self.node,
@@ -118,10 +129,10 @@ impl Shard {
                 }
                 Issuer::Share => {
                     let (shares, mut turn) = self.shares(now, effects);
-                    shares.on_response(&mut turn, token, requester.row, answer);
+                    shares.on_response(&mut turn, token, requester.row, response);
                 }
                 Issuer::Tiered => {
-                    self.with_tiered(now, effects, |tiered, turn| tiered.on_response(turn, token, answer))
+                    self.with_tiered(now, effects, |tiered, turn| tiered.on_response(turn, token, response))
                 }
                 // These send no requests to shards.
                 Issuer::Request
@@ -191,15 +202,15 @@ impl Shard {
     pub(super) fn on_mesh(&mut self, now: Now, from: CoreId, message: Mesh, effects: &mut Effects) {
         match message {
             Mesh::PartitionRequest { requester, key, request } => {
-                if let Some(answer) =
+                if let Some(response) =
                     self.partitions.handle_request(now, &mut self.node, requester, key, request, effects)
                 {
-                    self.partitions.responses.push((requester, answer));
+                    self.partitions.responses.push((requester, response));
                 }
             }
-            Mesh::CoordinatorRequest { requester, key, request: question } => {
+            Mesh::CoordinatorRequest { requester, key, request } => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
-                coordinators.handle_request(&mut turn, requester, key, *question);
+                coordinators.handle_request(&mut turn, requester, key, *request);
             }
             Mesh::RemoteVerification { requester, broker, transaction } => {
                 self.coordinators.remote.push_verification(&mut self.node, requester, broker, *transaction);
@@ -208,21 +219,18 @@ impl Shard {
                 self.coordinators.persister.submit(now.mono, &mut self.node, requester, *request);
             }
             Mesh::LogSizesRequest { requester, partitions: wanted } => {
-                let answer = ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref()));
-                effects
-                    .push(Effect::Mesh { to: from, message: Mesh::Response { requester, response: answer } });
+                let response = ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref()));
+                effects.push(Effect::Mesh { to: from, message: Mesh::Response { requester, response } });
             }
-            Mesh::Response { requester, response: answer } => {
-                self.on_response(now, requester, answer, effects)
-            }
+            Mesh::Response { requester, response } => self.on_response(now, requester, response, effects),
             Mesh::WatchFired(requester) => self.fired(now, requester, effects),
             Mesh::CancelWatch { requester, key } => self.partitions.unwatch(requester, key),
             Mesh::TransferWatch { requester, key, session, hw } => {
                 self.partitions.keep_watch(requester, key, session, hw)
             }
-            Mesh::FetchSession(loan) => {
+            Mesh::FetchSession(transfer) => {
                 let (requests, mut turn) = self.requests(now, effects);
-                requests.on_session_transfer(&mut turn, from, loan);
+                requests.on_session_transfer(&mut turn, from, transfer);
             }
             Mesh::Share(message) => {
                 let (shares, mut turn) = self.shares(now, effects);

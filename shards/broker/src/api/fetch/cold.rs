@@ -26,7 +26,7 @@ pub struct ColdRange {
     /// `None` for records from remote storage, which are in memory and checked.
     file: Option<FileRef>,
     begin: u64,
-    asked: u64,
+    requested: u64,
     sent: u64,
     end: u64,
     /// An upper bound on the size of the first batch.
@@ -34,14 +34,14 @@ pub struct ColdRange {
     checker: Checker,
     pieces: VecDeque<(Token, Piece)>,
     /// The range was shortened to end before a corrupt batch.
-    is_cut: bool,
+    is_truncated: bool,
 }
 
 enum Piece {
     /// A read of this many bytes is in flight.
-    Asked(u32),
+    InFlight(u32),
     /// The bytes that were read, and the requested length. The read may have been short.
-    Came(Bytes, u32),
+    Read(Bytes, u32),
     /// The bytes have passed the CRC check.
     Checked(Bytes),
 }
@@ -56,13 +56,13 @@ impl ColdRange {
             segment: plan.segment,
             file: Some(FileRef::clone(&plan.file)),
             begin: plan.position,
-            asked: plan.position,
+            requested: plan.position,
             sent: plan.position,
             end: plan.position + u64::from(len),
             first_len: plan.first_len,
             checker: Checker::new(plan.position, from, end),
             pieces: VecDeque::new(),
-            is_cut: false,
+            is_truncated: false,
         })
     }
 
@@ -78,13 +78,13 @@ impl ColdRange {
             segment: SegmentId { base: Offset::NONE, copy: 0 },
             file: None,
             begin: 0,
-            asked: end,
+            requested: end,
             sent: 0,
             end,
             first_len: 0,
             checker: Checker::new(0, Offset::ZERO, Offset::ZERO),
             pieces: pieces.collect(),
-            is_cut: false,
+            is_truncated: false,
         })
     }
 
@@ -107,36 +107,36 @@ impl ColdRange {
     /// Whether reads have been issued for the whole range.
     #[must_use]
     pub fn is_requested(&self) -> bool {
-        self.asked == self.end
+        self.requested == self.end
     }
 
     /// The bytes that were requested from the disk and not yet sent.
     #[must_use]
     pub fn held(&self) -> u32 {
-        (self.asked - self.sent) as u32
+        (self.requested - self.sent) as u32
     }
 
     /// Issues the next read, of at most `most` bytes. Returns its length.
     pub fn request_next(&mut self, token: Token, most: u32, effects: &mut Effects) -> u32 {
-        let len = (self.end - self.asked).min(u64::from(most)) as u32;
-        let position = self.asked;
-        self.asked += u64::from(len);
+        let len = (self.end - self.requested).min(u64::from(most)) as u32;
+        let position = self.requested;
+        self.requested += u64::from(len);
         // The header after a piece confirms the offsets before it. After the last piece, it locates the start
         // of the next fetch.
-        let behind = HEADER_BYTES as u32;
-        let file = self.file.clone().expect("a range in memory has nothing left to ask for");
-        effects.push(Effect::Read { token, file, position, len: len + behind });
-        self.pieces.push_back((token, Piece::Asked(len)));
+        let lookahead = HEADER_BYTES as u32;
+        let file = self.file.clone().expect("an in-memory range needs no reads");
+        effects.push(Effect::Read { token, file, position, len: len + lookahead });
+        self.pieces.push_back((token, Piece::InFlight(len)));
         len
     }
 
     /// Stores the result of a read. Returns false if the token belongs to another range. A failed read counts
     /// as empty; the owning shard diagnoses it.
     pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
-        let asked = self.pieces.iter_mut().find(|(other, _)| *other == token);
-        let Some((_, piece @ Piece::Asked(_))) = asked else { return false };
-        if let Piece::Asked(len) = *piece {
-            *piece = Piece::Came(result.clone().unwrap_or_default(), len);
+        let requested = self.pieces.iter_mut().find(|(other, _)| *other == token);
+        let Some((_, piece @ Piece::InFlight(_))) = requested else { return false };
+        if let Piece::InFlight(len) = *piece {
+            *piece = Piece::Read(result.clone().unwrap_or_default(), len);
         }
         true
     }
@@ -144,7 +144,7 @@ impl ColdRange {
     /// Whether the next piece has been read.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        matches!(self.pieces.front(), Some((_, Piece::Came(..) | Piece::Checked(_))))
+        matches!(self.pieces.front(), Some((_, Piece::Read(..) | Piece::Checked(_))))
     }
 
     /// Checks and returns the next piece, if it has been read.
@@ -153,22 +153,24 @@ impl ColdRange {
             return None;
         }
         let bytes = match self.pieces.pop_front()?.1 {
-            Piece::Asked(_) => return None,
+            Piece::InFlight(_) => return None,
             Piece::Checked(bytes) => bytes,
             // The file ends before the range does.
-            Piece::Came(bytes, len) if bytes.len() < len as usize => {
+            Piece::Read(bytes, len) if bytes.len() < len as usize => {
                 let checked = self.checker.take(&bytes);
                 return Some(Err(checked.err().unwrap_or(self.checker.here())));
             }
-            Piece::Came(mut bytes, len) => {
-                let behind = bytes.split_off(len as usize);
-                if let Err(unsound) = self.checker.take(&bytes).and_then(|()| self.checker.confirm(&behind)) {
-                    return Some(Err(unsound));
+            Piece::Read(mut bytes, len) => {
+                let lookahead = bytes.split_off(len as usize);
+                if let Err(corrupt) =
+                    self.checker.take(&bytes).and_then(|()| self.checker.confirm(&lookahead))
+                {
+                    return Some(Err(corrupt));
                 }
                 let is_last = self.sent + u64::from(len) == self.end;
                 // Parses just enough to locate the partial batch or the next one. The next fetch detects any
                 // corruption there.
-                for byte in behind.chunks(1) {
+                for byte in lookahead.chunks(1) {
                     if !is_last || self.checker.is_placed() || self.checker.take(byte).is_err() {
                         break;
                     }
@@ -184,7 +186,7 @@ impl ColdRange {
     /// batch. Returns false if the first batch is corrupt.
     pub fn open(&mut self) -> bool {
         let begin = self.sent;
-        let Some((token, Piece::Came(bytes, _))) = self.pieces.front() else { return false };
+        let Some((token, Piece::Read(bytes, _))) = self.pieces.front() else { return false };
         let (token, bytes) = (*token, bytes.clone());
         let mut taken = self.take();
         // A corrupt length may point beyond the file. Every fetch would then send a partial, unchecked batch.
@@ -193,24 +195,24 @@ impl ColdRange {
         {
             taken = Some(Err(self.checker.here()));
         }
-        let sound = match taken {
-            Some(Ok(sound)) => sound,
-            Some(Err(unsound)) => {
-                self.is_cut = true;
-                (self.asked, self.end) = (unsound.position, unsound.position);
-                bytes.slice(..(unsound.position - begin) as usize)
+        let valid = match taken {
+            Some(Ok(valid)) => valid,
+            Some(Err(corrupt)) => {
+                self.is_truncated = true;
+                (self.requested, self.end) = (corrupt.position, corrupt.position);
+                bytes.slice(..(corrupt.position - begin) as usize)
             }
             None => Bytes::new(),
         };
         self.sent = begin;
-        self.pieces.push_front((token, Piece::Checked(sound)));
+        self.pieces.push_front((token, Piece::Checked(valid)));
         self.end > begin
     }
 
     /// Whether the range was shortened to end before a corrupt batch.
     #[must_use]
-    pub fn is_cut(&self) -> bool {
-        self.is_cut
+    pub fn is_truncated(&self) -> bool {
+        self.is_truncated
     }
 
     /// The positions of the whole, valid batches. Call it after the range has been sent.
@@ -221,8 +223,8 @@ impl ColdRange {
 
     /// Where the client's next fetch starts. Call it after the range has been sent.
     #[must_use]
-    pub fn behind(&self) -> Option<Outcome> {
-        let spot = self.checker.spot(self.segment).filter(|_| !self.is_cut)?;
+    pub fn next_batch(&self) -> Option<Outcome> {
+        let spot = self.checker.spot(self.segment).filter(|_| !self.is_truncated)?;
         Some(Outcome::Found(spot))
     }
 }

@@ -20,7 +20,7 @@ use metadata::delta::Delta;
 use protocol::{BrokerId, ErrorCode, Mono};
 
 use super::wait::{FetchEntry, FetchWait};
-use super::{key_in, place_of, proceed, retry_partition};
+use super::{key_in, metrics_slot, proceed, retry_partition};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::fetch_session::FollowerSession;
@@ -33,7 +33,7 @@ const SWEEP_MS: i64 = 500;
 const SWEEP_MS_MAX: i64 = 8_000;
 /// For this long after the broker becomes a leader, follower fetches wait at most `EXPEDITED_WAIT_MS`.
 pub const EXPEDITE_MS: i64 = 1_000;
-pub(super) const HURRIED_WAIT_MS: i64 = 25;
+pub(super) const EXPEDITED_WAIT_MS: i64 = 25;
 /// How long a new high watermark waits for records to travel with. Sent alone, it doubles the fetches of a
 /// steady producer.
 const HW_LINGER_MS: i64 = 50;
@@ -59,13 +59,13 @@ impl FollowerSession {
 }
 
 /// Whether the partition has nothing to return until its watch fires.
-pub(super) fn is_quiet(row: &FetchEntry) -> bool {
-    row.watching && row.answer.as_ref().is_some_and(|it| it.error == ErrorCode::None && it.plan.is_none())
+pub(super) fn is_idle(row: &FetchEntry) -> bool {
+    row.watching && row.result.as_ref().is_some_and(|it| it.error == ErrorCode::None && it.plan.is_none())
 }
 
 /// Adds a woken partition to the pending fetch of its session.
-pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, place: u64) -> Outcome {
-    let Some(member) = cx.fetch_sessions.get(fetch.session).and_then(|session| session.take_awake(place))
+pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, slot: u64) -> Outcome {
+    let Some(member) = cx.fetch_sessions.get(fetch.session).and_then(|session| session.take_awake(slot))
     else {
         return proceed(cx, fetch);
     };
@@ -74,9 +74,9 @@ pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, place: u64) -> Outcom
         // The partition was deleted. The next sweep returns the error.
         return proceed(cx, fetch);
     };
-    let topic = fetch.topic(&member.topic.name, member.topic.id, place_of(entry));
+    let topic = fetch.topic(&member.topic.name, member.topic.id, metrics_slot(entry));
     let row = fetch.rows.len() as u32;
-    fetch.row(topic, member.partition, member.wanted, Some(key), place);
+    fetch.row(topic, member.partition, member.wanted, Some(key), slot);
     fetch.missing += 1;
     retry_partition(cx, fetch, row)
 }

@@ -50,7 +50,7 @@ use crate::turn::Turn;
 /// Limits the initial reads of one fetch, since a partition's range can be very small.
 const READS_MAX: u32 = 64;
 /// A consumer whose fetch has no memory budget to wait is throttled, or it would retry at once.
-const NO_ROOM_THROTTLE_MS: i32 = 50;
+const OVER_BUDGET_THROTTLE_MS: i32 = 50;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = FetchRequestView::decode(&mut Reader::new(&body), cx.head.version) else {
@@ -109,16 +109,16 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     fetch.min_bytes = i64::from(request.min_bytes).min(fetch.max_bytes);
     fetch.deadline = cx.now.mono.after_ms(i64::from(request.max_wait_ms));
     if fetch.is_from_follower() && cx.now.mono < cx.fetch_sessions.expedited_until {
-        fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(idle_partitions::HURRIED_WAIT_MS));
+        fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(idle_partitions::EXPEDITED_WAIT_MS));
     }
     collect(cx, request, opening, fetch.is_from_follower(), &mut fetch);
-    if !(0..=1).contains(&request.isolation_level) && fetch.rows.iter().any(|row| row.answer.is_none()) {
+    if !(0..=1).contains(&request.isolation_level) && fetch.rows.iter().any(|row| row.result.is_none()) {
         if !fetch.incremental {
             cx.fetch_sessions.remove(fetch.session);
         }
         return_session(cx.node, cx.fetch_sessions, fetch.session);
         cx.waiting.end_fetch(&mut cx.node.timers, cx.request, fetch);
-        return unreadable(cx, request);
+        return respond_unknown_error(cx, request);
     }
     if request.max_bytes < 0
         && let Some(row) = fetch.rows.iter_mut().find(|row| row.key.is_some())
@@ -132,7 +132,8 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         cx.node.metrics.rejected.fetch_waits += 1;
         if !fetch.is_from_follower() {
             cx.waiting.has_throttled = true;
-            cx.client.throttled_ms = cx.client.throttled_ms.max(request.max_wait_ms.min(NO_ROOM_THROTTLE_MS));
+            cx.client.throttled_ms =
+                cx.client.throttled_ms.max(request.max_wait_ms.min(OVER_BUDGET_THROTTLE_MS));
         }
     }
     fetch.watch_below = if watch { fetch.min_bytes.clamp(0, i64::from(i32::MAX)) as i32 } else { 0 };
@@ -149,8 +150,8 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
             cx.wait(Wait::Fetch(fetch))
         };
     }
-    if fetch.reading == 0 && fetch.rows.iter().any(|row| row.damage == CorruptionState::Met) {
-        ask_damaged(cx, &mut fetch);
+    if fetch.reading == 0 && fetch.rows.iter().any(|row| row.corruption == CorruptionState::Detected) {
+        refetch_corrupt(cx, &mut fetch);
         if !fetch.is_due(cx.now.mono) {
             return cx.wait(Wait::Fetch(fetch));
         }
@@ -187,8 +188,8 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
 
 /// Fetches a partition again after its watch has fired.
 pub fn retry_partition(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, row: u32) -> Outcome {
-    if let Some(answer) = ask_row(cx, &fetch, row, false) {
-        fetch.fill(row, answer);
+    if let Some(result) = fetch_partition(cx, &fetch, row, false) {
+        fetch.fill(row, result);
     }
     proceed(cx, fetch)
 }
@@ -203,7 +204,7 @@ pub fn abandon(
 ) {
     for row in &mut fetch.rows {
         // A partition request in flight may still leave a watch.
-        row.watching |= row.answer.is_none();
+        row.watching |= row.result.is_none();
     }
     drop_watches(turn.node, turn.partitions, request, &fetch, turn.effects);
     return_session(turn.node, sessions, fetch.session);
@@ -236,7 +237,7 @@ fn top_error(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
 
 /// Mirrors Kafka's response to an unexpected exception: UNKNOWN_SERVER_ERROR at the top level and, up to
 /// version 12, for every partition.
-fn unreadable(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Outcome {
+fn respond_unknown_error(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Outcome {
     let throttle_ms = cx.client.throttle_ms();
     super::encode(&mut cx.effects.bytes, cx.head, |out, version| {
         let code = ErrorCode::UnknownServerError.code();
@@ -290,7 +291,7 @@ fn collect(
     is_replica: bool,
     fetch: &mut FetchWait,
 ) {
-    let acts = cx.client.is_follower;
+    let is_authorized_follower = cx.client.is_follower;
     // Counting decodes the request again, so it is done only for sessions.
     let count = || request.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>();
     let by_id = cx.head.version >= 13;
@@ -303,10 +304,10 @@ fn collect(
         Opening::Full => {
             let sizes =
                 request.topics.iter().map(|topic| session_size(topic.topic.len(), topic.partitions.len()));
-            let weight = if acts { usize::MAX } else { count() };
+            let weight = if is_authorized_follower { usize::MAX } else { count() };
             cx.fetch_sessions.create(by_id, weight, sizes.sum(), cx.now.mono).map(|(id, session)| {
                 fetch.session = id;
-                session.follower_state = acts.then(Box::default);
+                session.follower_state = is_authorized_follower.then(Box::default);
                 session
             })
         }
@@ -318,7 +319,7 @@ fn collect(
     let (client, node) = (&*cx.client, &*cx.node);
     // A follower needs ClusterAction, and a consumer needs Read on each topic.
     let reads = |name: &str| match is_replica {
-        true => acts,
+        true => is_authorized_follower,
         false => client.allows(node, AclOperation::Read, ResourceType::Topic, name),
     };
     // Each topic is looked up once, since names may be long and partitions many.
@@ -330,7 +331,7 @@ fn collect(
         for topic in request.topics {
             let name = topic.topic.to_lossy();
             let entry = entry_of(&name, topic.topic_id);
-            let number = fetch.topic(&name, topic.topic_id, place_of(entry));
+            let number = fetch.topic(&name, topic.topic_id, metrics_slot(entry));
             let mut mark = None;
             for partition in topic.partitions {
                 if !is_repeated(fetch, &mut cx.scratch.fetched, number, &mut mark, &partition) {
@@ -340,13 +341,16 @@ fn collect(
             }
         }
         cx.scratch.fetched.clear();
-        refuse_absent(node, fetch, by_id, reads);
+        reject_absent(node, fetch, by_id, reads);
         return;
     };
     let size_before = session.size();
     for topic in request.topics {
         let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
-        session.want(reference, topic.partitions.iter().map(|part| (part.partition, wanted(&part))));
+        session.update_partitions(
+            reference,
+            topic.partitions.iter().map(|part| (part.partition, wanted(&part))),
+        );
     }
     // Removals come after additions, so a partition in both lists is removed. A full fetch removes nothing.
     for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.incremental) {
@@ -354,7 +358,7 @@ fn collect(
         session.forget(&reference, topic.partitions.iter());
     }
     let mut last: Option<(&Arc<TopicRef>, _, _)> = None;
-    if !acts {
+    if !is_authorized_follower {
         session.follower_state = None;
     }
     let awake = session
@@ -368,7 +372,7 @@ fn collect(
             last => {
                 let TopicRef { name, id } = &*member.topic;
                 let entry = entry_of(name, *id);
-                last.insert((&member.topic, fetch.topic(name, *id, place_of(entry)), entry))
+                last.insert((&member.topic, fetch.topic(name, *id, metrics_slot(entry)), entry))
             }
         };
         fetch.row(number, member.partition, member.wanted, key_in(entry, member.partition), place);
@@ -389,9 +393,9 @@ fn collect(
         let was_there = session.find(row.place, row.key.is_some());
         if was_there && row.key.is_none() && by_id && node.topic(id).is_none() {
             // The session knew the topic by this id.
-            let mut answer = FetchResult::error(ErrorCode::InconsistentTopicId);
-            answer.aborted = Some(Box::default());
-            row.answer = Some(answer);
+            let mut result = FetchResult::error(ErrorCode::InconsistentTopicId);
+            result.aborted = Some(Box::default());
+            row.result = Some(result);
         }
     }
     let is_over = fetch.incremental && session.is_empty();
@@ -401,7 +405,7 @@ fn collect(
         fetch.session = 0;
         fetch.incremental = false;
     }
-    refuse_absent(node, fetch, by_id, reads);
+    reject_absent(node, fetch, by_id, reads);
 }
 
 /// Whether the fetch already has this partition. If so, the first entry takes the later fetch position.
@@ -449,7 +453,7 @@ fn wanted(partition: &FetchPartitionView) -> FetchPosition {
 }
 
 /// The topic's slot in the metrics.
-fn place_of(entry: Option<&Arc<TopicEntry>>) -> TopicSlot {
+fn metrics_slot(entry: Option<&Arc<TopicEntry>>) -> TopicSlot {
     entry.map_or_else(TopicSlot::default, |entry| entry.place)
 }
 
@@ -461,9 +465,9 @@ fn key_in(entry: Option<&Arc<TopicEntry>>, partition: i32) -> Option<PartitionKe
 
 /// Fails unknown and unauthorized partitions and moves them to the end. A client without Read on a topic does
 /// not learn whether the topic exists.
-fn refuse_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn(&str) -> bool) {
+fn reject_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn(&str) -> bool) {
     for number in 0..fetch.rows.len() {
-        if fetch.rows[number].key.is_some() || fetch.rows[number].answer.is_some() {
+        if fetch.rows[number].key.is_some() || fetch.rows[number].result.is_some() {
             continue;
         }
         let topic = fetch.rows[number].topic;
@@ -476,9 +480,9 @@ fn refuse_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn
             Some(_) => ErrorCode::UnknownTopicOrPartition,
             None => ErrorCode::UnknownTopicId,
         };
-        let mut answer = FetchResult::error(code);
-        answer.aborted = Some(Box::default());
-        fetch.rows[number].answer = Some(answer);
+        let mut result = FetchResult::error(code);
+        result.aborted = Some(Box::default());
+        fetch.rows[number].result = Some(result);
     }
     let is_absent = |row: &FetchEntry| row.key.is_none() && !row.has_topic_id_mismatch();
     if !fetch.rows.is_sorted_by_key(is_absent) {
@@ -488,25 +492,30 @@ fn refuse_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn
 
 /// Sends a request to the owning shard of every partition that has no result yet.
 fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    fetch.missing = fetch.rows.iter().filter(|row| row.answer.is_none()).count() as u32;
+    fetch.missing = fetch.rows.iter().filter(|row| row.result.is_none()).count() as u32;
     for number in 0..fetch.rows.len() {
-        if fetch.rows[number].answer.is_some() {
+        if fetch.rows[number].result.is_some() {
             continue;
         }
-        if let Some(answer) = ask_row(cx, fetch, number as u32, true) {
-            fetch.fill(number as u32, answer);
+        if let Some(result) = fetch_partition(cx, fetch, number as u32, true) {
+            fetch.fill(number as u32, result);
         }
     }
 }
 
 /// Sends one partition's request to its owning shard. Returns `None` if the result arrives later.
-fn ask_row(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32, is_fresh: bool) -> Option<FetchResult> {
+fn fetch_partition(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32, is_fresh: bool) -> Option<FetchResult> {
     let key = fetch.rows[number as usize].key?;
-    send_ask(cx, number, key, PartitionRequest::Fetch(fetch.params(number as usize, is_fresh)))
+    send_query(cx, number, key, PartitionRequest::Fetch(fetch.params(number as usize, is_fresh)))
 }
 
-fn send_ask(cx: &mut Cx<'_>, number: u32, key: PartitionKey, ask: PartitionRequest) -> Option<FetchResult> {
-    match cx.send_to_owner(number, key, ask) {
+fn send_query(
+    cx: &mut Cx<'_>,
+    number: u32,
+    key: PartitionKey,
+    query: PartitionRequest,
+) -> Option<FetchResult> {
+    match cx.send_to_owner(number, key, query) {
         Some(ShardResponse::Fetch(row)) => Some(row),
         _ => None,
     }
@@ -515,10 +524,10 @@ fn send_ask(cx: &mut Cx<'_>, number: u32, key: PartitionKey, ask: PartitionReque
 /// Charges the response to the fetch quota. A client over its quota gets no records and is not charged; it
 /// fetches again after the throttle time.
 fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    let given = fetch.rows.iter().map(|row| f64::from(row.given)).sum();
-    if cx.client.charge(cx.node, QuotaKind::Fetch, cx.now.mono, given) {
-        cx.client.charge(cx.node, QuotaKind::Fetch, cx.now.mono, -given);
-        fetch.rows.iter_mut().for_each(|row| row.given = 0);
+    let granted = fetch.rows.iter().map(|row| f64::from(row.granted)).sum();
+    if cx.client.charge(cx.node, QuotaKind::Fetch, cx.now.mono, granted) {
+        cx.client.charge(cx.node, QuotaKind::Fetch, cx.now.mono, -granted);
+        fetch.rows.iter_mut().for_each(|row| row.granted = 0);
     }
 }
 
@@ -526,7 +535,7 @@ fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 #[inline(never)]
 fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let plans = fetch.checked_plans().take(READS_MAX as usize);
-    let ranges: Vec<_> = plans.map(|(plan, given)| (plan.file.clone(), plan.position, given)).collect();
+    let ranges: Vec<_> = plans.map(|(plan, granted)| (plan.file.clone(), plan.position, granted)).collect();
     if ranges.is_empty() {
         return read_cold(cx, fetch);
     }
@@ -545,13 +554,13 @@ fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         if left == 0 || fetch.reading == READS_MAX {
             return;
         }
-        let Some(mut range) = row.answer.as_ref().and_then(|answer| row.cold_range(answer)) else { continue };
+        let Some(mut range) = row.result.as_ref().and_then(|result| row.cold_range(result)) else { continue };
         let token = cx.node.token(Issuer::Request);
         cx.waiting.own(token, cx.request);
-        let asked = range.request_next(token, left, cx.effects);
-        cx.waiting.cold.take(asked);
-        fetch.held += asked;
-        left -= asked;
+        let requested = range.request_next(token, left, cx.effects);
+        cx.waiting.cold.take(requested);
+        fetch.held += requested;
+        left -= requested;
         row.cold = Some(range);
         fetch.reading += 1;
     }
@@ -559,27 +568,27 @@ fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 
 /// Reports corrupt batches to the owning shards, which plan again. The other cold ranges are reread too,
 /// because the byte budget is divided again.
-fn ask_damaged(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    cx.waiting.cold.give(std::mem::take(&mut fetch.held));
+fn refetch_corrupt(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
+    cx.waiting.cold.release(std::mem::take(&mut fetch.held));
     for number in 0..fetch.rows.len() {
         let row = &mut fetch.rows[number];
         row.cold = None;
-        if row.damage != CorruptionState::Met {
+        if row.corruption != CorruptionState::Detected {
             continue;
         }
-        row.damage = CorruptionState::Reported;
-        let (Some(key), Some(plan)) = (row.key, row.answer.take().and_then(|answer| answer.plan)) else {
+        row.corruption = CorruptionState::Reported;
+        let (Some(key), Some(plan)) = (row.key, row.result.take().and_then(|result| result.plan)) else {
             continue;
         };
         fetch.missing += 1;
-        let ask = fetch.params(number, false);
-        let ask = PartitionRequest::FetchAfterCorruption {
-            params: ask,
+        let query = fetch.params(number, false);
+        let query = PartitionRequest::FetchAfterCorruption {
+            params: query,
             segment: plan.segment,
             position: plan.position as u32,
         };
-        if let Some(answer) = send_ask(cx, number as u32, key, ask) {
-            fetch.fill(number as u32, answer);
+        if let Some(result) = send_query(cx, number as u32, key, query) {
+            fetch.fill(number as u32, result);
         }
     }
 }

@@ -5,7 +5,7 @@
 //! sent.
 
 use super::cold::ColdRange;
-use super::send_ask;
+use super::send_query;
 use super::wait::FetchWait;
 use crate::api::Cx;
 use crate::messages::partition::{Alternative, FetchParams, PartitionRequest, Readiness};
@@ -21,21 +21,21 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
     let (mut left, mut has_started) = (bytes_max.saturating_sub(fetch.held), false);
     for number in 0..fetch.rows.len() {
         let row = &mut fetch.rows[number];
-        let Some((key, answer)) = row.key.zip(row.answer.as_mut()) else { continue };
-        if answer.alternative.take_if(|it| matches!(**it, Alternative::Remote)).is_none() {
+        let Some((key, result)) = row.key.zip(row.result.as_mut()) else { continue };
+        if result.alternative.take_if(|it| matches!(**it, Alternative::Remote)).is_none() {
             continue;
         }
-        let size = std::mem::take(&mut row.given).min(left);
+        let size = std::mem::take(&mut row.granted).min(left);
         if size == 0 {
             // If the other reads are throttled, the fetch waits; the client would otherwise retry at once.
-            answer.readiness = Readiness::Final;
+            result.readiness = Readiness::Final;
             continue;
         }
         cx.waiting.cold.take(size);
         (fetch.held, left, has_started) = (fetch.held + size, left - size, true);
         let params = FetchParams { max_bytes: size as i32, watch_below: 0, ..fetch.params(number, false) };
         fetch.reopen(number as u32);
-        if let Some(result) = send_ask(cx, number as u32, key, PartitionRequest::FetchRemote(params)) {
+        if let Some(result) = send_query(cx, number as u32, key, PartitionRequest::FetchRemote(params)) {
             fetch.fill(number as u32, result);
         }
     }
@@ -45,9 +45,9 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
 /// Wraps each partition's remote records in a cold range.
 #[cold]
 pub(super) fn attach(fetch: &mut FetchWait) {
-    for row in fetch.rows.iter_mut().filter(|row| row.given > 0) {
-        if let Some((key, batches)) = row.key.zip(row.answer.as_ref().and_then(|it| it.remote_records())) {
-            row.cold = Some(ColdRange::in_memory(key, batches.slice(..row.given as usize)));
+    for row in fetch.rows.iter_mut().filter(|row| row.granted > 0) {
+        if let Some((key, batches)) = row.key.zip(row.result.as_ref().and_then(|it| it.remote_records())) {
+            row.cold = Some(ColdRange::in_memory(key, batches.slice(..row.granted as usize)));
         }
     }
 }

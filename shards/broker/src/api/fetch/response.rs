@@ -8,7 +8,7 @@ use protocol::wire::EncodeError;
 use protocol::writers::{FetchResponseWriter, FetchRow};
 
 use crate::api::fetch::cold::ColdRange;
-use crate::api::fetch::idle_partitions::is_quiet;
+use crate::api::fetch::idle_partitions::is_idle;
 use crate::api::fetch::stream::{self, Source, Stream};
 use crate::api::fetch::wait::{FetchEntry, FetchWait};
 use crate::api::leaders::Leaders;
@@ -31,14 +31,14 @@ struct Ranges<'a> {
 /// Sends the response, or starts streaming it if it has cold ranges.
 pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     if fetch.is_from_follower() {
-        let throttled = fetch.rows.iter().filter(|row| row.answer.as_ref().is_some_and(|it| it.is_throttled));
+        let throttled = fetch.rows.iter().filter(|row| row.result.as_ref().is_some_and(|it| it.is_throttled));
         cx.partitions.replication.throttles.record(
             cx.now.mono,
             Side::Leader,
-            throttled.map(|row| u64::from(row.given)).sum(),
+            throttled.map(|row| u64::from(row.granted)).sum(),
         );
     }
-    note_session(cx, fetch);
+    update_session(cx, fetch);
     let from = reply::begin(&mut cx.effects.bytes, fetch.head);
     let out = &mut cx.effects.bytes;
     let mut ranges = Ranges { files: &mut cx.scratch.pieces, cold: Vec::new(), size: 0 };
@@ -60,37 +60,37 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     let mut parts: VecDeque<(usize, Source)> = files.chain(cold).collect();
     parts.make_contiguous().sort_by_key(|(at, _)| *at);
     let stream = Stream::new(fetch.head, fetch.since, text, parts);
-    cx.waiting.cold.give(std::mem::take(&mut fetch.held));
+    cx.waiting.cold.release(std::mem::take(&mut fetch.held));
     cx.waiting.cold.take(stream.held());
     stream::resume(cx, stream)
 }
 
 /// Records the results in the fetch session, and drops unchanged partitions from an incremental response.
-fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
+fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     if fetch.session == 0 {
         return;
     }
     let (id, incremental, core) = (fetch.session, fetch.incremental, cx.node.core);
     let is_from_follower = fetch.is_from_follower();
-    let may_sleep = is_from_follower && cx.fetch_sessions.holds(id);
+    let may_idle = is_from_follower && cx.fetch_sessions.holds(id);
     let Some(session) = cx.fetch_sessions.get(fetch.session) else { return };
     if let Some(follower_state) = &mut session.follower_state {
         follower_state.parked = None;
     }
     for (number, row) in (0..).zip(&mut fetch.rows) {
-        let Some(answer) = &row.answer else { continue };
-        let row_said = SessionRow {
-            error: answer.error,
-            hw: answer.hw,
-            log_start: answer.log_start,
-            records: row.given,
-            is_urgent: answer.alternative.is_some()
-                || answer.readiness == Readiness::Urgent
+        let Some(result) = &row.result else { continue };
+        let sent = SessionRow {
+            error: result.error,
+            hw: result.hw,
+            log_start: result.log_start,
+            records: row.granted,
+            is_urgent: result.alternative.is_some()
+                || result.readiness == Readiness::Urgent
                 || (is_from_follower && row.has_newer_hw()),
         };
-        let say = session.note(row.place, row_said);
-        if may_sleep
-            && is_quiet(row)
+        let must_include = session.record_result(row.place, sent);
+        if may_idle
+            && is_idle(row)
             && let Some((key, topic)) = row.key.zip(session.mark_idle(row.place))
         {
             row.watching = false;
@@ -102,11 +102,11 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             };
             cx.node.send(
                 cx.node.identity.owner(key),
-                Mesh::TransferWatch { requester, key, session, hw: row_said.hw },
+                Mesh::TransferWatch { requester, key, session, hw: sent.hw },
             );
         }
-        if incremental && !say {
-            row.answer = None;
+        if incremental && !must_include {
+            row.result = None;
         }
     }
 }
@@ -120,35 +120,35 @@ fn put_body(
     fetch: &mut FetchWait,
 ) -> Result<(), EncodeError> {
     let (version, session) = (fetch.head.version, fetch.session);
-    let mut writer = FetchResponseWriter::begin(out, version, throttle_ms, 0, session, topics_said(fetch))?;
+    let mut writer = FetchResponseWriter::begin(out, version, throttle_ms, 0, session, count_topics(fetch))?;
     let (metrics, mut leaders) = (&mut node.metrics, Leaders::new(&node.image));
     let mut number = 0;
     while number < fetch.rows.len() {
-        if fetch.rows[number].answer.is_none() {
+        if fetch.rows[number].result.is_none() {
             number += 1;
             continue;
         }
         let topic = fetch.rows[number].topic;
-        let of_topic = |row: &FetchEntry| row.answer.is_none() || row.topic == topic;
+        let of_topic = |row: &FetchEntry| row.result.is_none() || row.topic == topic;
         let end = number + fetch.rows[number..].iter().take_while(|row| of_topic(row)).count();
-        let count = fetch.rows[number..end].iter().filter(|row| row.answer.is_some()).count();
+        let count = fetch.rows[number..end].iter().filter(|row| row.result.is_some()).count();
         writer.topic(out, fetch.name(topic), fetch.id(topic), count)?;
         let (id, place) = (fetch.id(topic), fetch.place(topic));
         for row in &mut fetch.rows[number..end] {
-            if let Some(answer) = row.answer.take() {
+            if let Some(result) = row.result.take() {
                 let (mut leader, before) = (LeaderIdAndEpoch::default(), ranges.size);
-                if answer.error != ErrorCode::None {
-                    metrics.fetch_failed(place, answer.error);
+                if result.error != ErrorCode::None {
+                    metrics.fetch_failed(place, result.error);
                     if version >= 16
                         && matches!(
-                            answer.error,
+                            result.error,
                             ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
                         )
                     {
                         (leader.leader_id, leader.leader_epoch) = leaders.name("", id, row.partition);
                     }
                 }
-                put_row(out, &mut writer, ranges, answer, row, leader)?;
+                put_row(out, &mut writer, ranges, result, row, leader)?;
                 let size = (ranges.size - before) as u64;
                 let FetchedBy::Follower(replica) = &fetch.by else {
                     metrics.topics.of(place).bytes_out += size;
@@ -175,10 +175,10 @@ fn put_body(
 }
 
 /// Counts the topics in the response. Consecutive partitions of a topic share one entry.
-fn topics_said(fetch: &FetchWait) -> usize {
+fn count_topics(fetch: &FetchWait) -> usize {
     let mut last = None;
     let mut count = 0;
-    for row in fetch.rows.iter().filter(|row| row.answer.is_some()) {
+    for row in fetch.rows.iter().filter(|row| row.result.is_some()) {
         if last != Some(row.topic) {
             count += 1;
             last = Some(row.topic);
@@ -191,32 +191,32 @@ fn put_row(
     out: &mut Vec<u8>,
     writer: &mut FetchResponseWriter,
     ranges: &mut Ranges<'_>,
-    mut answer: FetchResult,
+    mut result: FetchResult,
     row: &mut FetchEntry,
     current_leader: LeaderIdAndEpoch,
 ) -> Result<(), EncodeError> {
-    let hot = answer.plan.take_if(|plan| row.given > 0 && plan.resident);
-    let hot = hot.map(|plan| FileRange { file: plan.file, position: plan.position, len: row.given });
+    let hot = result.plan.take_if(|plan| row.granted > 0 && plan.resident);
+    let hot = hot.map(|plan| FileRange { file: plan.file, position: plan.position, len: row.granted });
     let cold = match hot {
         Some(_) => None,
-        None => row.cold.take().or_else(|| row.cold_range(&answer)).filter(|range| !range.is_empty()),
+        None => row.cold.take().or_else(|| row.cold_range(&result)).filter(|range| !range.is_empty()),
     };
     let len = cold.as_ref().map_or(0, |range| range.len()) + hot.as_ref().map_or(0, |range| range.len);
-    let mut said = FetchRow {
+    let mut entry = FetchRow {
         partition_index: row.partition,
-        error_code: answer.error.code(),
-        high_watermark: answer.hw.0,
-        last_stable_offset: answer.lso.0,
-        log_start_offset: answer.log_start.0,
-        aborted_transactions: answer.aborted.as_deref().map(|all| if len == 0 { &[] } else { all }),
+        error_code: result.error.code(),
+        high_watermark: result.hw.0,
+        last_stable_offset: result.lso.0,
+        log_start_offset: result.log_start.0,
+        aborted_transactions: result.aborted.as_deref().map(|all| if len == 0 { &[] } else { all }),
         current_leader,
-        preferred_read_replica: answer.preferred.0,
+        preferred_read_replica: result.preferred.0,
         ..FetchRow::default()
     };
-    if let Some(Alternative::Diverging(epoch, end_offset)) = answer.alternative.as_deref() {
-        said.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };
+    if let Some(Alternative::Diverging(epoch, end_offset)) = result.alternative.as_deref() {
+        entry.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };
     }
-    let at = writer.partition(out, &said, Some(len as usize))?;
+    let at = writer.partition(out, &entry, Some(len as usize))?;
     ranges.size += len as usize;
     if let Some(range) = hot {
         ranges.files.push((at, range));

@@ -124,7 +124,7 @@ impl SessionCache {
     /// Caches the session of a connection that has moved here, evicting as for a new one. Returns it if the
     /// cache is full.
     pub fn adopt(&mut self, id: i32, session: FetchSession, now: Mono) -> Option<FetchSession> {
-        if self.make_room(session.weight(), session.size(), now).is_none() {
+        if self.evict_for(session.weight(), session.size(), now).is_none() {
             return Some(session);
         }
         self.on_returned(id, session);
@@ -197,7 +197,7 @@ impl SessionCache {
         size: usize,
         now: Mono,
     ) -> Option<(i32, &mut FetchSession)> {
-        self.make_room(count, size, now)?;
+        self.evict_for(count, size, now)?;
         let id = loop {
             let random = self.rng.next_u64() as i32 & i32::MAX;
             let id = (random >> self.core_bits << self.core_bits) | i32::from(self.core);
@@ -215,7 +215,7 @@ impl SessionCache {
         self.sessions.len() - followers_count + followers_count / usize::from(self.cores) >= self.capacity
     }
 
-    fn make_room(&mut self, count: usize, size: usize, now: Mono) -> Option<()> {
+    fn evict_for(&mut self, count: usize, size: usize, now: Mono) -> Option<()> {
         if self.capacity == 0 || size > SESSIONS_SIZE_MAX {
             return None;
         }
@@ -300,35 +300,35 @@ pub mod tests {
     }
 
     #[test]
-    fn an_unchanged_partition_is_left_out_and_one_that_gave_records_goes_last() {
+    fn incremental_fetch_omits_unchanged_partitions_and_rotates_the_others() {
         let mut cache = SessionCache::new(10, 0, 1, Rng::new(1));
-        let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("there is room");
-        session.want(topic("a"), [(0, WANTED)].into_iter());
-        session.want(topic("b"), [(0, WANTED)].into_iter());
-        assert!(session.note(0, row(5, 10)));
-        assert!(session.note(1, row(5, 0)), "the first answer says everything");
+        let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("the cache has capacity");
+        session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
+        session.update_partitions(topic("b"), [(0, WANTED)].into_iter());
+        assert!(session.record_result(0, row(5, 10)));
+        assert!(session.record_result(1, row(5, 0)), "the first response includes every partition");
         let order: Vec<_> = session.members().map(|(_, m)| m.topic.name.to_string()).collect();
         assert_eq!(order, ["b", "a"]);
-        assert!(!session.note(1, row(5, 0)));
-        assert!(session.note(1, row(6, 0)), "a moved high watermark is answer");
+        assert!(!session.record_result(1, row(5, 0)));
+        assert!(session.record_result(1, row(6, 0)), "a new high watermark is included");
     }
 
     #[test]
-    fn a_row_after_an_error_is_told_even_if_nothing_else_changed() {
+    fn incremental_fetch_includes_a_partition_after_its_error() {
         let mut cache = SessionCache::new(10, 0, 1, Rng::new(1));
-        let (_, session) = cache.create(false, 1, 0, Mono(0)).expect("there is room");
-        session.want(topic("a"), [(0, WANTED)].into_iter());
+        let (_, session) = cache.create(false, 1, 0, Mono(0)).expect("the cache has capacity");
+        session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         let failed = SentPartition { error: ErrorCode::NotLeaderOrFollower, ..row(-1, 0) };
-        assert!(session.note(0, failed));
-        assert!(session.note(0, failed));
-        assert!(session.note(0, row(-1, 0)));
-        assert!(!session.note(0, row(-1, 0)));
+        assert!(session.record_result(0, failed));
+        assert!(session.record_result(0, failed));
+        assert!(session.record_result(0, row(-1, 0)));
+        assert!(!session.record_result(0, row(-1, 0)));
     }
 
     #[test]
-    fn ids_name_their_core_and_epochs_count_up() {
+    fn fetch_session_validates_its_id_and_epoch() {
         let mut cache = SessionCache::new(10, 2, 3, Rng::new(1));
-        let (id, _) = cache.create(true, 1, 0, Mono(0)).expect("there is room");
+        let (id, _) = cache.create(true, 1, 0, Mono(0)).expect("the cache has capacity");
         assert_eq!(cache.core_of(id), 2);
         assert_eq!(cache.open(id, 1, true, Mono(1)), Opening::Incremental(id));
         assert_eq!(cache.open(id, 1, true, Mono(1)), Opening::Error(ErrorCode::InvalidFetchSessionEpoch));
@@ -338,11 +338,11 @@ pub mod tests {
     }
 
     #[test]
-    fn a_session_is_lent_for_a_request_and_goes_on_where_it_came_from() {
+    fn borrowed_fetch_session_continues_on_its_home_shard() {
         let (mut home, mut away) =
             (SessionCache::new(10, 0, 2, Rng::new(1)), SessionCache::new(10, 1, 2, Rng::new(2)));
-        let (id, session) = home.create(true, 1, 0, Mono(0)).expect("there is room");
-        session.want(topic("a"), [(0, WANTED)].into_iter());
+        let (id, session) = home.create(true, 1, 0, Mono(0)).expect("the cache has capacity");
+        session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         assert!(matches!(home.lend(id, 7, true, Mono(1)), Err(ErrorCode::InvalidFetchSessionEpoch)));
         let session = home.lend(id, 1, true, Mono(1)).expect("the epoch is right");
         away.borrow(id, session);
@@ -352,11 +352,11 @@ pub mod tests {
     }
 
     #[test]
-    fn a_full_cache_gives_way_to_larger_sessions_and_to_none_smaller() {
+    fn full_fetch_session_cache_evicts_only_smaller_or_stale_sessions() {
         let mut cache = SessionCache::new(1, 0, 1, Rng::new(1));
-        let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("there is room");
-        session.want(topic("a"), [(0, WANTED)].into_iter());
-        session.want(topic("a"), [(1, WANTED)].into_iter());
+        let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("the cache has capacity");
+        session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
+        session.update_partitions(topic("a"), [(1, WANTED)].into_iter());
         assert!(cache.create(false, 2, 0, Mono(1)).is_none());
         assert!(cache.create(false, 3, 0, Mono(1)).is_some());
         assert!(cache.create(false, 1, 0, Mono(1).after_ms(EVICTION_MS + 1)).is_some());
@@ -364,10 +364,10 @@ pub mod tests {
     }
 
     #[test]
-    fn sessions_of_the_shards_of_nine_followers_leave_room_for_consumers_on_127_shards() {
+    fn follower_fetch_sessions_leave_slots_for_consumers_on_127_shards() {
         let mut cache = SessionCache::new(1000_usize.div_ceil(127), 0, 127, Rng::new(1));
         for _ in 0..9 {
-            let (_, session) = cache.create(true, usize::MAX, 0, Mono(0)).expect("there is room");
+            let (_, session) = cache.create(true, usize::MAX, 0, Mono(0)).expect("the cache has capacity");
             session.follower_state = Some(Box::default());
         }
         let consumers_count = (0..20).filter(|_| cache.create(true, 0, 0, Mono(0)).is_some()).count();
@@ -375,61 +375,62 @@ pub mod tests {
     }
 
     #[test]
-    fn a_topic_is_kept_once_for_all_its_partitions_and_as_long_as_it_has_any() {
+    fn fetch_session_stores_a_topic_once_while_it_has_partitions() {
         let mut cache = SessionCache::new(1, 0, 1, Rng::new(1));
-        let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("there is room");
-        session.want(topic("a"), (0..100).map(|partition| (partition, WANTED)));
-        session.want(topic("a"), (50..200).map(|partition| (partition, WANTED)));
-        session.want(topic("none"), std::iter::empty());
+        let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("the cache has capacity");
+        session.update_partitions(topic("a"), (0..100).map(|partition| (partition, WANTED)));
+        session.update_partitions(topic("a"), (50..200).map(|partition| (partition, WANTED)));
+        session.update_partitions(topic("none"), std::iter::empty());
         assert_eq!((session.len(), session.topics.len()), (200, 1));
         let first = &session.members[&0].topic;
         assert!(session.members.values().all(|member| Arc::ptr_eq(&member.topic, first)));
         session.forget(&topic("a"), 0..199);
         assert_eq!((session.len(), session.topics.len()), (1, 1));
         session.forget(&topic("a"), 199..200);
-        assert_eq!((session.places.len(), session.topics.len()), (0, 0));
+        assert_eq!((session.slots.len(), session.topics.len()), (0, 0));
     }
 
     #[test]
-    fn sessions_have_a_bound_of_what_they_take_together() {
+    fn fetch_session_cache_bounds_its_memory() {
         let mut cache = SessionCache::new(10, 0, 1, Rng::new(1));
         assert!(cache.create(false, 1, SESSIONS_SIZE_MAX + 1, Mono(0)).is_none());
         let count = SESSIONS_SIZE_MAX / 2 / CACHED_PARTITION_SIZE - 1;
         let half = session_size(1, count);
         let fill = |session: &mut FetchSession, count| {
-            session.want(topic("a"), (0..count).map(|part| (part, WANTED)))
+            session.update_partitions(topic("a"), (0..count).map(|part| (part, WANTED)))
         };
         for _ in 0..2 {
-            let (_, session) = cache.create(false, count, half, Mono(0)).expect("there is room");
+            let (_, session) = cache.create(false, count, half, Mono(0)).expect("the cache has capacity");
             fill(session, count as i32);
             assert_eq!(session.size(), half);
         }
         let one = session_size(1, 1);
         assert!(cache.create(false, 1, one, Mono(1)).is_none() && !cache.is_overfull());
         let later = Mono(1).after_ms(EVICTION_MS + 1);
-        let (id, session) = cache.create(false, 1, one, later).expect("others are old");
+        let (id, session) = cache.create(false, 1, one, later).expect("stale sessions are evicted");
         fill(session, count as i32 + 2);
         assert!(cache.is_overfull());
         cache.remove(id);
         assert!(!cache.is_overfull() && cache.len() == 1);
         assert!(
             cache.create(false, usize::MAX, SESSIONS_SIZE_MAX, Mono(1)).is_some(),
-            "a follower gets room"
+            "a follower evicts consumers"
         );
     }
 
     #[test]
-    fn long_names_count_as_much_as_they_take() {
+    fn long_topic_names_count_against_fetch_session_memory() {
         let mut cache = SessionCache::new(1000, 0, 1, Rng::new(1));
         let long = |n: usize| topic(&format!("{n}{}", "x".repeat(32_000)));
         let open = |cache: &mut SessionCache, n: usize| {
             let (_, session) = cache.create(false, 1, session_size(32_000, 1), Mono(0))?;
-            (0..100).for_each(|more| session.want(long(n * 100 + more), [(0, WANTED)].into_iter()));
+            (0..100)
+                .for_each(|more| session.update_partitions(long(n * 100 + more), [(0, WANTED)].into_iter()));
             Some(())
         };
         let opened = (0..1000).take_while(|n| open(&mut cache, *n).is_some()).count();
         assert_eq!(opened, SESSIONS_SIZE_MAX / 3_200_000 + 1);
-        let session = cache.sessions.values_mut().next().expect("there are some");
+        let session = cache.sessions.values_mut().next().expect("the cache has sessions");
         let all: Vec<TopicRef> = session.topics.keys().map(|topic| (**topic).clone()).collect();
         all.iter().for_each(|topic| session.forget(topic, 0..1));
         assert_eq!(session.size(), 0);

@@ -94,8 +94,8 @@ impl ColdMemory {
     }
 
     /// Releases bytes that were sent or discarded.
-    pub fn give(&mut self, bytes: u32) {
-        debug_assert!(self.held >= u64::from(bytes), "nothing is given back that was not taken");
+    pub fn release(&mut self, bytes: u32) {
+        debug_assert!(self.held >= u64::from(bytes), "released bytes were charged before");
         if bytes > 0 {
             let bytes = self.held.min(u64::from(bytes));
             self.held -= bytes;
@@ -124,11 +124,11 @@ pub struct Stream {
     pub since: Mono,
     /// The encoded response without its records, and how many of those bytes were sent.
     text: Vec<u8>,
-    said: usize,
+    text_sent: usize,
     /// The remaining record ranges, each with its position in `text`.
     parts: VecDeque<(usize, Source)>,
     /// The count of leading ranges whose reads have all been issued.
-    asked: usize,
+    requested: usize,
     reading: u32,
     /// The bytes of read-ahead, and the bytes queued in the I/O layer.
     ahead: u32,
@@ -142,7 +142,7 @@ impl Stream {
         let held =
             |part: &(usize, Source)| if let (_, Source::Cold(range)) = part { range.held() } else { 0 };
         let ahead = parts.iter().map(held).sum();
-        Box::new(Self { head, since, text, said: 0, parts, asked: 0, reading: 0, ahead, unsent: 0 })
+        Box::new(Self { head, since, text, text_sent: 0, parts, requested: 0, reading: 0, ahead, unsent: 0 })
     }
 
     /// The bytes that count against [`ColdMemory`].
@@ -153,7 +153,7 @@ impl Stream {
 
     /// Stores the result of a read. Returns whether the response can continue.
     pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
-        for (_, source) in self.parts.iter_mut().take(self.asked + 1) {
+        for (_, source) in self.parts.iter_mut().take(self.requested + 1) {
             if let Source::Cold(range) = source
                 && range.on_read(token, result)
             {
@@ -167,16 +167,16 @@ impl Stream {
 
 /// Resumes a response after its previous piece was sent.
 pub fn on_drained(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
-    cx.waiting.cold.give(std::mem::take(&mut stream.unsent));
+    cx.waiting.cold.release(std::mem::take(&mut stream.unsent));
     resume(cx, stream)
 }
 
 /// Sends the bytes that are ready and issues further reads.
 pub fn resume(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
     if stream.unsent == 0 {
-        if let Err((range, unsound)) = hand_over(cx, &mut stream) {
-            cx.waiting.cold.give(stream.held());
-            report(cx, &range, unsound);
+        if let Err((range, corrupt)) = send_ready(cx, &mut stream) {
+            cx.waiting.cold.release(stream.held());
+            report_corruption(cx, &range, corrupt);
             return Outcome::Close;
         }
         if stream.unsent == 0 && stream.parts.is_empty() {
@@ -188,14 +188,14 @@ pub fn resume(cx: &mut Cx<'_>, mut stream: Box<Stream>) -> Outcome {
 }
 
 /// Queues the next bytes for sending, up to the first unread range or one piece of cold bytes.
-fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>, CorruptBatch)> {
+fn send_ready(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>, CorruptBatch)> {
     let conn = cx.request.conn;
     while stream.unsent < PIECE_SIZE {
         let upto = stream.parts.front().map_or(stream.text.len(), |(at, _)| *at);
         let from = cx.effects.bytes.len();
-        cx.effects.bytes.extend_from_slice(&stream.text[stream.said..upto]);
+        cx.effects.bytes.extend_from_slice(&stream.text[stream.text_sent..upto]);
         cx.effects.send_since(conn, from);
-        stream.said = upto;
+        stream.text_sent = upto;
         match stream.parts.front_mut() {
             None => break,
             Some((_, Source::File(FileRange { file, position, len }))) => {
@@ -214,23 +214,23 @@ fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>
                     if range.is_in_file() {
                         let (owner, key, segment) =
                             (cx.node.identity.owner(range.key), range.key, range.segment);
-                        if range.is_cut() {
+                        if range.is_truncated() {
                             cx.node.send(owner, Mesh::RangeCorrupt { key, segment });
                         }
                         cx.node.send(owner, Mesh::RangeChecked { key, segment, range: range.checked() });
-                        if let Some(outcome) = range.behind() {
+                        if let Some(outcome) = range.next_batch() {
                             cx.node.send(owner, Mesh::BatchLocated { key, outcome });
                         }
                     }
                 }
-                Some(Err(unsound)) => {
+                Some(Err(corrupt)) => {
                     let Some((_, Source::Cold(range))) = stream.parts.pop_front() else { break };
-                    return Err((range, unsound));
+                    return Err((range, corrupt));
                 }
             },
         }
         stream.parts.pop_front();
-        stream.asked = stream.asked.saturating_sub(1);
+        stream.requested = stream.requested.saturating_sub(1);
     }
     if stream.unsent > 0 {
         cx.effects.push(Effect::Drain { conn });
@@ -241,7 +241,7 @@ fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>
 /// Issues reads beyond the piece that is being sent.
 fn read_ahead(cx: &mut Cx<'_>, stream: &mut Stream) {
     while stream.reading < READS_MAX
-        && let Some((_, source)) = stream.parts.get_mut(stream.asked)
+        && let Some((_, source)) = stream.parts.get_mut(stream.requested)
     {
         match source {
             Source::Cold(range) if !range.is_requested() => {
@@ -253,20 +253,20 @@ fn read_ahead(cx: &mut Cx<'_>, stream: &mut Stream) {
                 }
                 let token = cx.node.token(Issuer::Request);
                 cx.waiting.own(token, cx.request);
-                let asked = range.request_next(token, most, cx.effects);
-                cx.waiting.cold.take(asked);
-                stream.ahead += asked;
+                let requested = range.request_next(token, most, cx.effects);
+                cx.waiting.cold.take(requested);
+                stream.ahead += requested;
                 stream.reading += 1;
             }
-            _ => stream.asked += 1,
+            _ => stream.requested += 1,
         }
     }
 }
 
 /// Reports corruption found in mid-response to the owning shard. The result is ignored.
-fn report(cx: &mut Cx<'_>, range: &ColdRange, unsound: CorruptBatch) {
-    let ask = FetchParams {
-        offset: unsound.from,
+fn report_corruption(cx: &mut Cx<'_>, range: &ColdRange, corrupt: CorruptBatch) {
+    let query = FetchParams {
+        offset: corrupt.from,
         max_bytes: 0,
         leader_epoch: LeaderEpoch::NONE,
         last_fetched_epoch: LeaderEpoch::NONE,
@@ -274,12 +274,12 @@ fn report(cx: &mut Cx<'_>, range: &ColdRange, unsound: CorruptBatch) {
         watch_below: 0,
         by: FetchedBy::LeaderOnly,
     };
-    let ask = PartitionRequest::FetchAfterCorruption {
-        params: ask,
+    let query = PartitionRequest::FetchAfterCorruption {
+        params: query,
         segment: range.segment,
-        position: unsound.position as u32,
+        position: corrupt.position as u32,
     };
-    cx.send_to_owner(0, range.key, ask);
+    cx.send_to_owner(0, range.key, query);
 }
 
 #[cfg(test)]
@@ -298,7 +298,7 @@ mod tests {
         };
         assert_eq!((fill(&mut busy), fill(&mut other)), (512 << 20, 1 << 20));
         assert_eq!((other.piece(0), other.piece(1)), (PIECE_SIZE_MIN, 0));
-        busy.give(512 << 20);
+        busy.release(512 << 20);
         assert_eq!(fill(&mut other), 512 << 20);
     }
 

@@ -36,13 +36,13 @@ pub struct FetchEntry {
     /// Whether the owning shard holds a watch for this entry.
     pub watching: bool,
     /// `None` while the request to the owning shard is in flight.
-    pub answer: Option<FetchResult>,
+    pub result: Option<FetchResult>,
     /// The bytes of the plan that fit the budget.
-    pub given: u32,
+    pub granted: u32,
     /// Set once the first read of a cold range has been issued.
     pub cold: Option<Box<ColdRange>>,
     /// Tracks a cold range that starts with a corrupt batch.
-    pub damage: CorruptionState,
+    pub corruption: CorruptionState,
 }
 
 impl FetchEntry {
@@ -50,28 +50,28 @@ impl FetchEntry {
     /// as a read error.
     #[must_use]
     pub fn has_topic_id_mismatch(&self) -> bool {
-        self.answer.as_ref().is_some_and(|answer| answer.error == ErrorCode::InconsistentTopicId)
+        self.result.as_ref().is_some_and(|result| result.error == ErrorCode::InconsistentTopicId)
     }
 
     /// Whether its records may have to be read from the disk.
     #[must_use]
     pub fn is_cold(&self) -> bool {
-        self.given > 0
-            && self.answer.as_ref().and_then(|it| it.plan.as_ref()).is_some_and(|plan| !plan.resident)
+        self.granted > 0
+            && self.result.as_ref().and_then(|it| it.plan.as_ref()).is_some_and(|plan| !plan.resident)
     }
 
     /// Whether the result has a high watermark that the follower lacks. A follower's high watermark cannot
     /// exceed its log end offset.
     #[must_use]
     pub fn has_newer_hw(&self) -> bool {
-        self.answer.as_ref().is_some_and(|answer| self.wanted.hw < answer.hw.min(self.wanted.offset))
+        self.result.as_ref().is_some_and(|result| self.wanted.hw < result.hw.min(self.wanted.offset))
     }
 
     /// The range to return, if it may not be in the page cache.
     #[must_use]
-    pub fn cold_range(&self, answer: &FetchResult) -> Option<Box<ColdRange>> {
-        let plan = answer.plan.as_ref().filter(|plan| self.given > 0 && !plan.resident)?;
-        Some(ColdRange::new(self.key?, plan, self.given, self.wanted.offset, answer.end))
+    pub fn cold_range(&self, result: &FetchResult) -> Option<Box<ColdRange>> {
+        let plan = result.plan.as_ref().filter(|plan| self.granted > 0 && !plan.resident)?;
+        Some(ColdRange::new(self.key?, plan, self.granted, self.wanted.offset, result.end))
     }
 }
 
@@ -80,7 +80,7 @@ impl FetchEntry {
 pub enum CorruptionState {
     None,
     /// The owning shard has yet to be notified.
-    Met,
+    Detected,
     /// The owning shard was notified and measures the hole.
     Reported,
 }
@@ -250,10 +250,10 @@ impl FetchWait {
             key,
             place,
             watching: false,
-            answer: None,
-            given: 0,
+            result: None,
+            granted: 0,
             cold: None,
-            damage: CorruptionState::None,
+            corruption: CorruptionState::None,
         });
     }
 
@@ -278,10 +278,10 @@ impl FetchWait {
     }
 
     /// Stores a partition's result.
-    pub fn fill(&mut self, row: u32, answer: FetchResult) {
+    pub fn fill(&mut self, row: u32, result: FetchResult) {
         let Some(row) = self.rows.get_mut(row as usize) else { return };
-        row.watching |= answer.readiness == Readiness::Watching;
-        if row.answer.replace(answer).is_none() {
+        row.watching |= result.readiness == Readiness::Watching;
+        if row.result.replace(result).is_none() {
             self.missing -= 1;
         }
     }
@@ -294,21 +294,21 @@ impl FetchWait {
         };
         self.reading -= 1;
         if row.cold.as_mut().is_some_and(|range| range.open()) {
-            row.given = row.cold.as_ref().map_or(0, |range| range.len());
-        } else if row.damage == CorruptionState::Reported {
-            row.answer = Some(FetchResult::error(ErrorCode::KafkaStorageError));
-            row.given = 0;
+            row.granted = row.cold.as_ref().map_or(0, |range| range.len());
+        } else if row.corruption == CorruptionState::Reported {
+            row.result = Some(FetchResult::error(ErrorCode::KafkaStorageError));
+            row.granted = 0;
         } else {
-            row.damage = CorruptionState::Met;
+            row.corruption = CorruptionState::Detected;
         }
         self.reading == 0
     }
 
     /// The cold plans whose CRCs were checked in this run, each with its share of the byte budget.
     pub fn checked_plans(&mut self) -> impl Iterator<Item = (&mut ReadRange, u32)> {
-        let rows = self.rows.iter_mut().filter(|row| row.given > 0);
+        let rows = self.rows.iter_mut().filter(|row| row.granted > 0);
         rows.filter_map(|row| {
-            Some((row.answer.as_mut()?.plan.as_mut().filter(|plan| plan.is_checked)?, row.given))
+            Some((row.result.as_mut()?.plan.as_mut().filter(|plan| plan.is_checked)?, row.granted))
         })
     }
 
@@ -325,9 +325,9 @@ impl FetchWait {
     pub fn reopen(&mut self, row: u32) -> bool {
         let Some(row) = self.rows.get_mut(row as usize) else { return false };
         row.watching = false;
-        let answer = row.answer.take();
-        self.missing += u32::from(answer.is_some());
-        answer.is_some()
+        let result = row.result.take();
+        self.missing += u32::from(result.is_some());
+        result.is_some()
     }
 
     /// Whether the fetch can complete now.
@@ -340,27 +340,27 @@ impl FetchWait {
             return true;
         }
         let mut bytes = 0;
-        let mut asked = self.has_idle_partitions;
+        let mut requested = self.has_idle_partitions;
         for row in &self.rows {
-            let Some(answer) = &row.answer else { continue };
+            let Some(result) = &row.result else { continue };
             if row.key.is_none() && !row.has_topic_id_mismatch() {
                 continue;
             }
-            asked = true;
-            if answer.error != ErrorCode::None
-                || answer.alternative.is_some()
-                || answer.readiness == Readiness::Urgent
+            requested = true;
+            if result.error != ErrorCode::None
+                || result.alternative.is_some()
+                || result.readiness == Readiness::Urgent
             {
                 return true;
             }
-            if let Some(plan) = &answer.plan {
+            if let Some(plan) = &result.plan {
                 if plan.on_older_segment {
                     return true;
                 }
                 bytes += i64::from(plan.len);
             }
         }
-        !asked || bytes >= self.min_bytes
+        !requested || bytes >= self.min_bytes
     }
 
     /// Divides the byte budget among the partitions. Returns whether any has its records in remote storage.
@@ -369,28 +369,28 @@ impl FetchWait {
         let mut left = self.max_bytes;
         let mut first = true;
         for row in &mut self.rows {
-            row.given = 0;
-            let Some(answer) = &row.answer else { continue };
-            let (len, first_len) = match &answer.plan {
+            row.granted = 0;
+            let Some(result) = &row.result else { continue };
+            let (len, first_len) = match &result.plan {
                 Some(plan) => (plan.len, plan.first_len),
                 None => {
-                    let Some(sizes) = remote_sizes(answer) else { continue };
+                    let Some(sizes) = remote_sizes(result) else { continue };
                     has_remote = true;
                     sizes
                 }
             };
             let limit = i64::from(row.wanted.max_bytes).min(left).max(0);
-            let mut given = i64::from(len).min(limit);
-            if given < i64::from(first_len) {
+            let mut granted = i64::from(len).min(limit);
+            if granted < i64::from(first_len) {
                 // A partial batch is useless. The first partition returns the whole batch, and the others
                 // return nothing.
-                given = if first { i64::from(first_len) } else { 0 };
+                granted = if first { i64::from(first_len) } else { 0 };
             }
-            if given > 0 {
+            if granted > 0 {
                 first = false;
             }
-            left = (left - given).max(0);
-            row.given = given as u32;
+            left = (left - granted).max(0);
+            row.granted = granted as u32;
         }
         has_remote
     }
@@ -398,8 +398,8 @@ impl FetchWait {
 
 /// The size of a result's remote records and of their first batch. Before they are read they count as enough
 /// to fill any share.
-fn remote_sizes(answer: &FetchResult) -> Option<(u32, u32)> {
-    let Some(batches) = answer.remote_records() else { return answer.is_remote().then_some((u32::MAX, 1)) };
+fn remote_sizes(result: &FetchResult) -> Option<(u32, u32)> {
+    let Some(batches) = result.remote_records() else { return result.is_remote().then_some((u32::MAX, 1)) };
     let len = batches.len() as u32;
     Some((len, Header::parse(batches).map_or(len, |first| first.size.min(len))))
 }

@@ -72,7 +72,7 @@ pub fn consumer_heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     let describes = |topic| cx.client.allows(cx.node, AclOperation::Describe, ResourceType::Topic, topic);
-    let refusal = if !has_consumer_protocol(cx.node) {
+    let rejection = if !has_consumer_protocol(cx.node) {
         ErrorCode::UnsupportedVersion
     } else if allows(cx, AclOperation::Read, &request.group_id)
         && !request.subscribed_topic_names.iter().flatten().all(|topic| describes(topic))
@@ -81,24 +81,24 @@ pub fn consumer_heartbeat(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     } else {
         return forward_body(cx, Request::ConsumerHeartbeat(request.into_owned()));
     };
-    cx.respond(ConsumerGroupHeartbeatResponse { error_code: refusal.code(), ..Default::default() })
+    cx.respond(ConsumerGroupHeartbeatResponse { error_code: rejection.code(), ..Default::default() })
 }
 
 /// Sends the request to the group's coordinator if the client has Read on the group.
 fn forward_body(cx: &mut Cx<'_>, request: Request) -> Outcome {
     let may_read = request.group().is_some_and(|group| allows(cx, AclOperation::Read, group));
-    let refuse = || group_errors::to_request(&request, cx.head.version, ErrorCode::GroupAuthorizationFailed);
-    let part = if may_read { Part::Dispatch(request) } else { Part::Resolved(refuse()) };
+    let reject = || group_errors::to_request(&request, cx.head.version, ErrorCode::GroupAuthorizationFailed);
+    let part = if may_read { Part::Dispatch(request) } else { Part::Resolved(reject()) };
     dispatch_all(cx, vec![part], finish)
 }
 
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match gather.take_responses().pop() {
-        Some(Response::Join(answer)) => cx.respond(answer),
-        Some(Response::Sync(answer)) => cx.respond(answer),
-        Some(Response::Heartbeat(answer)) => cx.respond(answer),
-        Some(Response::Leave(answer)) => cx.respond(answer),
-        Some(Response::ConsumerHeartbeat(answer)) => cx.respond(answer),
+        Some(Response::Join(response)) => cx.respond(response),
+        Some(Response::Sync(response)) => cx.respond(response),
+        Some(Response::Heartbeat(response)) => cx.respond(response),
+        Some(Response::Leave(response)) => cx.respond(response),
+        Some(Response::ConsumerHeartbeat(response)) => cx.respond(response),
         _ => Outcome::Close,
     }
 }

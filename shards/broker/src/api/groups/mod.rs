@@ -91,7 +91,7 @@ fn route(cx: &mut Cx<'_>, row: u32, part: Part) -> Option<Response> {
             ErrorCode::NotCoordinator,
         ));
     };
-    ask(cx, row, key, request);
+    send(cx, row, key, request);
     None
 }
 
@@ -105,7 +105,7 @@ pub fn dispatch_to_all_led(
     let mut gather = begin(cx, finish);
     for key in coordinators::led_here(cx.node, topic) {
         let row = gather.row(key.partition.0);
-        ask(cx, row, key, request());
+        send(cx, row, key, request());
     }
     gather
 }
@@ -118,7 +118,7 @@ fn begin(cx: &mut Cx<'_>, finish: Finish) -> Box<Gather> {
 }
 
 /// Sends a request to the coordinator of partition `key`. The response fills entry `row`.
-fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
+fn send(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
     // Only membership requests need the client id and host. The id may be long, and other requests name many
     // groups.
     let (id, host, describable) = match request {
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_read_as_in_java() {
+    fn client_host_is_formatted_as_in_java() {
         assert_eq!(host([127, 0, 0, 1].into()), "/127.0.0.1");
         assert_eq!(host("2001:db8::1".parse().expect("an address")), "/2001:db8:0:0:0:0:0:1");
     }

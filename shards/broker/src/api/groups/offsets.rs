@@ -30,7 +30,7 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     let mut request = request.into_owned();
     let may_commit = allows(cx, AclOperation::Read, &request.group_id);
-    let mut refused = Vec::new();
+    let mut rejected = Vec::new();
     request.topics.retain_mut(|topic| {
         if version >= 10
             && let Some(known) = cx.node.topic(topic.topic_id)
@@ -45,29 +45,29 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             known(cx, &topic.name)
         };
         match known {
-            Err(code) => refused.push(uncommitted(topic, code)),
+            Err(code) => rejected.push(uncommitted(topic, code)),
             Ok((id, count)) => {
                 // The topic id is stored even if the request uses names.
                 topic.topic_id = id;
-                let is_there = |index: i32| (0..count).contains(&index);
-                if topic.partitions.iter().all(|row| is_there(row.partition_index)) {
+                let exists = |index: i32| (0..count).contains(&index);
+                if topic.partitions.iter().all(|row| exists(row.partition_index)) {
                     return !topic.partitions.is_empty();
                 }
                 let mut absent = uncommitted(topic, ErrorCode::UnknownTopicOrPartition);
-                absent.partitions.retain(|row| !is_there(row.partition_index));
-                refused.push(absent);
-                topic.partitions.retain(|row| is_there(row.partition_index));
+                absent.partitions.retain(|row| !exists(row.partition_index));
+                rejected.push(absent);
+                topic.partitions.retain(|row| exists(row.partition_index));
             }
         }
         known.is_ok() && !topic.partitions.is_empty()
     });
-    let refused = OffsetCommitResponse { topics: refused, ..Default::default() };
+    let rejected = OffsetCommitResponse { topics: rejected, ..Default::default() };
     if request.topics.is_empty() {
-        return cx.respond(refused);
+        return cx.respond(rejected);
     }
     let mut parts = Vec::with_capacity(2);
-    if !refused.topics.is_empty() {
-        parts.push(Part::Resolved(Response::Commit(refused)));
+    if !rejected.topics.is_empty() {
+        parts.push(Part::Resolved(Response::Commit(rejected)));
     }
     parts.push(Part::Dispatch(Request::Commit(request)));
     dispatch_all(cx, parts, committed)
@@ -93,7 +93,7 @@ pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return cx.respond(OffsetDeleteResponse { error_code, ..Default::default() });
     }
     let mut request = request.into_owned();
-    let mut refused = Vec::new();
+    let mut rejected = Vec::new();
     request.topics.retain_mut(|topic| {
         let (count, code) = match known(cx, &topic.name) {
             Ok((_, count)) => (count, ErrorCode::UnknownTopicOrPartition),
@@ -104,7 +104,7 @@ pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             .into_iter()
             .partition(|row| (0..count).contains(&row.partition_index));
         if !absent.is_empty() {
-            refused.push(OffsetDeleteResponseTopic {
+            rejected.push(OffsetDeleteResponseTopic {
                 name: topic.name.clone(),
                 partitions: absent.iter().map(|absent| row(absent.partition_index)).collect(),
             });
@@ -112,9 +112,9 @@ pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         topic.partitions = there;
         !topic.partitions.is_empty()
     });
-    let refused = OffsetDeleteResponse { topics: refused, ..Default::default() };
+    let rejected = OffsetDeleteResponse { topics: rejected, ..Default::default() };
     let parts = vec![
-        Part::Resolved(Response::DeleteOffsets(refused)),
+        Part::Resolved(Response::DeleteOffsets(rejected)),
         Part::Dispatch(Request::DeleteOffsets(request)),
     ];
     dispatch_all(cx, parts, deleted)

@@ -133,7 +133,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut lookup: Box<Lookup>) -> Outcome {
         match lookup.step {
             Step::ListPartitions if slice.is_empty() => lookup.find_rows(cx),
             Step::ReadStates if slice.is_empty() => lookup.find_ends(),
-            Step::ReadEnds if slice.is_empty() => return ask_next_broker(cx, lookup),
+            Step::ReadEnds if slice.is_empty() => return query_next_broker(cx, lookup),
             Step::ListPartitions => slice.for_each(|index| lookup.list_partitions(cx, index)),
             Step::ReadStates => slice.for_each(|index| lookup.read_state(cx, index)),
             Step::ReadEnds => slice.for_each(|index| lookup.read_end(cx, index)),
@@ -159,7 +159,7 @@ pub fn on_peer_response(
             }
         }
     }
-    ask_next_broker(cx, lookup)
+    query_next_broker(cx, lookup)
 }
 
 impl Lookup {
@@ -298,7 +298,7 @@ fn check(cx: &Cx<'_>, WantedGroup { group_id, topics }: WantedGroup<'static>) ->
 }
 
 /// Requests the high watermarks of one other broker; responds after the last.
-fn ask_next_broker(cx: &mut Cx<'_>, mut lookup: Box<Lookup>) -> Outcome {
+fn query_next_broker(cx: &mut Cx<'_>, mut lookup: Box<Lookup>) -> Outcome {
     while let Some((broker, keys)) = lookup.remote.pop_first() {
         let topics = keys.chunk_by(|one, next| one.topic == next.topic).filter_map(|keys| {
             let partitions = keys.iter().map(|key| ListOffsetsPartition {

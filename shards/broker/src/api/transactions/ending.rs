@@ -31,7 +31,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     match take_responses(gather).pop() {
-        Some(Response::EndTransaction(answer)) => cx.respond(answer),
+        Some(Response::EndTransaction(response)) => cx.respond(response),
         _ => Outcome::Close,
     }
 }

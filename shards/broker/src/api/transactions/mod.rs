@@ -54,7 +54,7 @@ pub fn dispatch_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcom
 /// Takes the coordinators' responses out of a complete gather.
 pub fn take_responses(gather: &mut Gather) -> Vec<Response> {
     let response =
-        |answer| if let ShardResponse::Transaction(response) = answer { Some(*response) } else { None };
+        |result| if let ShardResponse::Transaction(response) = result { Some(*response) } else { None };
     gather.take_results().filter_map(response).collect()
 }
 

@@ -39,10 +39,10 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         ErrorCode::None
     };
     if !denied.is_none() {
-        let refusal = group_errors::to_request(&Request::CommitInTransaction(request), version, denied);
-        return dispatch_all(cx, vec![Part::Resolved(refusal)], committed);
+        let rejection = group_errors::to_request(&Request::CommitInTransaction(request), version, denied);
+        return dispatch_all(cx, vec![Part::Resolved(rejection)], committed);
     }
-    let mut refused = Vec::new();
+    let mut rejected = Vec::new();
     request.topics.retain_mut(|topic| {
         if version >= 6
             && let Some(known) = cx.node.topic(topic.topic_id)
@@ -59,21 +59,21 @@ pub fn commit(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         };
         // The topic id is stored even if the request uses names.
         topic.topic_id = known.map_or(topic.topic_id, |known| known.id);
-        let is_there = |index: i32| (0..count).contains(&index);
-        if !topic.partitions.iter().all(|row| is_there(row.partition_index)) {
+        let exists = |index: i32| (0..count).contains(&index);
+        if !topic.partitions.iter().all(|row| exists(row.partition_index)) {
             let mut absent = uncommitted(topic, code);
-            absent.partitions.retain(|row| !is_there(row.partition_index));
-            refused.push(absent);
-            topic.partitions.retain(|row| is_there(row.partition_index));
+            absent.partitions.retain(|row| !exists(row.partition_index));
+            rejected.push(absent);
+            topic.partitions.retain(|row| exists(row.partition_index));
         }
         !topic.partitions.is_empty()
     });
-    let refused = TxnOffsetCommitResponse { topics: refused, ..Default::default() };
+    let rejected = TxnOffsetCommitResponse { topics: rejected, ..Default::default() };
     if request.topics.is_empty() {
-        return cx.respond(refused);
+        return cx.respond(rejected);
     }
     let parts = vec![
-        Part::Resolved(Response::CommitInTransaction(refused)),
+        Part::Resolved(Response::CommitInTransaction(rejected)),
         Part::Dispatch(Request::CommitInTransaction(request)),
     ];
     dispatch_all(cx, parts, committed)
