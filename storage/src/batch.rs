@@ -5,13 +5,12 @@
 //!
 //! Invariants:
 //! - Nothing here trusts a length: every field is checked against the bytes given.
-//! - In formats 0 and 1 the offset in front of a set is the last one of that set; in format 2 it is the
-//!   first.
+//! - In formats 0 and 1 the offset in a message set's header is its last offset; in format 2 it is the first.
 
 use protocol::records::{EndTxnMarker, Record};
 use protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 
-/// Offset and size in front of every batch of any format.
+/// The size of the offset and length fields that start a batch of any format.
 pub const PREFIX_BYTES: usize = 12;
 /// Bytes needed to read a batch's magic.
 pub const FORMAT_BYTES: usize = MAGIC_AT + 1;
@@ -41,7 +40,7 @@ const APPEND_TIME: i16 = 1 << 3;
 /// The outcome of a transaction, as recorded in its marker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Marker {
-    /// Commit, else abort.
+    /// True for COMMIT, false for ABORT.
     pub commit: bool,
     /// Epoch of the coordinator that wrote it.
     pub coordinator_epoch: i32,
@@ -89,7 +88,7 @@ impl BatchInfo {
     }
 }
 
-/// `sequence` and `delta` more, wrapping from `i32::MAX` to 0.
+/// Adds `delta` to `sequence`, wrapping from `i32::MAX` to 0.
 #[must_use]
 pub fn add_sequence(sequence: i32, delta: i32) -> i32 {
     (i64::from(sequence) + i64::from(delta)).rem_euclid(SEQUENCES) as i32
@@ -116,11 +115,10 @@ pub enum Broken {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Place {
     pub magic: u8,
-    /// The first offset in format 2; in formats 0 and 1 the last, as the first is not known from outside.
+    /// The first offset in format 2. In formats 0 and 1 it is the last offset, the only one in the header.
     pub base: Offset,
-    /// The last offset.
     pub last: Offset,
-    /// Whole size on disk.
+    /// The total size on disk, in bytes.
     pub size: u32,
 }
 
@@ -166,9 +164,8 @@ pub struct Header {
     pub magic: u8,
     /// As in [`Place::base`].
     pub base: Offset,
-    /// The last offset.
     pub last: Offset,
-    /// Whole size on disk.
+    /// The total size on disk, in bytes.
     pub size: u32,
     /// Leader epoch; none in formats 0 and 1.
     pub epoch: LeaderEpoch,
@@ -180,7 +177,7 @@ pub struct Header {
     pub producer_epoch: ProducerEpoch,
     /// The first sequence.
     pub base_sequence: i32,
-    /// Number of records as the header says; 1 in formats 0 and 1.
+    /// The header's record count; 1 in formats 0 and 1.
     pub count: i32,
 }
 
@@ -225,8 +222,7 @@ impl Header {
         Ok(header)
     }
 
-    /// Whether the stored checksum fits; `batch` is the whole batch. Also false when `batch` has another
-    /// length.
+    /// Whether the stored CRC matches. False if `batch` is not exactly the whole batch.
     #[must_use]
     pub fn crc_matches(&self, batch: &[u8]) -> bool {
         batch.len() == self.size as usize
@@ -246,7 +242,7 @@ impl Header {
         if self.magic == 2 { ATTRIBUTES_AT } else { MAGIC_AT }
     }
 
-    /// The checksum of bytes that follow those with the checksum `crc`; 0 for none.
+    /// Extends the running checksum `crc`, which starts at 0, over `bytes`.
     #[must_use]
     pub fn crc_append(&self, crc: u32, bytes: &[u8]) -> u32 {
         if self.magic == 2 { protocol::crc::crc32c_append(crc, bytes) } else { crc32_append(crc, bytes) }
@@ -301,21 +297,21 @@ fn read_marker(records: &[u8]) -> Option<Marker> {
 
 #[inline]
 fn i16_at(bytes: &[u8], at: usize) -> i16 {
-    i16::from_be_bytes(bytes[at..at + 2].try_into().expect("two bytes were asked for"))
+    i16::from_be_bytes(bytes[at..at + 2].try_into().expect("the slice has two bytes"))
 }
 
 #[inline]
 fn i32_at(bytes: &[u8], at: usize) -> i32 {
-    i32::from_be_bytes(bytes[at..at + 4].try_into().expect("four bytes were asked for"))
+    i32::from_be_bytes(bytes[at..at + 4].try_into().expect("the slice has four bytes"))
 }
 
 #[inline]
 fn i64_at(bytes: &[u8], at: usize) -> i64 {
-    i64::from_be_bytes(bytes[at..at + 8].try_into().expect("eight bytes were asked for"))
+    i64::from_be_bytes(bytes[at..at + 8].try_into().expect("the slice has eight bytes"))
 }
 
-/// The checksum of formats 0 and 1 (IEEE 802.3, reflected), eight bytes a step: old segments are read in
-/// large pieces too.
+/// The CRC of formats 0 and 1 (IEEE 802.3, reflected). Processes eight bytes per step, because old segments
+/// are read in bulk too.
 fn crc32_append(crc: u32, bytes: &[u8]) -> u32 {
     let mut crc = !crc;
     let (chunks, rest) = bytes.as_chunks::<8>();

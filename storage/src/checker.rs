@@ -16,17 +16,17 @@ pub struct Checker {
     position: u64,
     /// The current batch must contain this offset or start after it.
     next: Offset,
-    /// No batch reaches this offset.
+    /// The exclusive upper bound for batch offsets.
     end: Offset,
-    /// The first batch may begin before the offset that was asked for.
+    /// The first batch may begin before the requested offset.
     is_first: bool,
-    /// The first bytes of the current batch, until its header is whole.
+    /// The first bytes of the current batch, until its header is complete.
     head: [u8; HEADER_BYTES],
     filled: usize,
     /// Header bytes needed before parsing can continue.
     wanted: usize,
     body: Option<Body>,
-    /// The batch before, until the next header is whole.
+    /// The previous batch if it skipped offsets, kept until the next header is complete.
     jump: Option<Jump>,
 }
 
@@ -35,7 +35,7 @@ pub struct Checker {
 struct Jump {
     header: Header,
     at: CorruptBatch,
-    /// The batch before it ends here, or later.
+    /// A lower bound for the end offset of the previous batch.
     floor: Offset,
 }
 
@@ -50,14 +50,14 @@ struct Body {
 /// The location of a batch with an invalid header or CRC.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CorruptBatch {
-    /// Where it begins.
+    /// The file position of the batch.
     pub position: u64,
-    /// The offset expected there, at least.
+    /// The lowest offset expected at that position.
     pub from: Offset,
 }
 
 impl Checker {
-    /// For the batches that begin at `position` with the one that holds `from`; all end below `end`.
+    /// Starts at `position`, with the batch that contains `from`. All batches must end below `end`.
     #[must_use]
     pub fn new(position: u64, from: Offset, end: Offset) -> Self {
         Self {
@@ -73,7 +73,7 @@ impl Checker {
         }
     }
 
-    /// Takes the next bytes.
+    /// Validates the next bytes.
     pub fn take(&mut self, mut bytes: &[u8]) -> Result<(), CorruptBatch> {
         while !bytes.is_empty() {
             let Some(body) = &mut self.body else {
@@ -119,7 +119,7 @@ impl Checker {
         {
             return Err(jump.at);
         }
-        // In formats 0 and 1 the offset in front is the last one.
+        // In formats 0 and 1 the header has the last offset.
         let rises = self.is_first || header.magic < 2 || header.base >= self.next;
         if !rises || header.last < self.next || header.last >= self.end {
             return Err(self.here());
@@ -146,7 +146,7 @@ impl Checker {
         Ok(())
     }
 
-    /// The current batch.
+    /// The location of the current batch, for reporting it as corrupt.
     #[must_use]
     pub fn here(&self) -> CorruptBatch {
         CorruptBatch { position: self.position, from: self.next }
@@ -158,13 +158,13 @@ impl Checker {
         self.position
     }
 
-    /// Whether the header of the current batch has come.
+    /// Whether the header of the current batch is complete.
     #[must_use]
     pub fn is_placed(&self) -> bool {
         self.body.is_some()
     }
 
-    /// The current batch, if its header has come: where the next reader begins.
+    /// The location of the current batch, where the next read starts; `None` until its header is complete.
     #[must_use]
     pub fn spot(&self, segment: SegmentId) -> Option<BatchLocation> {
         let header = self.body?.header;
@@ -212,9 +212,9 @@ mod tests {
     fn sound_batches_pass_in_pieces_of_any_size() {
         let (bytes, starts) = batches();
         for piece in 1..=bytes.len() {
-            let whole = check(&bytes, piece).expect("sound");
+            let whole = check(&bytes, piece).expect("valid batches");
             assert_eq!((whole.position(), whole.spot(FILE)), (1000 + bytes.len() as u64, None));
-            let cut = check(&bytes[..starts[3] + HEADER_BYTES], piece).expect("sound as far as it goes");
+            let cut = check(&bytes[..starts[3] + HEADER_BYTES], piece).expect("a valid prefix");
             let position = 1000 + starts[3] as u32;
             let size = (bytes.len() - starts[3]) as u32;
             let spot = BatchLocation { segment: FILE, from: Offset(16), last: Offset(19), position, size };
@@ -244,7 +244,7 @@ mod tests {
         let (bytes, starts) = batches();
         for at in 0..bytes.len() {
             let batch = starts.partition_point(|start| *start <= at) - 1;
-            // The leader epoch is no part of what is checked.
+            // The CRC does not cover the leader epoch.
             if (12..16).contains(&(at - starts[batch])) {
                 continue;
             }
@@ -253,7 +253,7 @@ mod tests {
             for piece in [1, 61, 100, bytes.len()] {
                 match check(&broken, piece) {
                     Err(unsound) => assert_eq!(unsound.position, 1000 + starts[batch] as u64, "byte {at}"),
-                    // A length that grew: the batch does not end here.
+                    // The corrupt length is too large, so the batch is still incomplete.
                     Ok(checker) => assert_eq!(checker.position(), 1000 + starts[batch] as u64, "byte {at}"),
                 }
             }

@@ -1,8 +1,8 @@
 //! The small text files of a log dir: four offset checkpoints, `.kafka_cleanshutdown`, `partition.metadata`.
 //!
-//! Only texts here; the owner of the log dir reads and writes the files (temporary file, sync, rename, sync
-//! of the directory). A checkpoint is version `0`, a count, and that many lines; an empty file is an empty
-//! checkpoint.
+//! This module only encodes and decodes; the owner of the log dir reads and writes the files (temporary file,
+//! sync, rename, sync of the directory). A checkpoint is version `0`, a count, and that many lines; an empty
+//! file is an empty checkpoint.
 
 use std::fmt::Write as _;
 
@@ -77,8 +77,8 @@ pub fn encode_clean_shutdown(broker_epoch: i64) -> Vec<u8> {
     format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}").into_bytes()
 }
 
-/// The broker epoch in `.kafka_cleanshutdown`; `None` if it holds none. The file's presence alone says that
-/// the stop was clean; the epoch is for the controller.
+/// The broker epoch in `.kafka_cleanshutdown`; `None` if it holds none. The file's presence alone marks a
+/// clean shutdown; the epoch is for the controller.
 #[must_use]
 pub fn decode_clean_shutdown(text: &[u8]) -> Option<i64> {
     let text = std::str::from_utf8(text).ok()?;

@@ -1,14 +1,14 @@
 //! The settings of one partition's log, as plain values.
 //!
-//! The broker fills it from topic and broker configs and hands over a new one when they change. Knows no key
-//! names, no defaults of other modules and no units but those in the field names.
+//! The broker builds them from topic and broker configs, and replaces them on a config change. Units are in
+//! the field names.
 
 /// Settings of one log. [`LogConfig::default`] has Kafka's defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogConfig {
     /// A segment is rolled before it grows beyond this (`segment.bytes`).
     pub segment_bytes: u32,
-    /// A segment is rolled when records are this much younger than its first (`segment.ms`).
+    /// A segment is rolled when records are this much newer than its first (`segment.ms`).
     pub segment_ms: i64,
     /// The largest random amount subtracted from `segment_ms` per segment (`segment.jitter.ms`).
     pub segment_jitter_ms: i64,
@@ -16,20 +16,19 @@ pub struct LogConfig {
     pub segment_index_bytes: u32,
     /// Bytes of log between two index entries (`index.interval.bytes`).
     pub index_interval_bytes: u32,
-    /// Whole segments older than this are deleted; negative is never (`retention.ms`).
+    /// Whole segments older than this are deleted; negative means no limit (`retention.ms`).
     pub retention_ms: i64,
-    /// Whole segments are deleted while more than this stays; negative is never (`retention.bytes`).
+    /// Old segments are deleted while the log exceeds this size; negative means no limit (`retention.bytes`).
     pub retention_bytes: i64,
-    /// Records that may wait for a sync (`flush.messages`).
+    /// The number of unsynced records that triggers a sync (`flush.messages`).
     pub flush_messages: i64,
     /// How long a record may wait for a sync (`flush.ms`).
     pub flush_ms: i64,
-    /// Batches larger than this are rejected (`max.message.bytes`); the log itself checks nothing: validation
-    /// does.
+    /// The largest accepted batch (`max.message.bytes`). Produce validation enforces it, not the log.
     pub max_message_bytes: u32,
     /// Whether retention by time and size applies (`cleanup.policy` holds `delete`).
     pub delete: bool,
-    /// Whether offsets may be missing between batches without damage: the log is compacted, or was once.
+    /// Whether offset gaps between batches are legitimate, because the log is or was compacted.
     pub has_gaps: bool,
     /// How long a deleted file stays under its `.deleted` name (`file.delete.delay.ms`).
     pub file_delete_delay_ms: i64,
@@ -38,7 +37,7 @@ pub struct LogConfig {
     pub preallocate: bool,
     /// Space that stays allocated after the log end, so that appends succeed on a full disk.
     pub reserve_bytes: u64,
-    /// Producers without an open transaction are forgotten after this (`producer.id.expiration.ms`).
+    /// Producers without an open transaction expire after this (`producer.id.expiration.ms`).
     pub producer_expiration_ms: i64,
     /// The most producers tracked. Beyond it, those idle longest are evicted.
     pub producers_max: usize,
@@ -55,9 +54,9 @@ pub struct LogConfig {
 pub struct Tiering {
     /// False with `remote.log.copy.disable`. Retention then treats the local segments as those of any log.
     pub is_copying: bool,
-    /// Copied segments older than this are deleted locally; negative is never (`local.retention.ms`).
+    /// Copied segments older than this are deleted locally; negative means no limit (`local.retention.ms`).
     pub local_retention_ms: i64,
-    /// Copied segments are deleted locally while more than this stays; negative is never
+    /// Copied segments are deleted locally while the local log exceeds this size; negative means no limit
     /// (`local.retention.bytes`).
     pub local_retention_bytes: i64,
 }

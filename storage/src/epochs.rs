@@ -1,18 +1,16 @@
-//! Where each leader epoch begins in a log (KIP-101, KIP-279, KIP-320), and its file
-//! `leader-epoch-checkpoint`.
+//! The leader epoch cache (KIP-101, KIP-279, KIP-320) and its file, `leader-epoch-checkpoint`.
 //!
-//! Invariants: epochs and start offsets both rise from entry to entry; the last entry may lie at the log end,
-//! without records.
+//! Invariants: epochs and start offsets both increase from entry to entry; the last entry may start at the
+//! log end, without records.
 
 use protocol::{LeaderEpoch, Offset};
 
 use crate::checkpoint::{Malformed, read_lines, write_lines};
 
-/// One epoch's beginning.
+/// A leader epoch and its start offset.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EpochStart {
     pub epoch: LeaderEpoch,
-    /// Its first offset.
     pub start: Offset,
 }
 
@@ -34,7 +32,7 @@ impl Epochs {
         epochs
     }
 
-    /// Reads `leader-epoch-checkpoint`. Entries that do not rise are dropped as Kafka drops them.
+    /// Reads `leader-epoch-checkpoint`. Non-monotonic entries are dropped, as in Kafka.
     pub fn decode(text: &[u8]) -> Result<Self, Malformed> {
         let mut epochs = Self::default();
         for line in read_lines(text)? {
@@ -74,7 +72,7 @@ impl Epochs {
         self.entries.last().copied()
     }
 
-    /// `epoch` begins at `start`, unless it is known already. Entries that contradict it are dropped.
+    /// Records that `epoch` starts at `start`, unless it is already known. Drops conflicting entries.
     pub fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> bool {
         if epoch.0 < 0 || start.0 < 0 {
             return false;
@@ -114,8 +112,8 @@ impl Epochs {
         }
     }
 
-    /// Drops epochs that begin above `end`, as after a write that failed: the one at the end stays, it was
-    /// assigned when its leader was elected.
+    /// Drops epochs that start above `end`, after a failed write. An epoch that starts at `end` is kept,
+    /// because it was assigned at the leader's election.
     pub fn roll_back(&mut self, end: Offset) {
         let before = self.entries.len();
         self.entries.retain(|entry| entry.start <= end);
@@ -138,8 +136,8 @@ impl Epochs {
         self.entries.clear();
     }
 
-    /// The largest known epoch not above `epoch` and where it ends (KIP-320); `None` where Kafka answers
-    /// "undefined".
+    /// The largest known epoch not above `epoch` and its end offset (KIP-320); `None` where Kafka returns
+    /// `UNDEFINED_EPOCH`.
     #[must_use]
     pub fn end_offset_for(&self, epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)> {
         if epoch == LeaderEpoch::NONE {

@@ -5,7 +5,7 @@
 //! hands out [`FileRef`]s, and the thread that performs the I/O opens them on first use.
 //!
 //! Invariants:
-//! - A [`FileHandle`] names one file for its whole life. A file that is renamed gets a new handle.
+//! - A [`FileHandle`] names one file for its whole lifetime. A file that is renamed gets a new handle.
 //! - A handle opens nothing until the first read or write, and keeps one descriptor at most, so that ten
 //!   thousand idle partitions cost none.
 
@@ -23,7 +23,7 @@ pub trait File: Send + Sync {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize>;
     /// Writes all of `bytes` or fails; after a failure any part may have been written.
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()>;
-    /// Writes as much as the system takes in one call.
+    /// Writes as many bytes as one system call accepts.
     fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize>;
     /// Makes the data, and as much of the metadata as reading it back needs, durable.
     fn sync_data(&self) -> io::Result<()>;
@@ -37,11 +37,11 @@ pub trait File: Send + Sync {
     }
     /// Preallocates `len` bytes from `from` on without changing the length (`FALLOC_FL_KEEP_SIZE`).
     fn allocate(&self, from: u64, len: u64) -> io::Result<()>;
-    /// The descriptor, where there is one, for calls that only the I/O layer knows.
+    /// The file descriptor, if any, for the I/O layer's own system calls.
     fn raw_fd(&self) -> Option<i32> {
         None
     }
-    /// The implementation, for what only the I/O layer knows of its own files.
+    /// Lets the I/O layer downcast to its own file type.
     fn as_any(&self) -> Option<&dyn std::any::Any> {
         None
     }
@@ -62,16 +62,15 @@ pub enum OpenMode {
     Truncate,
 }
 
-/// One name in a directory.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DirEntry {
-    /// The last part of the path. Names that are not UTF-8 are not ours and are left out by the disk.
+    /// The file name. Listings omit names that are not UTF-8.
     pub name: String,
     pub is_dir: bool,
     /// Size of a file; 0 for a directory.
     pub len: u64,
-    /// When a file was last written: retention falls back to it where records carry no time. Nothing is said
-    /// of a directory.
+    /// A file's modification time, which retention uses if the records have no timestamps. Undefined for a
+    /// directory.
     pub modified: Timestamp,
 }
 
@@ -83,12 +82,12 @@ pub struct DiskSpace {
     pub free_bytes: u64,
 }
 
-/// A write of so many bytes that may use a log dir's reserve.
+/// A write, with its size in bytes, that may use a log dir's reserve.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReserveUse {
     /// The write keeps the space.
     Append(u64),
-    /// It replaces a file, whose space becomes free.
+    /// The write replaces a file, whose space becomes free.
     Replace(u64),
 }
 
@@ -99,7 +98,7 @@ pub trait Disk: Send + Sync {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes one file.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
-    /// Removes a directory and what is in it. An empty one goes even where no descriptor is left.
+    /// Removes a directory recursively. Removing an empty one needs no file descriptor.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
     /// Creates a directory whose parent exists.
     fn create_dir(&self, path: &Path) -> io::Result<()>;
@@ -107,11 +106,11 @@ pub trait Disk: Send + Sync {
     fn link(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// The entries of a directory, sorted by name.
     fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
-    /// Makes names in a directory durable.
+    /// Makes a directory's entries durable.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
-    /// Makes everything below a directory durable, names included. What others have written on the same
-    /// filesystem may go with it, and still it is the quickest way: for 50,000 files and directories 0.9 s,
-    /// where 64 syncs at a time take 1.5 s.
+    /// Syncs a directory tree, including its directory entries. An implementation may sync the whole
+    /// filesystem, which is still the fastest way: 0.9 s for 50,000 files and directories, against 1.5 s with
+    /// 64 concurrent syncs.
     fn sync_below(&self, path: &Path) -> io::Result<()> {
         for entry in self.list(path)? {
             let below = path.join(&entry.name);
@@ -127,12 +126,12 @@ pub trait Disk: Send + Sync {
     }
     /// The space of the filesystem that contains `path`.
     fn space(&self, path: &Path) -> io::Result<DiskSpace>;
-    /// The device under `path`, told without I/O; 0 if it is not known.
+    /// The id of the device that contains `path`, or 0 if unknown. Performs no I/O.
     fn device_of(&self, _path: &Path) -> u64 {
         0
     }
 
-    /// Holds back some free space in the log dir of `path`, for [`Disk::use_reserve`].
+    /// Reserves some free space in the log dir of `path`, for [`Disk::use_reserve`].
     fn refill_reserve(&self, _path: &Path) {}
 
     /// Releases space from the reserve and runs `write`, perhaps several times. Fails like a full disk if
@@ -146,7 +145,7 @@ pub trait Disk: Send + Sync {
         Err(io::ErrorKind::StorageFull.into())
     }
 
-    /// Reads a whole file, refusing one larger than `len_max`.
+    /// Reads a whole file. Fails if it is larger than `len_max`.
     fn read_all(&self, path: &Path, len_max: u64) -> io::Result<Vec<u8>> {
         let file = self.open(path, OpenMode::Read)?;
         let len = file.len()?;

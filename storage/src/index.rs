@@ -6,8 +6,8 @@
 //! Knows nothing of records. Never memory-mapped.
 //!
 //! Invariants:
-//! - `persisted + tail.len()` is the number of entries; keys rise strictly from entry to entry.
-//! - A file may be longer than its entries say (Kafka preallocates), so nothing is read beyond `persisted`.
+//! - `persisted + tail.len()` is the number of entries; keys are strictly increasing.
+//! - A file may be longer than its entries (Kafka preallocates), so nothing is read beyond `persisted`.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;
@@ -38,7 +38,7 @@ pub struct OffsetEntry {
 /// `.timeindex`: the largest timestamp so far and the last offset of its batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimeEntry {
-    /// Largest timestamp up to and with that batch.
+    /// Largest timestamp up to and including that batch.
     pub timestamp: Timestamp,
     /// The batch's last offset.
     pub offset: Offset,
@@ -115,7 +115,7 @@ pub struct Index<E> {
 /// The result of an index look-up.
 #[derive(Clone, Debug)]
 pub enum Found<E: Entry> {
-    /// The entry with the largest key not above the one asked for; none if all are larger.
+    /// The entry with the largest key not above the target; none if all are larger.
     Entry(Option<E>),
     /// The index file must be searched.
     Search(PageSearch<E>),
@@ -177,7 +177,7 @@ impl<E: Entry> Index<E> {
         self.lookup_as(key, |entry| entry)
     }
 
-    /// Looks up another key that rises from entry to entry.
+    /// Looks up by a secondary key, which must also be increasing.
     #[must_use]
     pub fn lookup_as<V: Entry>(&self, key: V::Key, view: impl Fn(E) -> V) -> Found<V> {
         let below = self.tail.partition_point(|entry| view(*entry).key() <= key);
@@ -204,15 +204,16 @@ pub struct PageSearch<E: Entry> {
 }
 
 impl<E: Entry> PageSearch<E> {
-    /// Position and length of the page wanted next.
+    /// The position and length of the next page to read.
     #[must_use]
     pub fn wanted(&self) -> (u64, u32) {
         let (from, count) = self.page();
         (u64::from(from) * E::BYTES as u64, count * E::BYTES as u32)
     }
 
-    /// Takes the page. `Some` when the search is over, with the entry it found. A file shorter than it should
-    /// be ends the search with what was found so far: the scan from there validates the batches anyway.
+    /// Processes the page, and returns `Some` with the result once the search is complete. A truncated file
+    /// ends the search with the best entry so far, since the log scan from there validates the batches
+    /// anyway.
     pub fn step(&mut self, bytes: &[u8], base: Offset) -> Option<Option<E>> {
         let (from, count) = self.page();
         if bytes.len() < count as usize * E::BYTES {

@@ -1,8 +1,8 @@
-//! One partition's log as data: validates, lays out and locates bytes, and says which I/O to do.
+//! One partition's log as data: validates, lays out and locates bytes, and plans the I/O.
 //!
-//! Kafka's on-disk layout exactly (`FORMAT.md`). Everything but `jobs` is pure: no clock, no I/O, no
-//! randomness but the generator it is given. `jobs` works over the small file trait in [`file`]. Knows no
-//! request, group or broker id.
+//! The on-disk layout is exactly Kafka's (`FORMAT.md`). Everything but `jobs` is pure: no clock, no I/O, no
+//! randomness but the generator it is given. `jobs` works over the small file trait in [`file`]. The crate is
+//! independent of requests, groups and broker ids.
 
 #![forbid(unsafe_code)]
 

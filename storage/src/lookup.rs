@@ -1,4 +1,4 @@
-//! Finding a batch by offset, time or position when memory does not know where it lies: index pages first,
+//! Finds a batch whose location is not cached, by offset, timestamp or position. Reads index pages first,
 //! then batch headers.
 //!
 //! A [`Lookup`] owns its inputs and performs no I/O: it requests bytes until it has an outcome. The caller
@@ -8,8 +8,8 @@
 //! Cost: at most about ten index pages of 4 or 6 KiB, then one read per batch between an index entry and the
 //! batch.
 //!
-//! Invariant: an index is only believed as far as the log agrees; if no batch begins where it points, the
-//! segment is walked from its first byte.
+//! Invariant: an index entry is verified against the log. If it does not point at a batch, the segment is
+//! scanned from the start.
 
 use protocol::{Offset, Timestamp};
 
@@ -30,15 +30,13 @@ pub struct ReadRequest {
 /// A batch that has been found.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchLocation {
-    /// The file it lies in.
     pub segment: SegmentId,
     /// Offsets from here to `last` map to this batch.
     pub from: Offset,
-    /// Its last offset.
+    /// The batch's last offset.
     pub last: Offset,
-    /// Where it begins.
     pub position: u32,
-    /// Its size.
+    /// The batch's size in bytes.
     pub size: u32,
 }
 
@@ -49,7 +47,7 @@ pub enum Outcome {
     /// All batches of the segment end before the target.
     Past {
         segment: SegmentId,
-        /// The offset asked for.
+        /// The requested offset.
         target: Offset,
         /// The segment's size at the time. The result does not cover later appends.
         upto: u32,
@@ -59,9 +57,9 @@ pub enum Outcome {
         segment: SegmentId,
         /// The position of the corruption.
         position: u32,
-        /// The offset expected there, at least.
+        /// The lowest offset expected at that position.
         from: Offset,
-        /// The offset asked for.
+        /// The requested offset.
         target: Offset,
     },
 }
@@ -92,15 +90,15 @@ pub struct Lookup {
     log: FileRef,
     index_file: FileRef,
     timeindex_file: FileRef,
-    /// Needed behind a search by time.
+    /// The offset index, which is searched after the time index.
     index: Option<Index<OffsetEntry>>,
     stage: Stage,
     position: u32,
     /// Valid bytes end here.
     upto: u32,
-    /// Batches before this position are not looked at: the end of a hole that lies before the target.
+    /// The lowest position to scan: the end of the last hole before the target.
     floor: u32,
-    /// Positions at which holes begin and end; walks jump over them.
+    /// Positions at which holes begin and end; scans skip them.
     holes: Vec<(u32, u32)>,
     next: Offset,
     trusted: bool,
@@ -162,7 +160,7 @@ impl Lookup {
         }
     }
 
-    /// Walks from a position where a batch is known to begin.
+    /// Scans from a position where a batch is known to begin.
     pub(crate) fn from_position(segment_view: SegmentView, target: Offset, position: u32) -> Self {
         let mut lookup = Self::new(segment_view, Target::Offset(target));
         lookup.position = position;
@@ -196,7 +194,7 @@ impl Lookup {
         matches!(self.target, Target::Position(..))
     }
 
-    /// The bytes wanted next.
+    /// The next byte range to read.
     #[must_use]
     pub fn wanted(&self) -> ReadRequest {
         match &self.stage {
@@ -219,7 +217,7 @@ impl Lookup {
         }
     }
 
-    /// Takes the bytes; `None` while more are wanted.
+    /// Processes the bytes read. Returns `None` if another read is needed.
     pub fn step(&mut self, bytes: &[u8]) -> Option<Outcome> {
         match &mut self.stage {
             Stage::Time(search) => {
@@ -244,7 +242,7 @@ impl Lookup {
         }
     }
 
-    /// After `Found` for a time: goes on behind that batch, because no record in it was late enough.
+    /// Continues a search by timestamp after a batch that had no matching record.
     #[must_use]
     pub fn behind(mut self, spot: &BatchLocation) -> Self {
         self.stage = Stage::Scan;
@@ -300,8 +298,8 @@ impl Lookup {
             let rest = bytes.get(at..).unwrap_or(&[]);
             let left = self.upto - self.position;
             match Header::parse(rest) {
-                // An entry that points behind the batch that answers would hide it; a gap left by compaction
-                // looks the same.
+                // An index entry that points past the target batch would hide it. A compaction gap looks the
+                // same.
                 Ok(header)
                     if header.size <= left && header.last >= self.next && !self.jumped_over(&header) =>
                 {
@@ -327,7 +325,7 @@ impl Lookup {
                     at += header.size as usize;
                     self.want_bytes = SCAN_BYTES;
                 }
-                // At least the bytes asked for were given unless the file is shorter than it should be.
+                // The read returned all requested bytes, unless the file is truncated.
                 Err(Broken::Short(wanted)) if at > 0 && (wanted as u32) <= left => {
                     self.want_bytes = SCAN_BYTES;
                     return None;
@@ -351,8 +349,8 @@ impl Lookup {
         }
     }
 
-    /// Damage, where the header behind the batch at the start of `bytes` is at hand and overlaps it. A survey
-    /// tells which one is wrong.
+    /// Reports corruption if `bytes` includes the next header and it overlaps this batch. A corruption scan
+    /// then determines which of the two is wrong.
     fn overlap_behind(&self, header: &Header, bytes: &[u8]) -> Option<Outcome> {
         let position = self.position + header.size;
         let next = Header::parse(bytes.get(header.size as usize..)?).ok()?;

@@ -1,7 +1,6 @@
-//! Kafka's names for directories and files, read and written.
+//! Parses and formats Kafka's directory and file names.
 //!
-//! Knows nothing of what lies in them. A topic name may hold dashes and dots, so a directory is read from its
-//! end.
+//! A topic name may contain dashes and dots, so a directory name is parsed from its end.
 
 use std::path::{Path, PathBuf};
 
@@ -17,14 +16,14 @@ pub const TIMEINDEX: &str = ".timeindex";
 pub const TXNINDEX: &str = ".txnindex";
 /// Suffix of a producer snapshot.
 pub const SNAPSHOT: &str = ".snapshot";
-/// Suffix of an empty file, named after the first offset of a hole. Kafka has none, and by this ending
-/// removes it at its start.
+/// Suffix of an empty file, named after the first offset of a hole. Kafka does not use such files, and
+/// deletes them at startup because of `.deleted`.
 pub const HOLE: &str = ".hole.deleted";
 /// Suffix of a file that waits for its removal.
 pub const DELETED: &str = ".deleted";
 /// Suffix of a file that compaction has not finished.
 pub const CLEANED: &str = ".cleaned";
-/// Suffix of a file that compaction has finished and not put in place.
+/// Suffix of a file that compaction has finished and not yet swapped in.
 pub const SWAP: &str = ".swap";
 /// Each partition's leader epochs.
 pub const LEADER_EPOCHS: &str = "leader-epoch-checkpoint";
@@ -38,11 +37,11 @@ pub const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 pub const META_PROPERTIES: &str = "meta.properties";
 /// Offsets below which everything is durable.
 pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
-/// Log starts that lie above the first segment's base.
+/// Log start offsets that are above the first segment's base offset.
 pub const LOG_STARTS: &str = "log-start-offset-checkpoint";
 /// High watermarks.
 pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
-/// How far the cleaner has come.
+/// The cleaner's first dirty offsets.
 pub const CLEANER: &str = "cleaner-offset-checkpoint";
 /// Kafka's name for the metadata partition, whose directory is no ordinary partition.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -59,7 +58,7 @@ pub fn segment_path(dir: &Path, base: Offset, suffix: &str) -> PathBuf {
     dir.join(segment_file(base, suffix))
 }
 
-/// The offset in front of `suffix`, if the name is exactly digits and that suffix.
+/// The offset before `suffix`, if the name is exactly digits and that suffix.
 #[must_use]
 pub fn offset_of(name: &str, suffix: &str) -> Option<Offset> {
     let digits = name.strip_suffix(suffix)?;
@@ -69,7 +68,7 @@ pub fn offset_of(name: &str, suffix: &str) -> Option<Offset> {
     digits.parse().ok().map(Offset)
 }
 
-/// The digits a name begins with, whatever comes behind the first dot.
+/// The offset before the first dot of a file name.
 #[must_use]
 pub fn leading_offset(name: &str) -> Option<Offset> {
     let (digits, _) = name.split_once('.')?;
@@ -88,11 +87,11 @@ pub enum DirKind {
     Delete,
     /// A replica being moved here from another log dir.
     Future,
-    /// A replica that metadata does not place here.
+    /// A replica that the metadata does not assign here.
     Stray,
 }
 
-/// A partition directory's name, taken apart.
+/// A parsed partition directory name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct DirName {
     pub topic: String,
@@ -101,7 +100,7 @@ pub struct DirName {
 }
 
 impl DirName {
-    /// Reads a directory's name; `None` if it is none of Kafka's.
+    /// Parses a directory name; `None` if it does not follow Kafka's naming.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         let (kind, rest) = if let Some(rest) = name.strip_suffix("-delete") {
@@ -126,9 +125,9 @@ impl DirName {
         format!("{topic}-{partition}")
     }
 
-    /// The name a directory gets on its way to `kind`: topic, partition, a random id of 32 hex digits and the
-    /// suffix. For deleted and stray ones the topic is cut so that the name stays within 255 bytes, as Kafka
-    /// cuts it.
+    /// The name for a directory of this `kind`: topic, partition, a random id of 32 hex digits and the
+    /// suffix. For deleted and stray ones the topic is truncated so that the name stays within 255 bytes, as
+    /// in Kafka.
     #[must_use]
     pub fn marked(topic: &str, partition: PartitionIndex, id: u128, kind: DirKind) -> String {
         let suffix = match kind {

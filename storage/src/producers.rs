@@ -1,8 +1,8 @@
-//! A partition's producer state: the last five batches of each producer, open transactions, and from these
-//! duplicates, gaps in sequences, fenced epochs and the first unstable offset.
+//! A partition's producer state: the last five batches of each producer, and open transactions. It detects
+//! duplicates, sequence gaps and fenced epochs, and tracks the first unstable offset.
 //!
-//! Follows Kafka's rules. Knows no clock: expiry is measured against the time given, with the timestamps of
-//! records. Knows nothing of transaction coordinators; a marker is believed.
+//! The rules are Kafka's. Expiration compares record timestamps with a time that the caller supplies. Markers
+//! are trusted without consulting the transaction coordinator.
 //!
 //! Invariants:
 //! - The state covers all offsets below `end`, planned ones too; `roll_back` returns it to any offset at or
@@ -29,7 +29,7 @@ pub enum Origin {
     Client,
     /// A coordinator of this broker: epochs are checked, sequences are not.
     Coordinator,
-    /// The coordinator of a transaction of this `transaction.version` writes its marker.
+    /// A transaction marker, with the transaction's `transaction.version`.
     Marker(i8),
     /// A leader has checked already, or the batch comes from disk.
     Replication,
@@ -174,13 +174,13 @@ impl ProducerEntry {
 pub enum ProducerError {
     /// The batch is already in the log at these offsets.
     Duplicate(BatchMetadata),
-    /// Its sequence does not follow the last one.
+    /// The batch's sequence does not follow the last one.
     OutOfOrderSequence,
     /// A newer epoch of the producer has been seen.
     OldEpoch,
-    /// A marker by a coordinator that has been replaced.
+    /// The marker has an old coordinator epoch.
     CoordinatorFenced,
-    /// Not transactional, while the producer has a transaction open.
+    /// The batch is not transactional, but the producer has an open transaction.
     TransactionOpen,
 }
 
@@ -210,7 +210,7 @@ pub struct OngoingTxn {
     /// Its first offset.
     pub first: Offset,
     pub producer_id: ProducerId,
-    /// Base of the segment and position in it where its first batch lies, if that was seen being appended.
+    /// The segment base offset and position of the first batch; `None` if loaded from a snapshot.
     pub place: Option<(Offset, u32)>,
 }
 
@@ -256,7 +256,6 @@ impl Producers {
         }
     }
 
-    /// Every remembered producer.
     pub fn iter(&self) -> impl Iterator<Item = (ProducerId, &ProducerEntry)> {
         self.entries.iter().map(|(&id, entry)| (id, entry))
     }
@@ -266,7 +265,6 @@ impl Producers {
         self.entries.get(&id)
     }
 
-    /// How many are remembered.
     #[must_use]
     pub fn count(&self) -> usize {
         self.entries.len()
@@ -289,7 +287,7 @@ impl Producers {
         self.end = end;
     }
 
-    /// Takes over an entry of a snapshot.
+    /// Loads a snapshot entry.
     pub fn load(&mut self, id: ProducerId, entry: ProducerEntry) {
         if let Some(first) = entry.txn_first {
             self.insert_ongoing(OngoingTxn { first, producer_id: id, place: None });
@@ -314,7 +312,7 @@ impl Producers {
         self.entries.get(&id).is_some_and(|entry| entry.txn_first.is_some() && entry.epoch == epoch)
     }
 
-    /// The first offset that may still be aborted, or whose end may still be lost.
+    /// The first offset that may still be aborted, or whose marker may still be lost.
     #[must_use]
     pub fn first_unstable(&self) -> Option<Offset> {
         let ongoing = self.ongoing.front().map(|txn| txn.first);
@@ -325,7 +323,7 @@ impl Producers {
         }
     }
 
-    /// Where the open transaction that begins at `first` lies, if known.
+    /// The segment and position of the open transaction that starts at `first`, if known.
     #[must_use]
     pub fn position_of_first(&self, first: Offset) -> Option<(Offset, u32)> {
         let at = self.ongoing.binary_search_by_key(&first, |txn| txn.first).ok()?;
@@ -346,7 +344,7 @@ impl Producers {
         duplicate_in(entry, info)
     }
 
-    /// Whether `info` may be appended at all.
+    /// Validates a batch's epoch, sequence and transaction state.
     pub fn check(&self, info: &BatchInfo, origin: Origin) -> Result<(), ProducerError> {
         if info.producer_id.0 < 0 || origin == Origin::Replication {
             return Ok(());
@@ -391,7 +389,7 @@ impl Producers {
         Ok(())
     }
 
-    /// Applies a batch at offsets `base` to `base + last_offset_delta` that lies at `place` (segment,
+    /// Applies a batch at offsets `base` to `base + last_offset_delta` that is stored at `place` (segment,
     /// position). Returns the aborted transaction that a marker ends. With `undoable` it can be rolled back
     /// until confirmed.
     pub fn apply(
@@ -403,7 +401,7 @@ impl Producers {
     ) -> Option<AbortedTxn> {
         let last = Offset(base.0 + i64::from(info.last_offset_delta));
         self.end = Offset(last.0 + 1);
-        // A control batch without a marker says that compaction has removed the whole transaction.
+        // A control batch without a marker means that compaction has removed the whole transaction.
         if info.producer_id.0 < 0 || (info.control && info.marker.is_none()) {
             return None;
         }
@@ -473,7 +471,7 @@ impl Producers {
         }
     }
 
-    /// The records that [`Self::roll_back`] would forget. The ranges of a producer may overlap.
+    /// The records that [`Self::roll_back`] would discard. The ranges of a producer may overlap.
     pub fn sequences_from(&self, end: Offset) -> impl Iterator<Item = Sequences> {
         self.undo.iter().filter(move |undo| undo.base >= end).filter_map(move |undo| {
             let entry = self.entries.get(&undo.producer_id)?;
@@ -489,7 +487,7 @@ impl Producers {
         })
     }
 
-    /// Forgets what was applied at or above `end`.
+    /// Rolls back the batches at or above `end`.
     pub fn roll_back(&mut self, end: Offset) {
         while let Some(undo) = self.undo.pop_back_if(|undo| undo.base >= end) {
             if undo.started {
@@ -507,7 +505,7 @@ impl Producers {
         self.end = end;
     }
 
-    /// Completed transactions whose marker lies below the high watermark are stable from now on.
+    /// Completed transactions whose marker is below the high watermark are stable from now on.
     pub fn on_high_watermark(&mut self, hw: Offset) {
         if !self.unreplicated.is_empty() {
             self.unreplicated.retain(|txn| txn.last >= hw);
@@ -587,9 +585,9 @@ fn duplicate_in(entry: &ProducerEntry, info: &BatchInfo) -> Option<BatchMetadata
     seen.copied().find(|batch| batch.last_sequence == last && batch.first_sequence() == info.base_sequence)
 }
 
-/// From version 2 on the marker's epoch is above that of every batch of the transaction, so one that comes
-/// late, for a transaction that has ended, cannot end the next one (KIP-1228). Where nothing is open it is
-/// the same marker again, which does no harm; so it may be where no epoch is left.
+/// From transaction version 2 on, a marker's epoch is above that of its transaction's batches, so a delayed
+/// marker cannot end the next transaction (KIP-1228). An equal epoch is accepted if no transaction is open,
+/// which is a harmless retry, or if the epoch is exhausted.
 fn is_below_markers(entry: &ProducerEntry, info: &BatchInfo, origin: Origin) -> bool {
     matches!(origin, Origin::Marker(2..))
         && info.producer_epoch == entry.epoch
@@ -710,7 +708,7 @@ mod tests {
             "a marker of this version has a newer epoch"
         );
         assert_eq!(mark(&mut state, 5, 2), Ok(None));
-        assert_eq!(mark(&mut state, 5, 2), Ok(None), "the same one again");
+        assert_eq!(mark(&mut state, 5, 2), Ok(None), "a retried marker");
         append(&mut state, &data(1, 5, 0, 1, true)).unwrap();
         assert_eq!(mark(&mut state, 5, 2), Err(ProducerError::OldEpoch));
         assert!(state.has_ongoing(ProducerId(1), ProducerEpoch(5)));
@@ -721,7 +719,7 @@ mod tests {
             "older versions end transactions in the epoch of their batches"
         );
         append(&mut state, &data(1, i16::MAX, 0, 1, true)).unwrap();
-        assert_eq!(mark(&mut state, i16::MAX, 2), Ok(None), "there is no newer one");
+        assert_eq!(mark(&mut state, i16::MAX, 2), Ok(None), "the epoch is exhausted");
     }
 
     #[test]

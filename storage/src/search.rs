@@ -8,7 +8,7 @@ use protocol::{Offset, Timestamp};
 /// The limit on a batch's decompressed size during a search.
 const UNPACKED_BYTES_MAX: u64 = 2_147_483_647;
 
-/// The first record of the batch at the front of `bytes` that `fits`, by offset and timestamp.
+/// The offset and timestamp of the first record that satisfies `fits`, in the first batch of `bytes`.
 pub fn find_record(bytes: &[u8], fits: impl Fn(Offset, Timestamp) -> bool) -> Option<(Offset, Timestamp)> {
     match MixedBatch::parse(bytes).ok()? {
         MixedBatch::V2(batch) => find_in_batch(&batch, fits),

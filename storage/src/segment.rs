@@ -1,4 +1,4 @@
-//! One segment: what is known of its files without reading them.
+//! The in-memory state of one log segment.
 //!
 //! Invariants:
 //! - `written` is at most `tip` in every field that grows; they are equal when no write is in flight.
@@ -29,7 +29,7 @@ pub struct SegmentId {
 pub struct Tip {
     /// Bytes of log.
     pub size: u32,
-    /// Position of the batch the last index entry names; 0 if there is none.
+    /// The position in the last offset index entry; 0 if there is none.
     pub index_at: u32,
     /// Entries of the offset index.
     pub index_entries: u32,
@@ -39,9 +39,9 @@ pub struct Tip {
     pub time_last: Timestamp,
     /// The largest timestamp, -1 if there is none.
     pub max_timestamp: Timestamp,
-    /// The last offset of the batch that has it.
+    /// The last offset of the batch with `max_timestamp`.
     pub max_offset: Offset,
-    /// The largest timestamp of the first batch; time rolls are counted from it.
+    /// The largest timestamp of the first batch; `segment.ms` counts from it.
     pub first_timestamp: Option<Timestamp>,
 }
 
@@ -62,12 +62,12 @@ impl Tip {
     }
 }
 
-/// How far the work on a segment that is no longer active has come.
+/// A segment's lifecycle state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stage {
     /// Appended to, or about to be.
     Active,
-    /// Rolled; its last sidecar entries, trimming and sync are pending or in flight.
+    /// Rolled; its last index entries, trimming and sync are pending or in flight.
     Finishing,
     /// Complete and durable.
     Finished,
@@ -75,41 +75,39 @@ pub enum Stage {
 
 #[derive(Debug)]
 pub struct Segment {
-    /// Its first possible offset, and its files' name.
+    /// The lowest possible offset, which also names the files.
     pub base: Offset,
     /// As in [`SegmentId`].
     pub copy: u32,
-    /// Its records.
+    /// The `.log` file.
     pub log: FileRef,
-    /// As planned.
+    /// The state including planned appends.
     pub tip: Tip,
-    /// As written.
+    /// The state including only completed writes.
     pub written: Tip,
     pub index: Index<OffsetEntry>,
     pub timeindex: Index<TimeEntry>,
-    /// Aborted transactions whose markers lie here, planned ones too.
+    /// Aborted transactions whose markers are in this segment, including planned ones.
     pub aborted: Vec<AbortedTxn>,
-    /// How many of them lie in `.txnindex`.
+    /// The number of `aborted` entries in `.txnindex`.
     pub aborted_persisted: usize,
-    /// When it was made, or opened: time rolls count from it when records carry no time.
+    /// When the segment was created or opened. `segment.ms` counts from it if the records have no timestamps.
     pub created: Timestamp,
-    /// When it was last written: retention falls back to it when records carry no time.
+    /// The modification time, which retention uses if the records have no timestamps.
     pub modified: Timestamp,
-    /// Taken off `segment_ms`.
+    /// Subtracted from `segment_ms`.
     pub jitter_ms: i64,
     /// The end of the preallocated space.
     pub allocated: u64,
-    /// Where its first byte stands in the count of all bytes of this log since it was opened; negative for
-    /// what was there.
+    /// The segment's start, counted in bytes appended since the log was opened. Negative for older data.
     pub origin: i64,
     /// The batches from this position on were appended to this file in this run, and had their CRCs checked
     /// before.
     pub appended_from: u32,
     /// Positions of batches whose CRCs cold reads have checked in this run.
     pub checked: Range<u32>,
-    /// Whether it is still appended to.
     pub stage: Stage,
-    /// The tip at which its files were last complete: sidecars written, nothing behind the end, all synced.
+    /// The tip at which the files were last complete: indexes written, log trimmed, all synced.
     pub complete: Option<Tip>,
     index_file: Option<FileRef>,
     timeindex_file: Option<FileRef>,
@@ -143,7 +141,6 @@ impl Segment {
         }
     }
 
-    /// Names its file of records.
     #[must_use]
     pub fn id(&self) -> SegmentId {
         SegmentId { base: self.base, copy: self.copy }
@@ -156,7 +153,7 @@ impl Segment {
             || (self.checked.start <= range.start && range.end.min(self.appended_from) <= self.checked.end)
     }
 
-    /// Nothing that is written so far counts as checked any more.
+    /// Marks all written batches as unchecked.
     pub fn forget_checks(&mut self) {
         (self.appended_from, self.checked) = (self.written.size, 0..0);
     }
@@ -192,7 +189,7 @@ impl Segment {
         self.log = if self.written.size > 0 { FileHandle::existing(path) } else { FileHandle::new(path) };
     }
 
-    /// Its files lie in another directory from now on, with the same bytes.
+    /// Switches to identical copies of the files in `dir`.
     pub fn move_to(&mut self, dir: &Path, copy: u32) {
         self.set_gone();
         self.name_log(names::segment_path(dir, self.base, names::LOG));
@@ -210,7 +207,7 @@ impl Segment {
         }
     }
 
-    /// Takes in a batch at the planned end: moves the tip, and adds index entries where Kafka would.
+    /// Adds a batch at the planned end: moves the tip, and adds index entries where Kafka would.
     pub fn push(&mut self, size: u32, last: Offset, max_timestamp: Timestamp, interval: u32) {
         let tip = &mut self.tip;
         let at = tip.size;
@@ -251,14 +248,13 @@ impl Segment {
         self.aborted_persisted = self.aborted_persisted.min(kept);
     }
 
-    /// The time retention compares: the largest timestamp, or when the file was written if records carry
-    /// none.
+    /// The timestamp for retention: the largest record timestamp, or the modification time if there is none.
     #[must_use]
     pub fn largest_timestamp(&self) -> Timestamp {
         if self.written.max_timestamp.0 >= 0 { self.written.max_timestamp } else { self.modified }
     }
 
-    /// How long a roll by time has been waited for, seen by a batch with this largest timestamp.
+    /// The segment's age for `segment.ms`, when a batch with this max timestamp is appended.
     #[must_use]
     pub fn waited_ms(&self, now: Timestamp, batch_timestamp: Timestamp) -> i64 {
         match self.tip.first_timestamp {

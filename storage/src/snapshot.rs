@@ -13,8 +13,7 @@ const COUNT_AT: usize = 6;
 const ENTRIES_AT: usize = 10;
 const ENTRY_BYTES: usize = 46;
 
-/// The file that holds these producers. Entries are in the order of producer ids, so that equal states give
-/// equal bytes.
+/// Encodes a snapshot. Entries are in the order of producer ids, so that equal states give equal bytes.
 #[must_use]
 pub fn encode(producers: &Producers) -> Vec<u8> {
     let mut entries: Vec<_> = producers.iter().collect();
@@ -39,7 +38,7 @@ pub fn encode(producers: &Producers) -> Vec<u8> {
     bytes
 }
 
-/// Reads a file back; `None` if anything about it is wrong.
+/// Decodes a snapshot; `None` if it is corrupt.
 #[must_use]
 pub fn decode(bytes: &[u8]) -> Option<Vec<(ProducerId, ProducerEntry)>> {
     let version = i16::from_be_bytes(bytes.get(..CRC_AT)?.try_into().ok()?);

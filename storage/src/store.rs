@@ -1,12 +1,12 @@
 //! A broker's requests to the remote store (KIP-405), and their responses.
 //!
-//! Only data: `objects` performs these requests on real stores, and the simulator on its own. Index look-ups,
-//! CRC checks, retries, caching and the node's copy and fetch quotas are all on the store's side, which also
-//! logs why a request failed.
+//! This module has only the types: `objects` performs these requests on real stores, and the simulator on its
+//! own. Index look-ups, CRC checks, retries, caching and the node's copy and fetch quotas are all on the
+//! store's side, which also logs why a request failed.
 //!
 //! Invariants:
 //! - Every request completes exactly once. Requests complete in any order.
-//! - Records in a response are whole batches whose CRCs match and whose offsets rise within the segment's
+//! - Records in a response are whole batches whose CRCs match and whose offsets increase within the segment's
 //!   bounds.
 
 use std::sync::Arc;
@@ -18,20 +18,20 @@ use protocol::{LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid};
 use crate::file::FileRef;
 use crate::txn_index::AbortedTxn;
 
-/// What the store needs to find the objects of a segment and to check them.
+/// The metadata that the store needs to find the objects of a segment and to check them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StoredSegment {
     pub topic: Arc<str>,
     pub topic_id: Uuid,
     pub partition: PartitionIndex,
-    /// Each attempt to copy a segment has a new one.
+    /// Each attempt to copy a segment has a new id.
     pub id: Uuid,
     pub base: Offset,
     /// Inclusive, as Kafka's `EndOffset`.
     pub last: Offset,
     /// The size of the local `.log` file.
     pub size_bytes: u32,
-    /// What the copy returned; empty for none.
+    /// The metadata that the copy returned; empty for none.
     pub custom_metadata: Bytes,
 }
 
@@ -111,7 +111,7 @@ pub struct SegmentRead {
     pub following: Vec<StoredSegment>,
 }
 
-/// A reader names following segments until it has this many, or [`READ_AHEAD_BYTES_MAX`] in them.
+/// A reader lists following segments up to this count, or up to [`READ_AHEAD_BYTES_MAX`] in total.
 pub const FOLLOWING_COUNT_MAX: usize = 32;
 /// The store reads no further ahead of one reader.
 pub const READ_AHEAD_BYTES_MAX: u64 = 128 << 20;
@@ -139,10 +139,10 @@ pub enum StoreResponse {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StoreError {
     /// The store is down, slow, throttling or denying access, and the retries are used up. The caller retries
-    /// later; a client gets an error that it retries.
+    /// later; a client gets a retriable error.
     Unavailable,
-    /// The fetch quota is used up, too many requests are pending, or the client's wait has ended. No fault: a
-    /// fetch gets no records for the partition.
+    /// The fetch quota is used up, too many requests are pending, or the client's wait has ended. This is not
+    /// a failure: a fetch gets no records for the partition.
     Throttled,
     /// An object does not exist. The caller checks whether the segment was deleted in the meantime.
     NotFound,

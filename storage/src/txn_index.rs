@@ -1,4 +1,4 @@
-//! `.txnindex`: the aborted transactions whose markers lie in a segment.
+//! `.txnindex`: the aborted transactions whose markers are in a segment.
 //!
 //! Entries are 34 bytes: version (0), producer id, first offset, last offset (the marker's), and the last
 //! stable offset at the time. They are in the order of their markers.
@@ -16,12 +16,12 @@ pub struct AbortedTxn {
     pub first: Offset,
     /// The offset of its marker.
     pub last: Offset,
-    /// The last stable offset once it was over.
+    /// The last stable offset after the abort.
     pub last_stable: Offset,
 }
 
 impl AbortedTxn {
-    /// The entry as it lies on disk.
+    /// The entry's on-disk format.
     #[must_use]
     pub fn encode(&self) -> [u8; ENTRY_BYTES] {
         let mut bytes = [0; ENTRY_BYTES];
@@ -44,8 +44,8 @@ impl AbortedTxn {
     }
 }
 
-/// Reads a whole file; `None` if it cannot be one of a segment with these bounds: a cut entry, an unknown
-/// version, offsets outside the segment or out of order.
+/// Decodes the file of a segment with these bounds; `None` if it has a partial entry, an unknown version, or
+/// offsets that are outside the segment or out of order.
 #[must_use]
 pub fn decode(bytes: &[u8], base: Offset, end: Offset) -> Option<Vec<AbortedTxn>> {
     let (entries, rest) = bytes.as_chunks::<ENTRY_BYTES>();

@@ -1,7 +1,7 @@
 //! Pending file work as data: created by the log, performed by `jobs`, reported back to the log.
 //!
-//! Each piece owns what it needs, so it can run on another thread while the log goes on. Performing one
-//! twice, or after a newer one of the same kind, does no harm: positions and names are absolute.
+//! Each item owns its inputs, so it can run on another thread while the log is in use. Performing one twice,
+//! or after a newer one of the same kind, does no harm: positions and names are absolute.
 
 use std::path::PathBuf;
 
@@ -10,16 +10,16 @@ use protocol::Offset;
 use crate::file::FileRef;
 use crate::segment::SegmentId;
 
-/// Bytes for one sidecar file.
+/// A write to a sidecar file: an index or a producer snapshot.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Piece {
     pub path: PathBuf,
-    /// Where the bytes go.
+    /// The file position.
     pub at: u64,
     pub bytes: Vec<u8>,
 }
 
-/// Index entries that have gathered in memory.
+/// A write of buffered index entries.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SidecarWrite {
     pub segment: Offset,
@@ -27,12 +27,12 @@ pub struct SidecarWrite {
     pub index: Piece,
     /// `.timeindex`.
     pub timeindex: Piece,
-    /// `.txnindex`; made only when there is something in it.
+    /// `.txnindex`, which is created only if it has entries.
     pub txnindex: Piece,
     /// Truncate the indexes after the bytes, create them even if empty, and sync: at a roll and a clean
     /// shutdown.
     pub last: bool,
-    /// Entries that will lie in the files: offset index, time index, aborted transactions.
+    /// The entry counts after the write: offset index, time index, aborted transactions.
     pub entries: (u32, u32, usize),
 }
 
@@ -44,11 +44,11 @@ impl SidecarWrite {
     }
 }
 
-/// A [`SidecarWrite`] is in its files.
+/// The completion of a [`SidecarWrite`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SidecarsDone {
     pub segment: Offset,
-    /// As in the write.
+    /// As in [`SidecarWrite::entries`].
     pub entries: (u32, u32, usize),
 }
 
@@ -60,16 +60,15 @@ pub struct Finish {
     pub dir: PathBuf,
     /// The segment's base.
     pub segment: Offset,
-    /// Its records.
+    /// The `.log` file.
     pub log: FileRef,
-    /// Length to trim the log to, which gives back space kept beyond it.
+    /// Length to trim the log to, which frees preallocated space.
     pub log_len: u64,
     /// The last index entries.
     pub sidecars: SidecarWrite,
-    /// Producers at the segment's end, named by that offset.
+    /// The producer snapshot at the segment's end offset.
     pub snapshot: Option<Piece>,
-    /// All of it lies on disk already: a log that was not written to since it was opened costs nothing at a
-    /// stop.
+    /// Everything is already on disk, so a log without appends since it was opened costs no I/O at shutdown.
     pub complete: bool,
 }
 
@@ -84,7 +83,7 @@ pub struct DeleteSegments {
     pub bases: Vec<Offset>,
     /// How long the renamed files stay.
     pub delay_ms: i64,
-    /// The new segment's file, and the producers there.
+    /// The new segment's file, and the producer snapshot at its base offset.
     pub begin: Option<(PathBuf, Piece)>,
 }
 
@@ -95,9 +94,9 @@ pub struct Replace {
     pub dir: PathBuf,
     /// Bases of the segments, oldest first.
     pub bases: Vec<Offset>,
-    /// Their files, as readers may hold them.
+    /// The segments' files, which readers may still hold.
     pub in_use: Vec<FileRef>,
-    /// How long the old files stay under their other names.
+    /// How long the `.deleted` files are kept.
     pub delay_ms: i64,
 }
 
@@ -110,7 +109,7 @@ impl Replace {
     }
 }
 
-/// Space to keep ahead of the tail with `File::allocate`. Errors are ignored.
+/// Space to preallocate after the log end with `File::allocate`. Errors are ignored.
 #[derive(Clone, Debug)]
 pub struct Preallocate {
     pub file: FileRef,
@@ -123,11 +122,10 @@ pub struct Preallocate {
 pub struct CorruptionScan {
     /// The file that was read.
     pub segment: SegmentId,
-    /// Its records.
     pub file: FileRef,
-    /// Where no good batch begins.
+    /// The position of the corrupt batch.
     pub position: u32,
-    /// The offset expected there, at least.
+    /// The lowest offset expected at that position.
     pub from: Offset,
     /// Written bytes end here.
     pub upto: u32,
@@ -140,7 +138,7 @@ pub struct CorruptionScan {
 /// Files whose data must be made durable, in this order.
 #[derive(Clone, Debug)]
 pub struct SyncPlan {
-    /// Logs of finished writes; the last one is the active segment's.
+    /// The `.log` files with unsynced writes; the last one is the active segment's.
     pub files: Vec<FileRef>,
     /// The directory, when a file in it is new since the last sync.
     pub dir: Option<PathBuf>,
@@ -153,13 +151,13 @@ pub struct SyncPlan {
 pub enum Work {
     /// Finish a rolled segment; report with `Log::finished`.
     Finish(Finish),
-    /// Write gathered index entries; report with `Log::on_sidecars_written`.
+    /// Write buffered index entries; report with `Log::on_sidecars_written`.
     Sidecars(SidecarWrite),
-    /// Replace `leader-epoch-checkpoint`; report with `Log::epochs_written`.
+    /// Replace `leader-epoch-checkpoint`.
     Epochs {
         path: PathBuf,
         text: Vec<u8>,
-        /// The change count to report.
+        /// The epoch cache's change count, which shows whether a later write supersedes this one.
         changes: u64,
     },
     /// Rename, and later remove, segments; report the renaming with `Log::deleted`.

@@ -1,4 +1,4 @@
-//! Directories that Apache Kafka wrote, opened and compared with what Kafka's own tools say is in them.
+//! Opens directories that Apache Kafka wrote, and compares them with the output of Kafka's tools.
 
 mod support;
 
@@ -17,7 +17,7 @@ use support::archive::Archive;
 use support::mem::MemDisk;
 use support::{log_of, read_all};
 
-/// About when the archives were made.
+/// About when the archives were recorded.
 const THEN: Timestamp = Timestamp(1_795_968_200_000);
 
 fn open(
@@ -145,7 +145,7 @@ fn behind_a_snapshot_of_kafkas_the_last_five_batches_of_a_producer_are_found() {
                 let known = entry.batches().iter();
                 let known: Vec<_> =
                     known.map(|b| (entry.epoch.0, b.first_offset().0, b.first_sequence())).collect();
-                // Where retention has taken the batches the snapshot alone knows the last one.
+                // If retention has deleted the batches, only the snapshot has the last one.
                 let by_snapshot = expected.is_empty() && known.len() == 1;
                 assert!(known == expected || by_snapshot, "{name} {partition} {id}: {known:?} {expected:?}");
                 found += usize::from(known.len() > 1);
@@ -169,7 +169,7 @@ fn rebuilt_indexes_match_kafka_byte_for_byte() {
         let (_, report) = open(&archive, &disk, &partition, false, Offset(0));
         assert!(!report.recovered.is_empty());
         let mut after = suffixes.map(|suffix| with_suffix(&disk, suffix));
-        // Kafka leaves an empty file where a transaction index was opened for nothing.
+        // Kafka leaves an empty file where a transaction index was opened but never written.
         let mut before = before;
         before[2].retain(|_, bytes| !bytes.is_empty());
         after[2].retain(|_, bytes| !bytes.is_empty());
@@ -213,8 +213,8 @@ fn look_ups_by_time_find_the_batch_kafka_finds() {
                 TimestampSearch::None => None,
                 TimestampSearch::Lookup(mut lookup) => loop {
                     match run_lookup(&disk, &mut lookup).unwrap() {
-                        // The record that has the batch's largest timestamp may lie below the log start, or
-                        // be compacted away.
+                        // The record that has the batch's largest timestamp may be below the log start, or be
+                        // compacted away.
                         Outcome::Found(spot)
                             if inexact && expected.is_none_or(|offset| offset > spot.last.0) =>
                         {
@@ -222,7 +222,7 @@ fn look_ups_by_time_find_the_batch_kafka_finds() {
                         }
                         Outcome::Found(spot) => break Some(spot),
                         Outcome::Past { .. } => break None,
-                        Outcome::Damaged { .. } => panic!("{partition}: damaged"),
+                        Outcome::Damaged { .. } => panic!("{partition}: corrupt"),
                     }
                 },
             };
@@ -285,7 +285,7 @@ fn aborted_of(log: &Log) -> Vec<(i64, i64)> {
     log.aborted(Offset(0), log.end()).map(|txn| (txn.first.0, txn.last.0)).collect()
 }
 
-/// Every batch of the damaged directories is 5 records, 4 for transactions.
+/// Each batch in the corrupted archives has 5 records, or 4 if it is transactional.
 fn read_everything(log: &mut Log, disk: &MemDisk) -> Vec<(i64, i64)> {
     let start = log.log_start();
     read_all(log, disk, start, 300)
@@ -353,7 +353,7 @@ fn lost_producer_state_and_aborted_transactions_come_back_after_a_clean_stop() {
 #[test]
 fn damage_behind_the_clean_marker_costs_no_more_than_it_must() {
     let archive = Archive::open("damaged-files-marked");
-    // A torn tail is cut to its last whole batch, where Kafka goes back to the segment's base.
+    // A torn tail is truncated to its last complete batch, whereas Kafka goes back to the segment's base.
     let disk = archive.disk("t.plain-10");
     let (mut log, report) = open(&archive, &disk, "t.plain-10", true, Offset(200));
     assert_eq!(log.end(), Offset(195));
@@ -377,7 +377,7 @@ fn damage_behind_the_clean_marker_costs_no_more_than_it_must() {
     let (log, report) = open(&archive, &disk, "t.plain-12", true, Offset(200));
     assert!(report.epochs_rebuilt);
     assert_eq!(log.epochs().entries().first().map(|entry| entry.start), Some(Offset(0)));
-    // Leftovers of a compaction go.
+    // Leftovers of a compaction are deleted.
     let disk = archive.disk("t.compact-0");
     let (_, report) = open(&archive, &disk, "t.compact-0", true, Offset(120));
     assert_eq!(report, OpenReport::default());
@@ -390,7 +390,7 @@ fn damage_behind_the_clean_marker_costs_no_more_than_it_must() {
     // An empty directory gets a log.
     let disk = archive.disk("t.plain-15");
     assert_eq!(open(&archive, &disk, "t.plain-15", true, Offset(200)).0.end(), Offset(0));
-    // Zeros behind the tail, on which Kafka does not start.
+    // Zeros after the last batch, which fail Kafka's startup, are truncated.
     let zeros = Archive::open("damaged-tail-zeros-marked");
     let mut cut = 0;
     for partition in zeros.partitions().iter().filter(|name| name.starts_with("t.plain")) {
@@ -413,8 +413,7 @@ fn damage_without_the_clean_marker_is_cut_at_the_tail_and_kept_as_a_hole_inside(
     let archive = Archive::open("damaged-logs-unmarked");
     let end_of =
         |partition: &str| open(&archive, &archive.disk(partition), partition, false, Offset(0)).0.end().0;
-    // Above the recovery point, in one life of the operating system, everything bad is a torn tail: as in
-    // Kafka.
+    // If holes are not allowed, any corruption above the recovery point is a torn tail, as in Kafka.
     assert_eq!(end_of("t.plain-0"), 195);
     assert_eq!(end_of("t.plain-1"), 200);
     assert_eq!(end_of("t.plain-2"), 170);
@@ -427,7 +426,7 @@ fn damage_without_the_clean_marker_is_cut_at_the_tail_and_kept_as_a_hole_inside(
         let (mut log, _) = open(&archive, &disk, partition, false, Offset(0));
         assert_eq!(read_everything(&mut log, &disk), plain());
     }
-    // Where it may be a hole, nothing behind the damage is lost.
+    // If holes are allowed, no batch after the corruption is lost.
     for (partition, hole) in [("t.plain-2", (170, 175)), ("t.plain-3", (70, 75)), ("t.plain-4", (170, 175))] {
         let disk = archive.disk(partition);
         let config = archive.config(partition);
@@ -534,6 +533,6 @@ fn a_read_from_a_gap_does_not_pass_the_damage_behind_it() {
     let is_read =
         [5, 2, 1, 10, 11].map(|offset| support::read(&mut log, &disk, Offset(offset), 1000, true).is_ok());
     assert_eq!(is_read, [false, false, true, false, true]);
-    // Coordinators and followers go by these.
+    // Coordinators and followers rely on the list of holes.
     assert_eq!(log.holes().iter().map(|hole| (hole.from.0, hole.end.0)).collect::<Vec<_>>(), [(2, 11)]);
 }

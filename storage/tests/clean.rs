@@ -1,10 +1,10 @@
-//! Compaction over a disk in memory: what survives, what readers and retention may do meanwhile, and what a
-//! crash at any file operation leaves.
+//! Compaction on an in-memory disk: retained records, concurrent reads and retention, and crashes at any file
+//! operation.
 //!
 //! Logs are written as scripts: batches with spaces between them, `/` where a segment is rolled. `a=1` is a
 //! record, `a=` a tombstone. `7.a=1` has a producer, `7!a=1` is part of its transaction, `7+` commits and
-//! `7-` aborts that. What is left is shown the same way, with offsets: `~` stands before a batch with a
-//! delete horizon, `<3-4>` is one without records.
+//! `7-` aborts that. The result is shown the same way, with offsets: `~` stands before a batch with a delete
+//! horizon, `<3-4>` is one without records.
 
 mod support;
 
@@ -114,7 +114,7 @@ impl World {
         (Origin::Client, builder.finish())
     }
 
-    /// Cleans the log as a broker does; whether there was anything to do.
+    /// Compacts the log as a broker does. Returns whether there was anything to clean.
     fn clean(&mut self, rules: &CleanRules, budget: KeyBudget) -> io::Result<bool> {
         let Some(mut cleaning) = self.begin(rules, budget) else { return Ok(false) };
         while let Some(copy) = self.next_copy(&mut cleaning)? {
@@ -198,7 +198,7 @@ impl World {
         text
     }
 
-    /// The newest committed value of each key, as a consumer of the log's transactions finds it.
+    /// The newest committed value of each key, as a read_committed consumer sees it.
     fn committed(&mut self) -> BTreeMap<String, String> {
         let end = self.log.last_stable_offset();
         let mut aborted: Vec<_> = self.log.aborted(self.log.log_start(), end).copied().collect();
@@ -240,8 +240,8 @@ fn records(batch: &BatchView<'_>) -> Vec<(i64, String, String)> {
     records.map(|r| (base + i64::from(r.offset_delta), text(r.key), text(r.value))).collect()
 }
 
-/// Writes a script and cleans it once, twice and three times, each time when the horizons of the time before
-/// have passed and with `after` written behind it.
+/// Writes a script and compacts it once per entry of `expected`. Between rounds the delete horizons pass and
+/// `after` is appended.
 fn check(script: &str, after: &str, expected: &[&str]) {
     let mut world = World::of(script);
     for (time, expected) in expected.iter().enumerate() {
@@ -250,21 +250,21 @@ fn check(script: &str, after: &str, expected: &[&str]) {
         let before = world.shown();
         support::close(&mut world.log, &world.disk).unwrap();
         world.reopen(time % 2 == 0);
-        assert_eq!(world.shown(), before, "after a start");
+        assert_eq!(world.shown(), before, "after a restart");
         world.clock += 2000;
         world.write(after);
     }
 }
 
 /// Directories of Apache Kafka 4.4.0, stopped before and after its cleaner had run, twice: records with and
-/// without headers and compression, tombstones, transactions of three producers. Ours leaves the same
-/// batches, byte for byte but for what a codec makes of the same records.
+/// without headers and compression, tombstones, transactions of three producers. This cleaner leaves the same
+/// batches, byte for byte except for the compressed payloads.
 #[test]
 fn compaction_output_matches_kafka() {
     for round in ["1", "2"] {
         let mut worlds = ["before", "after"].map(|state| recorded(&format!("{round}-{state}")));
         let [ours, kafkas] = &mut worlds;
-        // Kafka's clock stands in the horizons it has set.
+        // Kafka's clock is derived from the delete horizons that it set.
         let headers = kafkas.batches();
         let horizons = headers.iter().filter_map(|bytes| BatchView::parse(bytes).unwrap().delete_horizon());
         ours.clock = horizons.max().expect("a horizon was set").0 - RULES.delete_retention_ms;
@@ -327,7 +327,7 @@ fn compaction_removes_aborted_records_before_their_marker() {
         "7!a=1 8!b=1 7- 8+ c=1 / d=1",
         "/ d=2",
         &[
-            // The first batch is the last one that is known of producer 7.
+            // The first batch is producer 7's last, so it is retained empty.
             "<0-0> 1:b=1 2:7- 3:8+ 4:c=1 5:d=1",
             "<0-0> 1:b=1 2:7- 3:8+ 4:c=1 5:d=1 6:d=2",
         ],
@@ -355,7 +355,7 @@ fn the_last_batch_of_a_producer_keeps_its_place() {
         storage::Disk::remove_file(&world.disk, &name).unwrap();
     }
     world.reopen(false);
-    let entry = world.log.producers().get(ProducerId(7)).expect("it is known by the empty batch");
+    let entry = world.log.producers().get(ProducerId(7)).expect("the empty batch restores the producer");
     assert_eq!(entry.last_sequence(), 2);
 }
 
@@ -516,8 +516,8 @@ fn a_batch_that_unpacks_to_too_much_stays_and_so_do_tombstones_behind_it() {
     }
 }
 
-/// Stopped at any file operation, by a kill or a power loss, a cleaning leaves a log with every newest
-/// record, and the next one comes to what an uninterrupted one comes to.
+/// After a kill or a power loss at any file operation, the log has the newest record of each key, and the
+/// next compaction gives the same result as an uninterrupted one.
 #[test]
 fn a_crash_at_any_file_operation_loses_nothing() {
     let script = "a=1,b=1 7!a=2 7- / b=2 c=1 8.d=1 / 8.d=2 9!e=1 9+ / c= e=2 / f=1";
@@ -547,7 +547,8 @@ fn a_crash_at_any_file_operation_loses_nothing() {
             assert!(left.iter().all(|(name, _)| !is_odd(name)), "{left:?}");
             world.log.set_cleaned(Offset(0));
             world.clean(&RULES, BUDGET).unwrap();
-            // Markers whose transactions are gone are met once more, and get their horizon.
+            // The extra compaction sets the delete horizon of markers whose transactions have no batches
+            // left.
             assert_eq!(
                 world.shown().replace('~', ""),
                 expected,
@@ -589,7 +590,7 @@ fn random_logs_keep_their_newest_committed_values() {
                         support::close(&mut world.log, &world.disk).unwrap();
                     }
                     world.reopen(is_clean);
-                    assert_eq!(world.committed(), before, "seed {seed}, step {step}, after a start");
+                    assert_eq!(world.committed(), before, "seed {seed}, step {step}, after a restart");
                 }
                 kind => {
                     if kind < 8 {

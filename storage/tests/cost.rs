@@ -64,7 +64,7 @@ fn an_append_and_a_read_at_the_tail_allocate_nothing() {
             log.on_sidecars_written(&write.done());
         }
     };
-    // Rings grow to their bounds, index tails to what is written in one go.
+    // The first round grows the ring buffers and index tails to their steady-state capacity.
     turn(3000);
     turn(3000);
     assert!(counted <= 4, "{counted} allocations in 3000 appends");

@@ -1,9 +1,8 @@
 //! Random appends, syncs, rolls, deletions and failures on a disk that stops at any operation, is killed or
 //! loses power.
 //!
-//! What must hold after every restart: what was written before a kill, and what was synced before a power
-//! loss, is there at its offset; whatever is served is what was appended there; a producer's last batch is
-//! still its last, and those before it are still known.
+//! After every restart, batches written before a kill or synced before a power loss must be at their offsets.
+//! Reads must return the appended bytes, and each producer's recent batches must still be known.
 
 mod support;
 
@@ -45,7 +44,7 @@ struct World {
     /// Next sequence of each producer.
     sequences: [i32; PRODUCERS as usize],
     next_value: u64,
-    /// Offsets that an earlier power loss took out of the middle.
+    /// The holes that earlier power losses have left.
     lost: Vec<(Offset, Offset)>,
 }
 
@@ -236,7 +235,7 @@ impl World {
         Ok(())
     }
 
-    /// Every offset of the log answers with the batch that was appended there.
+    /// Checks that a read at each offset returns the batch that was appended there.
     fn check(&mut self, holes_from: Offset) {
         let (start, end) = (self.log.log_start(), self.log.end());
         let mut offset = start;
@@ -256,7 +255,7 @@ impl World {
                         offset = hole
                             .map(|hole| hole.end)
                             .or(known.map(|known| known.1))
-                            .expect("damage is known");
+                            .expect("the hole is known");
                         continue;
                     }
                     Err(error) => panic!("{error:?} at {offset} of {start}..{end}"),
@@ -291,7 +290,7 @@ impl World {
             self.disk.kill();
         }
         if self.rng.one_in(3) {
-            // The start itself may be interrupted.
+            // Recovery itself may be interrupted.
             self.disk.stop_after(self.rng.below(30));
             let options = OpenRules {
                 config: self.config.clone(),
@@ -313,7 +312,7 @@ impl World {
         self.after_open();
     }
 
-    /// Of a producer that has written nothing since, every batch that still lies in the log is remembered.
+    /// Checks that a producer with an unchanged last batch still has its recent batches that are in the log.
     fn check_remembered(&self, before: &[(ProducerId, Vec<BatchMetadata>)]) {
         let oldest = self.log.segments().next().unwrap().0;
         for (id, batches) in before {
@@ -353,7 +352,7 @@ impl World {
         self.batches.split_off(&end.0);
         (self.written, self.synced, self.recovery_point) = (end, end, end);
         self.log_start = self.log.log_start();
-        // A producer goes on behind its last batch in the log.
+        // A producer continues after its last batch in the log.
         for id in 0..PRODUCERS as usize {
             let last = self
                 .log

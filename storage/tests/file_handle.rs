@@ -9,7 +9,7 @@ use storage::file::{DirEntry, FileHandle};
 use storage::{Disk, DiskSpace, File, OpenMode};
 use support::mem::MemDisk;
 
-/// A disk on which the log gives up the handle just before an `open` takes effect.
+/// A disk on which the log marks the file as deleted just before an `open` takes effect.
 struct Racing<'a>(&'a MemDisk, &'a FileHandle);
 
 impl Disk for Racing<'_> {

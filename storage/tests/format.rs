@@ -1,6 +1,5 @@
-//! The layout that `FORMAT.md` describes, held against directories that Apache Kafka 4.4, 4.0 and 3.9 wrote:
-//! every name is one of the page's, and every small file and every record of a coordinator is read and
-//! written again byte for byte.
+//! Checks `FORMAT.md` against directories that Apache Kafka 4.4, 4.0 and 3.9 wrote. Every file name must be
+//! documented, and every small file and coordinator record must round-trip byte for byte.
 
 mod support;
 
@@ -19,7 +18,7 @@ use support::archive::Archive;
 
 const PAGE: &str = include_str!("../FORMAT.md");
 
-/// Directories of nodes that ended by themselves or by a kill, and two that others have damaged since.
+/// Directories after a clean shutdown or a kill, and two that were corrupted afterwards.
 const NODES: [&str; 8] = [
     "static-clean",
     "dynamic-clean",
@@ -40,7 +39,7 @@ fn file_name(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).expect("names are text")
 }
 
-/// A name as the page writes it: `B` for an offset, `E` for an epoch.
+/// A name as `FORMAT.md` writes it: `B` for an offset, `E` for an epoch.
 fn form(name: &str) -> String {
     let is_number = |text: &str, len: usize| text.len() == len && text.bytes().all(|b| b.is_ascii_digit());
     let Some((offset, rest)) = name.split_at_checked(20).filter(|(offset, _)| is_number(offset, 20)) else {
@@ -58,12 +57,12 @@ fn every_name_that_kafka_gives_stands_on_the_page() {
     let mut forms = BTreeSet::new();
     for name in NODES {
         for (path, _) in Archive::open(name).files() {
-            // Put there by hand, to show that they are left alone.
+            // These files were added by hand, to test that unknown files are ignored.
             if matches!(path.extension().and_then(|ending| ending.to_str()), Some("txt" | "bak")) {
                 continue;
             }
             forms.insert(form(file_name(path)));
-            let parent = path.parent().expect("it lies in a log dir");
+            let parent = path.parent().expect("the file is in a log dir");
             if parent.components().count() == 2 {
                 let kind = DirName::parse(file_name(parent)).expect("a partition's directory").kind;
                 forms.insert(match kind {
@@ -88,8 +87,8 @@ fn small_text_files_are_written_again_byte_for_byte() {
             let (name, text) = (file_name(path), packed.bytes());
             let written = match name {
                 names::META_PROPERTIES => {
-                    let meta = MetaProperties::decode(&text).expect("Kafka's own");
-                    // The comment is a date, of which the file holds no other trace.
+                    let meta = MetaProperties::decode(&text).expect("Kafka wrote valid data");
+                    // The comment line has a date, which decoding discards.
                     let is_date = |line: &&[u8]| !line.starts_with(b"#");
                     let lines = |text: &[u8]| -> Vec<Vec<u8>> {
                         text.split(|&b| b == b'\n').filter(is_date).map(<[u8]>::to_vec).collect()
@@ -98,17 +97,17 @@ fn small_text_files_are_written_again_byte_for_byte() {
                     text.clone()
                 }
                 names::CLEAN_SHUTDOWN => {
-                    let epoch = checkpoint::decode_clean_shutdown(&text).expect("Kafka's own");
+                    let epoch = checkpoint::decode_clean_shutdown(&text).expect("Kafka wrote valid data");
                     checkpoint::encode_clean_shutdown(epoch)
                 }
                 names::PARTITION_METADATA => {
-                    let id = checkpoint::decode_partition_metadata(&text).expect("Kafka's own");
+                    let id = checkpoint::decode_partition_metadata(&text).expect("Kafka wrote valid data");
                     checkpoint::encode_partition_metadata(id)
                 }
                 names::LEADER_EPOCHS if text.is_empty() => Vec::new(),
-                names::LEADER_EPOCHS => Epochs::decode(&text).expect("Kafka's own").encode(),
+                names::LEADER_EPOCHS => Epochs::decode(&text).expect("Kafka wrote valid data").encode(),
                 names::RECOVERY_POINTS | names::LOG_STARTS | names::HIGH_WATERMARKS | names::CLEANER => {
-                    let all = checkpoint::decode_offsets(&text).expect("Kafka's own");
+                    let all = checkpoint::decode_offsets(&text).expect("Kafka wrote valid data");
                     let entries = all.iter().map(|entry| (&*entry.topic, entry.partition, entry.offset));
                     checkpoint::encode_offsets(entries)
                 }
@@ -163,18 +162,18 @@ fn aborted_transactions_are_written_again_byte_for_byte() {
     assert!(count > 50, "{count}");
 }
 
-/// A record's type, the version of its value if it has one, and both written again.
+/// A record's type, the version of its value if it has one, and its re-encoded key and value.
 type Again = (i16, Option<i16>, Vec<u8>, Option<Vec<u8>>);
 
 macro_rules! again {
     ($family:ident, $key:expr, $value:expr) => {{
-        let read = $family::Key::decode_framed($key).expect("Kafka's own");
+        let read = $family::Key::decode_framed($key).expect("Kafka wrote valid data");
         let (kind, mut key) = (read.type_id(), Vec::new());
-        read.encode_framed(&mut key).expect("it was read");
+        read.encode_framed(&mut key).expect("a decoded record encodes");
         let Some(bytes) = $value else { return (kind, None, key, None) };
-        let (read, version) = $family::Value::decode_framed(kind, bytes).expect("Kafka's own");
+        let (read, version) = $family::Value::decode_framed(kind, bytes).expect("Kafka wrote valid data");
         let mut value = Vec::new();
-        read.encode_framed(&mut value, version).expect("it was read");
+        read.encode_framed(&mut value, version).expect("a decoded record encodes");
         (kind, Some(version), key, Some(value))
     }};
 }
@@ -200,7 +199,7 @@ fn count(archive: &Archive, topic: &str) -> i32 {
 fn partition_of(key: &[u8], count: i32) -> i32 {
     let name_end = 4 + usize::from(u16::from_be_bytes([key[2], key[3]]));
     let mut name = String::from_utf8(key[4..name_end].to_vec()).expect("names are text");
-    // Only keys of share groups' state go on with a topic id, of sixteen bytes, and a partition.
+    // Only share group state keys continue with a topic id, of sixteen bytes, and a partition.
     if let Some((id, partition)) = key[name_end..].split_at_checked(16).filter(|(_, rest)| rest.len() == 4) {
         let partition = i32::from_be_bytes(partition.try_into().expect("four bytes"));
         name += &format!(":{}:{partition}", Uuid(id.try_into().expect("sixteen bytes")));
@@ -236,7 +235,7 @@ fn records_of_coordinators_are_written_again_byte_for_byte() {
             }
         }
     }
-    // A row of the page's table: the topic, the type, the versions that its values were met in.
+    // A row of the table in `FORMAT.md`: the topic, the record type and the value versions seen.
     let rows: Vec<String> = seen
         .iter()
         .map(|((topic, kind), versions)| {
@@ -253,7 +252,7 @@ fn records_of_coordinators_are_written_again_byte_for_byte() {
 fn logs(archive: &Archive) -> BTreeMap<String, (i64, BTreeSet<i64>, i64)> {
     let mut logs: BTreeMap<String, (i64, BTreeSet<i64>, i64)> = BTreeMap::new();
     for (path, packed) in archive.files() {
-        let (dir, name) = (file_name(path.parent().expect("it lies in a log dir")), file_name(path));
+        let (dir, name) = (file_name(path.parent().expect("the file is in a log dir")), file_name(path));
         if DirName::parse(dir).is_none_or(|dir| dir.kind != DirKind::Current) {
             continue;
         }
@@ -276,9 +275,11 @@ fn a_clean_stop_leaves_every_end_in_the_checkpoints_and_a_snapshot_there() {
         let logs = logs(&archive);
         let checkpoint = |file: &str| -> BTreeMap<String, i64> {
             let of = archive.files().filter(|(path, _)| file_name(path) == file);
-            of.flat_map(|(_, packed)| checkpoint::decode_offsets(&packed.bytes()).expect("Kafka's own"))
-                .map(|entry| (DirName::current(&entry.topic, entry.partition), entry.offset.0))
-                .collect()
+            of.flat_map(|(_, packed)| {
+                checkpoint::decode_offsets(&packed.bytes()).expect("Kafka wrote valid data")
+            })
+            .map(|entry| (DirName::current(&entry.topic, entry.partition), entry.offset.0))
+            .collect()
         };
         let (points, marks) = (checkpoint(names::RECOVERY_POINTS), checkpoint(names::HIGH_WATERMARKS));
         let starts = checkpoint(names::LOG_STARTS);

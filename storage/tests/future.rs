@@ -1,4 +1,4 @@
-//! Copies of logs in other log dirs, step by step, while the log is written to.
+//! Future replicas: copying a log to another log dir while it gets appends.
 
 mod support;
 
@@ -12,7 +12,7 @@ use support::mem::MemDisk;
 
 const LOG: &str = "00000000000000000000.log";
 
-/// More is written during each sync than may be left to be made durable.
+/// More is appended during each sync than the final step may leave unsynced.
 #[test]
 fn a_log_that_is_written_quickly_is_copied_all_the_same() {
     let (disk, from) = (MemDisk::default(), Path::new("/a/t-0"));
@@ -32,7 +32,7 @@ fn a_log_that_is_written_quickly_is_copied_all_the_same() {
         replica.step(&disk, from, &parts).unwrap();
         size += if disk.synced_len(&copy) > durable { 6 << 20 } else { 100_000 };
     }
-    panic!("it never comes near");
+    panic!("the copy never catches up");
 }
 
 /// Appends are paused during the final step, and each file costs a sync.
@@ -53,7 +53,7 @@ fn little_is_left_for_the_end_of_a_log_of_many_small_segments() {
     while !replica.is_near(&parts) {
         replica.step(&disk, from, &parts).unwrap();
         steps_count += 1;
-        assert!(steps_count < 5, "it never comes near");
+        assert!(steps_count < 5, "the copy never catches up");
     }
     let before = disk.operations();
     replica.settle(&disk, from, &parts).unwrap();

@@ -1,5 +1,5 @@
-//! Directories of Apache Kafka with bytes changed, files cut, grown, lost or swapped at random: opening and
-//! reading never panics and comes to an end, and what is served with a right checksum is what was there.
+//! Corrupts Kafka's directories at random: changed bytes, and truncated, extended, deleted or swapped files.
+//! Opening and reading must terminate without a panic, and a batch with a valid CRC must be an original one.
 
 mod support;
 

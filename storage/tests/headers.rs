@@ -40,8 +40,8 @@ fn sound() -> Vec<u8> {
     batches((0..90).step_by(3))
 }
 
-/// `sound` with each bit flipped in turn of the base offset, length, format and last offset of the batch 9 to
-/// 11.
+/// The valid log with one bit flipped, for each bit in the base offset, length, magic and last offset delta
+/// of the batch at offsets 9 to 11.
 fn flips() -> impl Iterator<Item = (String, Vec<u8>)> {
     let sound = sound();
     (0..12).chain([16]).chain(23..27).flat_map(|at| (0..8).map(move |bit| (at, bit))).map(move |(at, bit)| {
@@ -126,9 +126,9 @@ fn what_is_appended_behind_a_hole_at_the_end_is_found() {
         position: size,
         position_end: 2 * size,
     });
-    // The limit lies in the hole, and no batch behind it.
+    // The limit is in the hole, and no batch follows the hole.
     let Ok(Located::Lookup(mut lookup)) = log.locate(Offset(0), 1000, Offset(3), true) else {
-        panic!("nothing is known of the limit");
+        panic!("the limit's position needs a look-up");
     };
     log.learn(&run_lookup(&disk, &mut lookup).unwrap());
     for _ in 0..20 {

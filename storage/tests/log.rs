@@ -206,12 +206,12 @@ fn segments_roll_by_size_time_index_and_jitter_as_kafkas_do() {
         append(log, &disk, at, &mut batch(1, 10, timestamp)).unwrap();
         log.active_base().0
     };
-    // Record time, not the clock.
+    // `segment.ms` uses record timestamps, not the clock.
     assert_eq!(bases(&mut log, 5000, 2_000_000), 0);
     assert_eq!(bases(&mut log, 6000, 9_000_000), 0);
     assert_eq!(bases(&mut log, 6001, 9_000_000), 2);
     assert_eq!(bases(&mut log, 100, 9_000_000), 2);
-    // Without record time, the clock.
+    // Without record timestamps it uses the clock.
     assert_eq!(bases(&mut log, 7002, 9_000_000), 4);
     log.roll(now(9_000_000));
     assert_eq!(bases(&mut log, -1, 9_000_900), 5);
@@ -253,7 +253,7 @@ fn retention_deletes_whole_segments_below_the_high_watermark() {
     assert!(read(&mut log, &disk, Offset(0), 100, true).is_err());
     let start = log.log_start();
     assert_eq!(read_all(&mut log, &disk, start, 100).first().map(|b| b.0), Some(start.0));
-    // Everything is too old: an empty segment takes the last one's place.
+    // All segments have expired, so the log rolls to an empty one.
     log.set_config(LogConfig { retention_ms: 10, ..config.clone() });
     assert!(log.delete_old_segments(now(2000)).by_time > 0);
     assert_eq!((log.segments_count(), log.size_bytes()), (1, 0));
@@ -294,7 +294,7 @@ fn all_segments_can_be_deleted_on_a_full_disk() {
     log.on_high_watermark(log.end());
     disk.fail_writes(true);
     assert_eq!(log.delete_old_segments(now(2000)).by_time, 1);
-    let Some(storage::work::Work::Delete(delete)) = log.next_work() else { panic!("it is owed") };
+    let Some(storage::work::Work::Delete(delete)) = log.next_work() else { panic!("a deletion is pending") };
     storage::jobs::perform::rename_deleted(&disk, &delete).unwrap();
     disk.fail_writes(false);
     let log = reopen(&disk, &config, false, Offset(0));
@@ -315,7 +315,7 @@ fn a_renaming_that_failed_is_done_with_the_next_one_so_that_no_gap_is_left() {
     log.on_high_watermark(log.end());
     let before = log.segments_count();
     assert!(log.delete_old_segments(now(last - 5)).by_time > 0);
-    assert!((2..before).contains(&log.segments_count()), "some of them go");
+    assert!((2..before).contains(&log.segments_count()), "only some segments are deleted");
     // The rename fails. The next retention check deletes the rest and succeeds.
     let failed = log.next_work();
     assert!(matches!(failed, Some(storage::work::Work::Delete(_))), "{failed:?}");
@@ -336,11 +336,14 @@ fn a_superseded_deletion_is_no_longer_pending() {
         log.on_high_watermark(log.end());
         assert_eq!(log.delete_old_segments(now(at + 100)).by_time, 1);
         let works: Vec<_> = std::iter::from_fn(|| log.next_work()).collect();
-        works.into_iter().find(|work| matches!(work, storage::work::Work::Delete(_))).expect("it is owed")
+        works
+            .into_iter()
+            .find(|work| matches!(work, storage::work::Work::Delete(_)))
+            .expect("a deletion is pending")
     };
     let (first, second) = (delete_all(1000), delete_all(2000));
     assert!(log.is_pending(&first) && log.is_pending(&second));
-    let storage::work::Work::Delete(delete) = &second else { unreachable!("it was looked for") };
+    let storage::work::Work::Delete(delete) = &second else { unreachable!("the work is a deletion") };
     storage::jobs::perform::rename_deleted(&disk, delete).unwrap();
     log.deleted(delete);
     // Running it now would recreate the segment that was empty between the two deletions.
@@ -377,7 +380,7 @@ fn deleted_records_are_out_of_range_and_their_segments_go_with_retention() {
     assert_eq!(log.delete_records(Offset(20)), Ok(false));
     assert!(read(&mut log, &disk, Offset(32), 100, true).is_err());
     let (bytes, _) = read(&mut log, &disk, Offset(33), 100, true).unwrap();
-    assert_eq!(i64::from_be_bytes(bytes[..8].try_into().unwrap()), 32, "the batch that holds it comes whole");
+    assert_eq!(i64::from_be_bytes(bytes[..8].try_into().unwrap()), 32, "the whole batch is returned");
     assert!(log.delete_old_segments(now(0)).below_start > 0);
     assert_eq!(log.log_start(), Offset(33));
     log.restart_at(Offset(500), now(0));
@@ -435,12 +438,12 @@ fn a_follower_truncates_behind_damage_too() {
             append(&mut log, &disk, n, &mut batch(3, 50, 1000)).unwrap();
         }
         let size = log.size_bytes() / 10;
-        log.segments().next().expect("it has one");
+        log.segments().next().expect("a log has a segment");
         let path = Path::new("/data/t-0/00000000000000000000.log");
         disk.open(path, OpenMode::Write).unwrap().write_at(&[0xff; 30], damaged * size).unwrap();
         let rules = options(&config, true, log.end());
         let (loaded, _) = truncate_log(&disk, Path::new("/data/t-0"), Offset(18), &rules).unwrap();
-        assert_eq!(loaded.end, Offset(end), "damage in batch {damaged}");
+        assert_eq!(loaded.end, Offset(end), "corruption in batch {damaged}");
     }
 }
 
@@ -485,7 +488,7 @@ fn files_keep_no_descriptor_for_good() {
     };
     assert!(open_count(&mut log) > 3);
     drop(log.close_files(false));
-    assert_eq!(open_count(&mut log), 1, "an error of the kernel would go with the last descriptor");
+    assert_eq!(open_count(&mut log), 1, "closing an unsynced file could lose a write-back error");
     let plan = log.sync_plan().expect("the active segment was never synced");
     storage::jobs::perform::sync(&disk, &plan).unwrap();
     log.synced(plan.upto, now(1000));
@@ -494,7 +497,7 @@ fn files_keep_no_descriptor_for_good() {
     assert_eq!(read_all(&mut log, &disk, Offset(0), 1000).len(), 100);
 }
 
-/// The next start would take it for the begin of the log.
+/// The next startup would treat the recreated file as the log's first segment.
 #[test]
 fn a_read_does_not_recreate_a_deleted_segment() {
     let disk = MemDisk::default();
@@ -505,7 +508,9 @@ fn a_read_does_not_recreate_a_deleted_segment() {
     }
     drop(log.close_files(false));
     let end = log.end();
-    let Ok(Located::Range(range)) = log.locate(Offset(0), 1, end, false) else { panic!("it is there") };
+    let Ok(Located::Range(range)) = log.locate(Offset(0), 1, end, false) else {
+        panic!("the position is known")
+    };
     let path = range.file.path().to_owned();
     disk.rename(&path, &path.with_extension("log.deleted")).unwrap();
     assert_eq!(range.file.get(&disk).err().map(|error| error.kind()), Some(std::io::ErrorKind::NotFound));
@@ -518,7 +523,7 @@ fn a_flush_is_due_by_count_and_by_time() {
     let config = LogConfig { flush_messages: 10, flush_ms: 500, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
     log.synced(log.end(), now(1000));
-    assert!(!log.sync_due(now(5000)), "nothing waits");
+    assert!(!log.sync_due(now(5000)), "no record is unsynced");
     append(&mut log, &disk, 1000, &mut batch(5, 10, 0)).unwrap();
     assert!(!log.sync_due(now(1400)));
     assert!(log.sync_due(now(1500)));
@@ -604,7 +609,7 @@ fn a_full_disk_opens_what_it_holds_without_indexes_and_makes_them_later() {
         assert_eq!(indexes(&disk), 0);
     }
     disk.fail_writes(false);
-    // Appends go on where there are no indexes, and what they add is found.
+    // Indexes are rebuilt once there is space. Appends to a log without indexes succeed and are readable.
     let mut again = reopen(&disk, &config, false, Offset(0));
     assert_eq!(indexes(&disk), 2 * segments);
     assert_eq!(read_all(&mut again, &disk, Offset(0), 1000), expected);
@@ -647,13 +652,13 @@ fn what_was_appended_before_the_last_two_ages_is_not_taken_for_resident() {
     for _ in 0..5 {
         append(&mut log, &disk, 1000, &mut batch(1, 5, 1000)).unwrap();
     }
-    assert_eq!(resident(&mut log), [7, 8, 9], "nor what lies further behind the end than is allowed");
+    assert_eq!(resident(&mut log), [7, 8, 9], "at most resident_bytes are resident");
     log.enter_age(5);
     log.enter_age(6);
     assert_eq!(resident(&mut log), [0; 0]);
 }
 
-/// A power loss may take the end of one segment and the beginning of the next, and leave what lies behind.
+/// A power loss may lose the end of one segment and the start of the next, but keep later batches.
 #[test]
 fn sound_batches_behind_a_hole_that_spans_two_segments_are_kept() {
     let disk = MemDisk::default();
@@ -677,7 +682,7 @@ fn sound_batches_behind_a_hole_that_spans_two_segments_are_kept() {
     assert_eq!(holes, [(second.0 - 5, second.0), (second.0, second.0 + 5)]);
 }
 
-/// As the metadata log is opened after a power loss.
+/// Uses the rules by which the metadata log is opened after a power loss.
 #[test]
 fn a_segment_that_was_never_synced_may_be_torn_between_two_batches() {
     for is_synced in [false, true] {

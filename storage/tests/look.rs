@@ -14,7 +14,7 @@ use support::{append, batch, close, log_of, options};
 
 const DIR: &str = "/data/t-0";
 
-/// One record, and a clean shutdown behind it.
+/// A log with one record, after a clean shutdown.
 fn closed() -> (MemDisk, LogConfig) {
     let (disk, config) = (MemDisk::default(), LogConfig::default());
     create_partition(&disk, Path::new(DIR), None, Offset(0)).unwrap();
@@ -26,15 +26,15 @@ fn closed() -> (MemDisk, LogConfig) {
     (disk, config)
 }
 
-/// A start has as many of these to pay for as there are partitions.
+/// Startup pays this cost for every partition.
 #[test]
 fn a_look_lists_the_directory_once_and_opens_each_file_once() {
     let (disk, config) = closed();
     let before = disk.operations();
     let looked = try_open_log_quickly(&disk, Path::new(DIR), &options(&config, true, Offset(1))).unwrap();
-    // The list; epochs, time index, log, producer snapshot. The offset index is empty.
+    // One listing, and four opens: epochs, time index, log, producer snapshot. The offset index is empty.
     assert_eq!(disk.operations() - before, 5);
-    let (loaded, report) = looked.expect("nothing is wrong with it");
+    let (loaded, report) = looked.expect("the log needs no recovery");
     assert_eq!((loaded.end, report.to_string()), (Offset(1), String::new()));
 }
 
@@ -67,6 +67,6 @@ fn an_empty_log_opens_without_pending_work() {
     let new = NewPartition { path, topic_id: Uuid::ZERO, epoch: Some(LeaderEpoch(3)) };
     create_partitions(&disk, Path::new("/data"), &[new]).pop().unwrap().unwrap();
     let looked = try_open_log_quickly(&disk, Path::new(DIR), &options(&config, true, Offset(0))).unwrap();
-    let mut log = log_of(looked.expect("nothing is wrong with it").0, &config);
+    let mut log = log_of(looked.expect("the log needs no recovery").0, &config);
     assert!(log.next_work().is_none());
 }

@@ -74,7 +74,10 @@ fn a_stop_anywhere_leaves_whole_files_or_none() {
                 assert_eq!(says.unwrap(), Some(partition.topic_id), "stop {stop}");
             }
             if made.is_ok() {
-                assert!(disk.open(&name, OpenMode::Read).is_ok(), "stop {stop}: what is made is durable");
+                assert!(
+                    disk.open(&name, OpenMode::Read).is_ok(),
+                    "stop {stop}: a created partition is durable"
+                );
             }
             if disk.create_dir(&partition.path).is_ok() {
                 continue;
@@ -86,7 +89,7 @@ fn a_stop_anywhere_leaves_whole_files_or_none() {
     }
 }
 
-/// A disk of a process that may open so many files, and has no descriptor left then.
+/// A disk that fails with EMFILE after a given number of opens.
 struct Starved<'d>(&'d MemDisk, AtomicU32);
 
 const EMFILE: i32 = 24;
@@ -127,7 +130,7 @@ impl Disk for Starved<'_> {
     }
 }
 
-/// A retry would take a leftover directory for another topic's, and wait for its deletion.
+/// A retry would mistake a leftover directory for another topic's, and wait for its deletion.
 #[test]
 fn creation_without_descriptors_leaves_no_directory() {
     for opened in 0..8 {

@@ -221,7 +221,7 @@ fn overlapping_segments_are_deleted_once_the_log_start_has_passed_them() {
     assert_eq!(
         lineage(&cut, 100, 300).start_by_time(&log, Timestamp(150)),
         Offset(150),
-        "its start is cut off"
+        "the log starts inside the segment"
     );
 }
 

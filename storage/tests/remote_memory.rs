@@ -6,7 +6,7 @@ use storage::epochs::EpochStart;
 use storage::remote::records::Change;
 use storage::remote::{RemoteLog, RemoteSegment, SegmentState};
 
-/// Includes what the allocator wastes.
+/// Includes allocator overhead.
 fn resident_bytes() -> i64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();

@@ -59,7 +59,7 @@ impl Life {
         }
     }
 
-    /// Stops and starts; the pages that the start read.
+    /// Restarts the log, and returns the pages that the startup read.
     fn restart(&mut self, clean: bool) -> u64 {
         if clean {
             close(&mut self.log, &self.disk).unwrap();
@@ -104,7 +104,7 @@ impl Batch {
     }
 }
 
-/// Five batches of producer 1 with `between` batches of others of some 5 KB behind each of them.
+/// Five batches of producer 1, each followed by `between` batches of about 5 KB from another producer.
 fn five_among_others(between: i32, timestamp: i64) -> (Life, Vec<Batch>, Vec<i64>) {
     let mut life = Life::new(LogConfig::default(), Offset(0));
     let mut theirs = 0;
@@ -133,7 +133,7 @@ fn all_five_in_flight_are_answered_with_their_offsets_after_a_clean_stop_and_aft
                 }
                 life.write(Batch { sequence: -1, ..batch(-1, -1, 3) });
             }
-            // Again and again: what a start has found is found by the next one too.
+            // The restored batches survive repeated restarts.
             for _ in 0..3 {
                 life.restart(clean);
                 for &((id, n), offset) in &offsets {
@@ -206,7 +206,8 @@ fn markers_between_batches_are_not_counted_among_them() {
 
 #[test]
 fn sequences_that_wrap_lead_on() {
-    // In the middle of a batch, and between two; the latter only where so many records can have been written.
+    // The sequence wraps within a batch, or between two. The latter needs offsets high enough for 2^31
+    // records.
     for (from, start) in [(i32::MAX - 6, 0), (i32::MAX - 9, 1i64 << 31), (i32::MAX - 9, (1 << 31) + 5)] {
         for clean in [true, false] {
             let mut life = Life::new(LogConfig::default(), Offset(start));
@@ -288,7 +289,7 @@ fn a_producer_is_known_after_its_records_were_deleted() {
 #[test]
 fn five_among_hundreds_of_others_are_found() {
     for clean in [true, false] {
-        // The fifth lies some 2 MB in front of the first.
+        // The fifth batch is about 2 MB after the first.
         let (mut life, five, offsets) = five_among_others(80, THEN);
         life.restart(clean);
         let answers: Vec<_> = five.iter().map(|&one| life.resend(one).unwrap()).collect();
@@ -318,8 +319,7 @@ fn small_batches_and_an_index_without_entries_cost_no_more() {
         for n in 0..40_000 {
             life.write(batch(2, n, 1));
         }
-        // The tail's check reads all of a segment without index entries, as the last one's batches must be
-        // seen.
+        // Without index entries, the tail check scans the whole segment.
         let walked = if index_interval_bytes == 4096 { 0 } else { life.log.size_bytes() / 4096 + 100 };
         let pages = life.restart(true);
         assert!(pages < PAGES_MAX + walked, "{pages} pages");

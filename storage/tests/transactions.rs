@@ -1,5 +1,4 @@
-//! Transactions and idempotent producers over a disk in memory: what readers may see, what retries are
-//! answered, what a restart remembers.
+//! Transactions and idempotent producers on an in-memory disk: visibility, deduplication and restarts.
 
 mod support;
 
@@ -57,8 +56,7 @@ fn aborted(log: &Log) -> Vec<(i64, i64, i64)> {
     log.aborted(Offset(0), log.end()).map(|txn| (txn.producer_id.0, txn.first.0, txn.last.0)).collect()
 }
 
-/// A producer's transactions of one record each, closed; then the format byte of the batch at `damaged`
-/// changes.
+/// A closed log of one-record transactions, with a corrupt magic byte in the batch at index `damaged`.
 fn damaged_transactions(commits: &[bool], damaged: usize) -> MemDisk {
     let disk = MemDisk::default();
     let mut log = fresh(&disk, &LogConfig::default());
@@ -255,7 +253,7 @@ fn a_full_disk_opens_a_log_with_aborted_transactions() {
     assert_eq!(aborted(&reopen(true, log.end())), [(1, 0, 3), (1, 4, 7)]);
 }
 
-/// A coordinator that is stopped before it has written that all is done sends its markers again.
+/// A coordinator that stops before it has recorded a transaction's completion resends the markers.
 #[test]
 fn a_segment_whose_abort_marker_ends_nothing_lacks_no_index() {
     let (disk, config) = (MemDisk::default(), LogConfig::default());
@@ -302,7 +300,7 @@ fn upper_bound_of_a_range_is_within_one_batch_after_a_look_up_of_its_end() {
             let (bytes, _) = read(&mut log, &disk, from, max_bytes, true).unwrap();
             let end = from.plus(MixedBatches::new(&bytes).map_while(Result::ok).count() as i64);
             let Ok(Located::Range(range)) = log.locate(from, max_bytes, log.end(), true) else {
-                panic!("the read has found it");
+                panic!("the read has cached the position");
             };
             if let UpperBound::Loose(bound) = log.upper_bound_of(&range) {
                 assert!(bound >= end);

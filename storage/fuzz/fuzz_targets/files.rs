@@ -1,4 +1,4 @@
-//! The small files beside a log: what reads can be written, and reads to the same again.
+//! Fuzzes the small files next to a log: anything that decodes must survive an encode and decode round trip.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -53,7 +53,7 @@ fuzz_target!(|bytes: &[u8]| {
             let _ = (DirName::parse(name), names::offset_of(name, ".log"), names::leading_offset(name));
         }
         7 => {
-            // A file shorter or longer than its entries, with keys in any order: the search ends.
+            // The search terminates even if the file has the wrong length or unsorted keys.
             let index = Index::<OffsetEntry>::new(b as u32 * 8);
             let Found::Search(mut search) = index.lookup(Offset(a * 3)) else { return };
             for _ in 0..16 {
@@ -83,7 +83,7 @@ fn producers(bytes: &[u8]) {
         producers.load(id, entry);
     }
     let written = snapshot::encode(&producers);
-    let again = snapshot::decode(&written).expect("what was written can be read");
+    let again = snapshot::decode(&written).expect("encoded state decodes");
     let mut copy = Producers::new(end, 1 << 20);
     for (id, entry) in again {
         copy.load(id, entry);
@@ -98,7 +98,7 @@ fn producers(bytes: &[u8]) {
 
 fn epochs(bytes: &[u8], a: i64, b: i64) {
     let Ok(mut epochs) = Epochs::decode(bytes) else { return };
-    let again = Epochs::decode(&epochs.encode()).expect("what was written can be read");
+    let again = Epochs::decode(&epochs.encode()).expect("encoded state decodes");
     assert_eq!(again.entries(), epochs.entries());
     let _ = epochs.end_offset_for(LeaderEpoch(a as i32), Offset(b));
     let _ = epochs.epoch_for(Offset(b));
@@ -106,10 +106,10 @@ fn epochs(bytes: &[u8], a: i64, b: i64) {
     epochs.roll_back(Offset(b));
     epochs.truncate_from_start(Offset(a));
     epochs.truncate_from_end(Offset(b));
-    let _ = Epochs::decode(&epochs.encode()).expect("what was written can be read");
+    let _ = Epochs::decode(&epochs.encode()).expect("encoded state decodes");
 }
 
-/// The log's own reading of a header says what the codec's says, where it takes the batch at all.
+/// If the log's header parser accepts a batch, it must agree with the protocol codec.
 fn batches(bytes: &[u8]) {
     for batch in MixedBatches::new(bytes).flatten() {
         let whole = match &batch {
@@ -123,9 +123,9 @@ fn batches(bytes: &[u8]) {
         assert_eq!(header.crc_matches(whole), batch.check_crc().is_ok());
         let info = BatchInfo::parse(whole);
         if let MixedBatch::V2(view) = &batch {
-            let info = info.expect("it is whole");
+            let info = info.expect("the batch is complete");
             assert_eq!(info.last_offset_delta, view.last_offset_delta());
-            // A sequence below -1 is none; no producer gets one past validation.
+            // Produce validation rejects sequences below -1.
             assert!(view.base_sequence() < -1 || info.last_sequence() == view.last_sequence());
             assert_eq!((info.control, info.transactional), (view.is_control(), view.is_transactional()));
         }

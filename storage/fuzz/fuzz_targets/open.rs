@@ -1,5 +1,5 @@
-//! A partition's directory of any bytes: opening, reading, appending and closing come to an end, what was
-//! appended is served, and what was closed opens again with nothing lost.
+//! Fuzzes a partition directory with arbitrary contents. Open, read, append and close must terminate, an
+//! appended batch must be readable, and a closed log must reopen without loss.
 #![no_main]
 
 #[path = "../../tests/support/mod.rs"]
@@ -37,7 +37,7 @@ fuzz_target!(|bytes: &[u8]| {
     let Some((&[flags, point, start], mut rest)) = bytes.split_first_chunk() else { return };
     let disk = MemDisk::default();
     let dir = Path::new("/data/t-0");
-    storage::Disk::create_dir(&disk, dir).expect("memory takes a directory");
+    storage::Disk::create_dir(&disk, dir).expect("memory does not fail");
     while let Some((&[name, high, low], tail)) = rest.split_first_chunk() {
         let size = tail.len().min(usize::from(u16::from_be_bytes([high, low])));
         let mut content = tail[..size].to_vec();
@@ -67,7 +67,7 @@ fuzz_target!(|bytes: &[u8]| {
     let mut log = log_of(loaded, &config);
     let mut offset = log.log_start();
     assert!(offset <= log.end());
-    // A log of a few batches may say it spans any number of offsets.
+    // A log of a few batches may claim to span any number of offsets.
     for _ in 0..100 {
         if offset >= log.end() {
             break;
@@ -85,7 +85,7 @@ fuzz_target!(|bytes: &[u8]| {
     }
     let _ = log.aborted(log.log_start(), log.end()).count();
     if let Ok(base) = append(&mut log, &disk, 1, &mut batch(2, 10, 1)) {
-        let (served, _) = support::read(&mut log, &disk, base, 1000, true).expect("it was appended");
+        let (served, _) = support::read(&mut log, &disk, base, 1000, true).expect("the batch was appended");
         assert_eq!(Header::parse(&served).map(|header| header.base), Ok(base));
     }
     let end = log.end();
@@ -99,7 +99,7 @@ fuzz_target!(|bytes: &[u8]| {
     perform(&mut log, &disk).expect("memory does not fail");
 });
 
-/// Puts checksums right, since no fuzzer guesses one.
+/// Recomputes the CRCs, which the fuzzer cannot guess.
 fn put_right(name: &str, content: &mut [u8]) {
     if name.ends_with(".snapshot") && content.len() > 6 {
         let crc = crc32c::crc32c(&content[6..]);

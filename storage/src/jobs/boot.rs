@@ -18,7 +18,7 @@ use super::perform::is_full;
 use super::unsynced;
 use crate::file::{Disk, FileRef, read_full};
 
-/// The length of `.lock` after a failed sync. The name of a OS boot, a UUID, is shorter.
+/// The length of `.lock` after a failed sync. A boot id, a UUID, is shorter.
 pub const FAILED_SYNC_LEN: usize = 64;
 
 /// The boot id to write to `.lock` once the log has been recovered after a reboot.
@@ -30,7 +30,7 @@ pub struct BootNote {
 }
 
 impl BootNote {
-    /// Names the OS boot in the lock of a dir.
+    /// Prepares to record the boot id `boot` in the `.lock` of `dir`.
     #[must_use]
     pub fn new(dir: &Path, lock: FileRef, boot: &str) -> Self {
         Self { dir: dir.to_owned(), lock, boot: boot.into() }
@@ -54,7 +54,7 @@ impl BootNote {
         write().or_else(|error| if is_full(&error) { Ok(()) } else { Err(error) })
     }
 
-    /// Whether `.lock` names another OS boot than this one.
+    /// Whether `.lock` has the id of a different boot.
     pub fn is_pending(&self, disk: &dyn Disk) -> io::Result<bool> {
         let mut bytes = [0; FAILED_SYNC_LEN];
         let len = read_full(self.lock.get(disk)?, &mut bytes, 0)?;
@@ -62,13 +62,13 @@ impl BootNote {
         Ok(!name.is_empty() && name != self.boot.as_bytes())
     }
 
-    /// Tells the next start that a sync has failed. Not durable: it matters only as long as the page cache
+    /// Records a failed sync for the next startup. Not durable: it matters only as long as the page cache
     /// lasts.
     pub fn mark_failed_sync(&self, disk: &dyn Disk) -> io::Result<()> {
         self.lock.get(disk)?.set_len(FAILED_SYNC_LEN as u64)
     }
 
-    /// Whether a sync has failed in this OS boot, and the logs were not written again since.
+    /// Whether a sync has failed in this OS boot, and the logs have not been rewritten since.
     pub fn has_failed_sync(&self, disk: &dyn Disk) -> io::Result<bool> {
         Ok(self.lock.get(disk)?.len()? == FAILED_SYNC_LEN as u64 && !self.is_pending(disk)?)
     }

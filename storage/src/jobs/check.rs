@@ -21,7 +21,7 @@ use crate::txn_index::{self, AbortedTxn};
 
 /// Indexes up to this size are read and checked whole.
 const WHOLE_BYTES_MAX: u64 = 16 << 10;
-/// Unindexed bytes at the end of a segment beyond which its index is taken for incomplete.
+/// Unindexed bytes at the end of a segment beyond which its index is considered incomplete.
 const UNINDEXED_BYTES_MAX: u64 = 1 << 20;
 const TXNINDEX_BYTES_MAX: u64 = 1 << 30;
 
@@ -94,8 +94,8 @@ struct Seen<E> {
     last: Option<E>,
 }
 
-/// Number of entries and the last one; `None` if the file is missing, has an odd size or is not in order as
-/// far as looked.
+/// Returns the entry count and the last entry; `None` if the file is missing, ends in a partial entry, or the
+/// inspected entries are out of order.
 fn read_index<E: Entry>(
     disk: &dyn Disk,
     files: &Files,
@@ -135,8 +135,8 @@ fn read_index<E: Entry>(
     Ok(in_order.then_some(Seen { count, last: Some(last) }))
 }
 
-/// Walks the batches from the last index entry to the end: they must fit, the last one's checksum too, and
-/// the indexes must know their largest timestamp. Returns the segment's end.
+/// Scans the batches after the last index entry, and returns the segment's end offset. Their offsets must
+/// increase, the last CRC must match, and the time index must have their largest timestamp.
 fn walk_tail(
     walk: &mut Walk<'_>,
     base: Offset,
@@ -154,7 +154,7 @@ fn walk_tail(
                     return Ok(None);
                 }
                 if first && let Some(entry) = index.last {
-                    // Kafka's followers name the last offset of several batches appended at once.
+                    // Kafka's followers index the last offset of several batches appended at once.
                     if entry.offset < header.last {
                         return Ok(None);
                     }
@@ -163,7 +163,8 @@ fn walk_tail(
                 if header.max_timestamp > tip.max_timestamp {
                     return Ok(None);
                 }
-                // Kafka 3.6 names the record that has it, later ones the last of its batch.
+                // Kafka 3.6 indexes the offset of the record with that timestamp; later versions index the
+                // batch's last offset.
                 largest_seen |= header.max_timestamp == tip.max_timestamp
                     && (end..=header.last).contains(&tip.max_offset);
                 end = Offset(header.last.0 + 1);
@@ -189,7 +190,7 @@ fn one_batch_to_the_end(log: &dyn File, start: u64, size: u64) -> io::Result<boo
     Ok(walk.position() + UNINDEXED_BYTES_MAX >= size)
 }
 
-/// The largest timestamp of the first batch: rolls by time are counted from it.
+/// The largest timestamp of the first batch, from which `segment.ms` counts.
 fn first_timestamp(walk: &mut Walk<'_>) -> io::Result<Option<Timestamp>> {
     walk.seek(0);
     Ok(match walk.next_header()? {
@@ -198,7 +199,7 @@ fn first_timestamp(walk: &mut Walk<'_>) -> io::Result<Option<Timestamp>> {
     })
 }
 
-/// The entries of a segment's `.txnindex`; `None` if it is damaged.
+/// The entries of a segment's `.txnindex`; `None` if it is corrupt.
 pub(super) fn read_txnindex(
     disk: &dyn Disk,
     files: &Files,

@@ -24,7 +24,7 @@ const READ_BYTES: u32 = 256 << 10;
 pub struct SegmentCheck {
     log: FileRef,
     size_bytes: u32,
-    /// Of the next read.
+    /// The position of the next read.
     position: u32,
     checker: Checker,
     holes: Vec<Hole>,
@@ -85,7 +85,7 @@ impl SegmentCheck {
     }
 }
 
-/// Changes no file. After an error the copy is planned again.
+/// Builds the store's copy request without changing any file. After an error the caller plans the copy again.
 pub fn prepare(disk: &dyn Disk, closed: ClosedSegment, segment: StoredSegment) -> io::Result<SegmentCopy> {
     let producer_snapshot = IndexSource::Bytes(snapshot_at_end(disk, &closed)?.into());
     // The log may have been truncated, moved or deleted, and the files read may be another log's.

@@ -1,7 +1,7 @@
 //! Operations on a log dir: listing, identity, checkpoints, and creating and deleting partition directories.
 //!
-//! The lock (`.lock`, taken with fcntl on one descriptor that is held to the end) is the I/O layer's
-//! business; it is taken before anything here is called, and the file is removed last at a clean shutdown.
+//! The I/O layer locks `.lock` with fcntl before any of these functions is called, and keeps that descriptor
+//! open. A clean shutdown removes the file last.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ const TEXT_BYTES_MAX: u64 = 256 << 20;
 #[derive(Clone, Debug)]
 pub struct LockedDir {
     pub path: PathBuf,
-    /// Its id in `meta.properties`; Kafka's `LOST` where its disk has failed.
+    /// The directory id in `meta.properties`; Kafka's `LOST` if its disk has failed.
     pub id: Uuid,
     /// Set if the OS has rebooted since the boot id was last recorded.
     pub restarted: Option<BootNote>,
@@ -45,15 +45,15 @@ pub struct LogDir {
     pub meta: Option<Result<MetaProperties, String>>,
     /// Partition directories in the order of their names, the metadata partition included.
     pub partitions: Vec<PartitionDir>,
-    /// Directories whose names are none of Kafka's: left alone, with a warning.
+    /// Directories that do not follow Kafka's naming. They are ignored with a warning.
     pub odd: Vec<String>,
-    /// Whether the last stop was clean, and the broker epoch it left (-1 if unreadable).
+    /// The broker epoch in the clean shutdown marker (-1 if unreadable); `None` after an unclean shutdown.
     pub clean_shutdown: Option<i64>,
     /// Recovery points, `None` if the file is unreadable: everything is recovered then.
     pub recovery_points: Option<Vec<PartitionOffset>>,
-    /// Log starts, `None` if unreadable: see [`log_start`](super::log_start).
+    /// Log start offsets, `None` if unreadable: see [`log_start`](super::log_start).
     pub log_starts: Option<Vec<PartitionOffset>>,
-    /// The file of log starts is missing, or ends before its count of entries.
+    /// Whether `log-start-offset-checkpoint` is missing, or ends before its entry count.
     pub lacks_log_starts: bool,
     /// High watermarks, `None` if unreadable: they start at the log start.
     pub high_watermarks: Option<Vec<PartitionOffset>>,
@@ -61,7 +61,6 @@ pub struct LogDir {
     pub cleaner: Option<Vec<PartitionOffset>>,
 }
 
-/// Which checkpoint file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Checkpoint {
     /// `recovery-point-offset-checkpoint`
@@ -100,7 +99,7 @@ impl LogDir {
     }
 }
 
-/// Looks through a log dir. Changes nothing.
+/// Reads the contents of a log dir without changing it.
 pub fn open_log_dir(disk: &dyn Disk, dir: &Path) -> io::Result<LogDir> {
     let mut found = LogDir::default();
     if let Some(text) = read_if_there(disk, &dir.join(names::META_PROPERTIES))? {
@@ -135,15 +134,15 @@ pub fn open_log_dir(disk: &dyn Disk, dir: &Path) -> io::Result<LogDir> {
     Ok(found)
 }
 
-/// Whether an error at a start says that a log dir cannot be used in this run. The node goes on with the
-/// others, as Kafka does.
+/// Whether a startup error takes the log dir offline. The node continues with its other log dirs, as Kafka
+/// does.
 #[must_use]
 pub fn is_failure(error: &io::Error) -> bool {
     // EIO, ENXIO, EACCES, ENODEV, EROFS, ENOTCONN, ESTALE, EUCLEAN.
     matches!(error.raw_os_error(), Some(5 | 6 | 13 | 19 | 30 | 107 | 116 | 117))
 }
 
-/// Tests whether a log dir takes a new file of `size_bytes`. The file is removed again; `number` keeps
+/// Tests whether a log dir accepts a new file of `size_bytes`. The file is removed again; `number` keeps
 /// concurrent tests apart.
 pub fn probe(disk: &dyn Disk, dir: &Path, number: u16, size_bytes: u64) -> io::Result<()> {
     const PIECE_BYTES: usize = 16 << 10;
@@ -156,7 +155,7 @@ pub fn probe(disk: &dyn Disk, dir: &Path, number: u16, size_bytes: u64) -> io::R
     written.and(ignore_missing(disk.remove_file(&path)))
 }
 
-/// How far the log in a partition directory reaches: base and size of its last segment.
+/// The base offset and size of the last segment in a partition directory.
 pub fn reach(disk: &dyn Disk, dir: &Path) -> io::Result<Option<(Offset, u64)>> {
     let files = disk.list(dir)?;
     Ok(files.iter().filter_map(|file| Some((names::offset_of(&file.name, names::LOG)?, file.len))).max())
@@ -199,8 +198,8 @@ pub fn remove_clean_shutdown(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     disk.sync_dir(dir)
 }
 
-/// Makes an empty partition: its directory, `partition.metadata`, an empty log at `start` and an empty epoch
-/// file.
+/// Creates an empty partition: its directory, `partition.metadata`, an empty log at `start` and an empty
+/// epoch file.
 pub fn create_partition(
     disk: &dyn Disk,
     dir: &Path,
@@ -254,8 +253,8 @@ pub fn rename_partition(disk: &dyn Disk, dir: &Path, to: &str) -> io::Result<Pat
     Ok(renamed)
 }
 
-/// Gives empty index files to segments that have none yet. Kafka loads a `-delete` directory as any other,
-/// and recovers those.
+/// Creates empty index files for segments that have none. Kafka loads a `-delete` directory like any other,
+/// and would recover such segments.
 pub fn create_missing_indexes(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let files = disk.list(dir)?;
     for base in files.iter().filter_map(|file| names::offset_of(&file.name, names::LOG)) {
@@ -268,13 +267,13 @@ pub fn create_missing_indexes(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes a partition directory that bears its `-delete` name. Nothing is synced: one that is there again
-/// after a power loss is removed again.
+/// Removes a `-delete` directory. Nothing is synced: if the directory reappears after a power loss, it is
+/// removed again.
 pub fn remove_partition(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     ignore_missing(disk.remove_dir_all(dir))
 }
 
-/// Frees the space of such a directory, and keeps the file that names its topic id.
+/// Deletes all files of a `-delete` directory except `partition.metadata`.
 pub fn empty_partition(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let entries = disk.list(dir)?;
     let mut files = entries.iter().filter(|it| !it.is_dir && it.name != names::PARTITION_METADATA);

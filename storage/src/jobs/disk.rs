@@ -1,5 +1,5 @@
-//! The file trait over the standard library: all that tests and tools need. The I/O layer has files of its
-//! own, which do what the standard library has no name for; names and directories it leaves to this one.
+//! The file traits implemented with the standard library, for tests and tools. The I/O layer has its own file
+//! type for other system calls, and delegates directory operations to this module.
 
 use std::fs;
 use std::io::{self, ErrorKind, IoSlice};
@@ -63,7 +63,7 @@ pub fn held(file: fs::File) -> Box<dyn File> {
     Box::new(StdFile(file))
 }
 
-/// Opens a file as `mode` says; close-on-exec, as the standard library opens everything.
+/// Opens a file in the given mode, with close-on-exec.
 pub fn open(path: &Path, mode: OpenMode) -> io::Result<fs::File> {
     let mut options = fs::OpenOptions::new();
     options.read(true);
@@ -107,8 +107,8 @@ impl Disk for StdDisk {
         for entry in fs::read_dir(path)? {
             let entry = entry?;
             let Ok(name) = entry.file_name().into_string() else { continue };
-            // The listing itself says what is a directory: a log dir may hold ten thousand. A link is what it
-            // leads to.
+            // The entry's type saves a `stat` for each of perhaps ten thousand directories. Symbolic links
+            // are followed.
             let metadata = entry.file_type().and_then(|kind| match () {
                 () if kind.is_dir() => Ok(None),
                 () if kind.is_symlink() => entry.path().metadata().map(Some),

@@ -1,14 +1,13 @@
 //! A future replica (KIP-113): a copy of a log in a `-future` directory of another log dir. It is copied in
 //! steps of a few megabytes, catches up with the log, and then replaces it.
 //!
-//! Files are copied byte for byte. What retention and the cleaner do to the log meanwhile shows in its parts,
-//! by which each step goes. Of a segment the records come first and the indexes last, so that a broker that
-//! finds a partial copy recovers it: Kafka goes on with it, and so does the next run here, from the
-//! beginning.
+//! Files are copied byte for byte. Each step gets the log's current segments (`Part`), and so follows
+//! retention and compaction. A segment's records are copied before its indexes, so that a broker recovers a
+//! partial copy. After a restart Kafka resumes the copy, and this broker starts it again.
 //!
 //! Invariants:
-//! - a segment is whole only if every byte came from the file that its part names;
-//! - the directory says from the first moment on whose records are in it.
+//! - A segment is complete only if every byte came from the file that its `Part` identifies.
+//! - The `-future` directory has its topic id from the moment it exists.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -50,7 +49,7 @@ pub struct FutureReplica {
     moved: u64,
     /// Bytes that may not be durable.
     unsynced: u64,
-    /// Syncs when nothing else was left to be done.
+    /// The number of syncs since the copy has nearly caught up.
     last_syncs: u32,
     /// The last step made no progress although data was missing.
     is_stuck: bool,
@@ -65,7 +64,7 @@ struct Copied {
     is_durable: bool,
     /// The offset after the last copied batch.
     end: Offset,
-    /// Where the next batch begins, and behind which offset; none where the bytes do not say.
+    /// The position of the next batch and the end offset before it; `None` after an invalid header.
     next: Option<(u64, Offset)>,
 }
 
@@ -157,7 +156,7 @@ impl FutureReplica {
         self.unsynced > LAST_UNSYNCED_BYTES || segments.count() > LAST_SEGMENTS
     }
 
-    /// Copies for a while from the log in `from`, which has these parts.
+    /// Performs one bounded copy step from the log in `from`, whose segments are `parts`.
     pub fn step(&mut self, disk: &dyn Disk, from: &Path, parts: &[Part]) -> Result<(), CopyError> {
         self.is_stuck = false;
         self.drop_old(disk, parts)?;
@@ -178,7 +177,7 @@ impl FutureReplica {
             if self.moved >= upto {
                 return Ok(());
             }
-            // A segment that is gone, or is another one by now, shows in the next parts.
+            // If the segment was deleted or replaced, the next step's `parts` will show that.
             if self.copy(disk, from, part, upto)? && part.is_finished {
                 self.complete(disk, from, part.id.base)?;
             }
@@ -188,7 +187,7 @@ impl FutureReplica {
         Ok(())
     }
 
-    /// Copies all that is missing, and makes everything durable. Nothing of the log changes meanwhile.
+    /// Copies the remaining data and syncs everything. The log must not change meanwhile.
     pub fn settle(&mut self, disk: &dyn Disk, from: &Path, parts: &[Part]) -> Result<(), CopyError> {
         self.drop_old(disk, parts)?;
         for part in parts {
@@ -196,7 +195,7 @@ impl FutureReplica {
                 return Err(of_source(ErrorKind::NotFound.into()));
             }
             self.complete(disk, from, part.id.base)?;
-            let copied = self.segments.get_mut(&part.id.base).expect("it was copied a moment ago");
+            let copied = self.segments.get_mut(&part.id.base).expect("the segment was just copied");
             if !copied.is_durable {
                 for suffix in [names::LOG, names::INDEX, names::TIMEINDEX, names::TXNINDEX] {
                     let path = names::segment_path(&self.dir, part.id.base, suffix);
@@ -214,13 +213,13 @@ impl FutureReplica {
         Ok(disk.sync_dir(&self.dir)?)
     }
 
-    /// How many bytes of records of these parts are not there.
+    /// The log bytes of `parts` that have not been copied yet.
     fn missing(&self, parts: &[Part]) -> u64 {
         let have = |part: &Part| self.segments.get(&part.id.base).map_or(0, |copied| copied.size);
         parts.iter().map(|part| u64::from(part.size).saturating_sub(have(part))).sum()
     }
 
-    /// Removes what the log no longer has.
+    /// Deletes the copies of segments that the log no longer has.
     fn drop_old(&mut self, disk: &dyn Disk, parts: &[Part]) -> io::Result<()> {
         let is_kept = |id: SegmentId| {
             parts.binary_search_by_key(&id.base, |part| part.id.base).is_ok_and(|at| parts[at].id == id)
@@ -280,7 +279,7 @@ impl FutureReplica {
         Ok(true)
     }
 
-    /// The indexes of a segment whose records are there.
+    /// Copies the indexes of a segment whose records have been copied.
     fn complete(&mut self, disk: &dyn Disk, from: &Path, base: Offset) -> Result<(), CopyError> {
         if self.segments.get(&base).is_none_or(|copied| copied.is_whole) {
             return Ok(());
@@ -294,8 +293,8 @@ impl FutureReplica {
         Ok(())
     }
 
-    /// Producer snapshots, which are named by the offset that they are of, and say the same until the log is
-    /// truncated. So do marks of holes.
+    /// Copies producer snapshots and hole marks. They are named by offset, and do not change until the log is
+    /// truncated.
     fn copy_snapshots(&mut self, disk: &dyn Disk, from: &Path) -> Result<(), CopyError> {
         let snapshots = |dir: &Path| -> io::Result<BTreeMap<String, u64>> {
             let entries = disk.list(dir)?.into_iter();
@@ -316,7 +315,7 @@ impl FutureReplica {
         Ok(())
     }
 
-    /// Copies a small file whole; where there is none, there is none in the copy either.
+    /// Copies a small file, or deletes the copy if the source does not exist.
     fn copy_file(&mut self, disk: &dyn Disk, from: &Path, name: &str) -> Result<(), CopyError> {
         let to = self.dir.join(name);
         let open = disk.open(&from.join(name), OpenMode::Read);
@@ -399,7 +398,7 @@ pub fn promote(
         // If this fails too, the next startup restores the directory. Kafka would delete it.
         let undone = disk.rename(removed, old).and_then(|()| disk.sync_dir(old_root));
         undone.map_err(|error| match error.raw_os_error() {
-            // Nothing is wrong with the disk.
+            // Running out of descriptors is not a disk failure.
             Some(ENFILE | EMFILE) => of_source(error),
             _ => of_source(io::Error::from_raw_os_error(EIO)),
         })?;

@@ -1,11 +1,11 @@
-//! Empty files that say where a replica's log has holes, until these are filled.
+//! Empty files that record where a replica's log has holes, until these are filled.
 //!
-//! Normally no client reads a follower's log, and a start looks only at the ends of its segments. Without a
+//! Normally no client reads a follower's log, and startup checks only the ends of its segments. Without a
 //! mark, a replica that is restarted before it has fetched a hole again would forget it, and join the ISR
 //! without those records.
 //!
-//! A mark has its segment read whole, and goes if nothing is missing there. At a segment's end it says that
-//! the gap is not the cleaner's.
+//! A mark forces a full recovery of its segment, and is removed if no records are missing. At a segment's end
+//! it distinguishes a hole from a compaction gap.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -19,7 +19,7 @@ use crate::file::{Disk, OpenMode};
 use crate::log::Hole;
 use crate::names;
 
-/// Where the marked holes begin.
+/// The first offsets of the marked holes.
 pub(super) fn read(files: &Files) -> BTreeSet<Offset> {
     files.entries.iter().filter_map(|entry| names::offset_of(&entry.name, names::HOLE)).collect()
 }

@@ -1,9 +1,9 @@
-//! Where a log starts, when `log-start-offset-checkpoint` does not say it any more.
+//! Recovers log start offsets when `log-start-offset-checkpoint` is lost.
 //!
-//! `leader-epoch-checkpoint` is cut whenever the log start moves, so its first line says the same. But it
-//! also begins late where it was once lost, or where the older records have no epochs, and then nothing may
-//! be hidden. So it is believed only where the record in front is of the same epoch: that epoch has begun
-//! earlier than its line says.
+//! `leader-epoch-checkpoint` is truncated whenever the log start offset advances, so its first entry has the
+//! same offset. But that entry is also too high if the file was once lost, or if older records have no
+//! epochs, and those records must stay readable. So the entry is trusted only if an earlier record has the
+//! same epoch, which proves that it was truncated.
 //!
 //! That leaves a log start on the boundary of two epochs, as after deleting all records and a restart. For
 //! this case a copy of the checkpoint is kept under the name of its temporary file. Kafka replaces that file
@@ -58,7 +58,7 @@ pub fn recover(disk: &dyn Disk, dir: &Path, found: &mut LogDir) -> io::Result<()
     Ok(())
 }
 
-/// The start of the log in `dir`, if it is known to lie above the base of its first segment. Reads the
+/// The start offset of the log in `dir`, if it is known to be above the base of its first segment. Reads the
 /// headers of one segment at most.
 pub fn by_epochs(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Offset>> {
     let epochs = read_epochs(disk, dir)?.unwrap_or_default();

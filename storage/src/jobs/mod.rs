@@ -1,8 +1,9 @@
-//! File work over the small file trait: opening and recovering logs, finishing segments, removing them,
-//! checkpoints.
+//! Blocking file operations on the file traits: opening and recovering logs, finishing and deleting segments,
+//! and writing checkpoints.
 //!
-//! Straight-line code that owns its inputs and may take long; it runs on a job thread, or in the simulator on
-//! its disk, which may crash it at any file operation. Decides nothing that the pure part can decide.
+//! A job is sequential code that owns its inputs and may be slow. It runs on a job thread, or in the
+//! simulator, which may crash it at any file operation. Decisions belong in the pure part of the crate where
+//! possible.
 
 pub mod boot;
 mod check;
@@ -10,11 +11,11 @@ pub mod clean;
 pub mod copy;
 pub mod create;
 pub mod dir;
-mod meta_file;
 pub mod disk;
 pub mod future;
 pub mod hole_marks;
 pub mod log_start;
+mod meta_file;
 pub mod open;
 pub mod perform;
 mod recover;

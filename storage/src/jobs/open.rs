@@ -4,8 +4,8 @@
 //! and its indexes are rebuilt (`recover`), as is every segment from the recovery point on after an unclean
 //! shutdown. Producer state is then replayed from the newest valid snapshot.
 //!
-//! Ends with everything it changed synced, so the recovery point is the log end. Run again after a crash in
-//! the middle it comes to the same result.
+//! All changes are synced, so the recovery point is the log end offset afterwards. An open that is repeated
+//! after a crash has the same result.
 //!
 //! With ten thousand logs the cheap check dominates startup, so it takes one listing and reads each non-empty
 //! file once.
@@ -33,9 +33,10 @@ const SNAPSHOT_DELETED: &str = ".checkpoint.deleted";
 #[derive(Clone, Debug)]
 pub struct OpenRules {
     pub config: LogConfig,
-    /// The wall clock: producers expire by it.
+    /// The wall-clock time.
     pub now: Timestamp,
-    /// Whether the log dir's last stop was clean, so that nothing needs to be read that looks right.
+    /// Whether the log dir was shut down cleanly, so that segments that pass the cheap check need no
+    /// recovery.
     pub clean: bool,
     /// From `recovery-point-offset-checkpoint`; 0 if there is none.
     pub recovery_point: Offset,
@@ -51,26 +52,26 @@ pub struct OpenRules {
 /// The findings and repairs of an open, for logging.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct OpenReport {
-    /// Segments read whole.
+    /// The segments that were recovered.
     pub recovered: Vec<Offset>,
     /// Segments recovered despite a clean shutdown, because they failed a check.
     pub distrusted: Vec<Offset>,
-    /// Bytes cut off at the end, and from which offset on.
+    /// The offset at which the tail was truncated, and the bytes removed.
     pub cut: Option<(Offset, u64)>,
     /// Segments deleted after a torn tail.
     pub dropped: Vec<Offset>,
-    /// The end lies below the recovery point: records that were durable are gone.
+    /// The log end offset is below the recovery point, so durable records were lost.
     pub lost_below_recovery_point: bool,
     /// The log start offset was above the log end, so the log was reset to start there.
     pub restarted: bool,
-    /// The log start of the checkpoint has removed offsets that `leader-epoch-checkpoint` still had: the
-    /// first, and their end. Either a crash came between the two files, or a digit of one is damaged.
+    /// The offset range that the checkpointed log start offset removed although `leader-epoch-checkpoint`
+    /// still covered it. Either the broker crashed between writing the two files, or one of them is corrupt.
     pub unconfirmed_start: Option<(Offset, Offset)>,
-    /// The log start of the checkpoint, where it cannot be right and was not followed.
+    /// The checkpointed log start offset, if it was impossible and therefore ignored.
     pub ignored_start: Option<Offset>,
-    /// `leader-epoch-checkpoint` was missing or unreadable and was made from the batches.
+    /// `leader-epoch-checkpoint` was missing or unreadable and was rebuilt from the batches.
     pub epochs_rebuilt: bool,
-    /// Producers were replayed from here because no newer snapshot held.
+    /// The offset from which producer state was replayed, because no newer snapshot was valid.
     pub producers_from: Option<Offset>,
 }
 
@@ -126,9 +127,9 @@ impl fmt::Display for OpenReport {
 pub(super) struct Files {
     pub dir: PathBuf,
     pub entries: Vec<DirEntry>,
-    /// Bases of `.log` files, rising.
+    /// The base offsets of the `.log` files, ascending.
     pub bases: Vec<Offset>,
-    /// Offsets of `.snapshot` files, rising.
+    /// Offsets of `.snapshot` files, ascending.
     pub snapshots: BTreeSet<Offset>,
     /// Caches the last snapshot read, which is needed several times.
     snapshot: Option<(Offset, Vec<u8>)>,
@@ -192,7 +193,7 @@ impl Files {
 /// Opens the log in `dir`.
 pub fn open_log(disk: &dyn Disk, dir: &Path, options: &OpenRules) -> io::Result<(Loaded, OpenReport)> {
     let opened = open(disk, dir, options, Effort::Whatever)?;
-    Ok(opened.expect("nothing is given back that may be read"))
+    Ok(opened.expect("only a quick open defers a log"))
 }
 
 /// Opens a log without recovery, so that other logs do not wait for it. `None` if it needs recovery.
@@ -207,7 +208,7 @@ pub fn try_open_log_quickly(
 /// How much work an open may do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Effort {
-    /// No segment is read whole, and nothing is replayed.
+    /// No segment is recovered, and no producer state is replayed.
     Look,
     Whatever,
 }
@@ -221,12 +222,13 @@ fn open(
     let listed = disk.list(dir)?;
     let interrupted = finish_interrupted(disk, dir, &listed)?;
     let mut files = if interrupted { Files::list(disk, dir)? } else { Files::of(dir, listed) };
-    // A clean directory is only looked at: ten thousand of them must not cost a sync each.
+    // A clean directory is only read, because ten thousand of them must not cost a sync each.
     let mut changed = remove_orphans(disk, &files)? || interrupted || !options.clean;
     let mut report = OpenReport::default();
     let mut epochs = read_epochs(disk, &files)?;
     let start = checked_start(options, &files, epochs.as_ref(), &mut report);
-    // Segments below the log start were on their way out; a power loss may have brought them back, and torn.
+    // Segments below the log start offset were being deleted. A power loss may have brought them back,
+    // possibly torn.
     let below = files.bases.partition_point(|&base| base <= start).saturating_sub(1);
     for base in files.bases.drain(..below) {
         remove_segment(disk, dir, base)?;
@@ -246,7 +248,7 @@ fn open(
     let first = segments.loaded.first().map_or(Offset::ZERO, |segment| segment.segment.base);
     let log_start = start.max(first);
     if log_start > end {
-        // Everything up to the start was deleted, and the end that went with it was lost.
+        // All remaining records are below the log start offset, and the tail that reached it was lost.
         for base in std::mem::take(&mut files.bases) {
             remove_segment(disk, dir, base)?;
         }
@@ -287,8 +289,8 @@ fn open(
             (walk_epochs(disk, &segments, dir, end)?, false)
         }
     };
-    // The line of an epoch that begins at the end, without records, is dropped by every opening, Kafka's too.
-    // To take it out of the file would cost two syncs for each empty log.
+    // Every open drops an empty epoch at the log end, as Kafka does. Removing it from the file too would cost
+    // two syncs for each empty log.
     let is_beyond = epochs.latest().is_some_and(|latest| latest.start > end);
     epochs_written &= epochs.changes() == 0 && !is_beyond;
     epochs.truncate_from_end(end);
@@ -304,8 +306,8 @@ fn open(
     let replayed = replay::bring_producers_to_end(disk, &mut files, &mut segments, options, effort, range)?;
     let Some(replayed) = replayed else { return Ok(None) };
     report.producers_from = replayed.from;
-    // Only now: the walks above begin at a segment's first byte, and have to pass holes below the log start
-    // too.
+    // This must follow the scans above, which start at a segment's first byte and also skip holes below the
+    // log start offset.
     segments.holes.retain(|hole| hole.end > log_start);
     for opened in segments.loaded.iter_mut().filter(|opened| opened.rebuilt) {
         recover::write_txnindex(disk, dir, &mut opened.segment)?;
@@ -343,8 +345,8 @@ fn open(
     Ok(Some((loaded, report)))
 }
 
-/// The log start of the checkpoint, which has no checksum, compared with the leader epochs, which are cut
-/// whenever it moves.
+/// Validates the checkpointed log start offset, which has no checksum, against the leader epochs, which are
+/// truncated whenever it advances.
 fn checked_start(
     options: &OpenRules,
     files: &Files,
@@ -359,7 +361,8 @@ fn checked_start(
     };
     let lower = first.map(|(epoch, base)| if is_tiered { epoch.start } else { epoch.start.max(*base) });
     let Some(lower) = lower.filter(|lower| *lower < start) else { return start };
-    // After a clean shutdown the recovery point is the log end: two files then speak against one.
+    // After a clean shutdown the recovery point is the log end, so two files contradict the log start
+    // checkpoint.
     if options.clean && lower < options.recovery_point && options.recovery_point < start {
         report.ignored_start = Some(start);
         return lower;
@@ -373,9 +376,9 @@ pub(super) struct Opened {
     pub segment: LoadedSegment,
     /// The offset after its last batch; its base if it has none.
     pub end: Offset,
-    /// Its sidecars are new, and `aborted` is still to be found out.
+    /// The indexes were rebuilt, and `aborted` has yet to be computed.
     pub rebuilt: bool,
-    /// All its batches, where it was just read whole.
+    /// All batches of the segment, if its recovery has cached them.
     pub noted: Option<Vec<recover::Noted>>,
 }
 
@@ -427,7 +430,7 @@ fn load_segments(
                     next_base,
                     later: &bases[at + 1..],
                     options,
-                    // Damage below the recovery point, or met after a clean shutdown, is no torn write.
+                    // Corruption below the recovery point, or after a clean shutdown, is not a torn write.
                     holes_allowed: options.clean || options.holes_above_recovery_point,
                 };
                 let recovered = recover::segment(disk, files, &task, epochs.as_deref_mut())?;
@@ -452,8 +455,8 @@ fn load_segments(
             // end.
             let was_synced = options.clean || end < options.recovery_point || files.snapshots.contains(&next);
             if options.config.has_gaps {
-                // The cleaner works on what was synced. Where no replica could fill it, any gap is taken for
-                // the cleaner's. A crash in the middle of a replacement takes snapshots, but never the
+                // The cleaner only touches synced segments. Without replicas to fill it, any gap is
+                // attributed to compaction. A crash during a segment swap can lose snapshots, but never the
                 // newest.
                 let is_cleaners =
                     !options.is_replicated || was_synced || files.snapshots.last() > Some(&next);
@@ -466,8 +469,7 @@ fn load_segments(
                 torn = true;
                 continue;
             }
-            // Otherwise nothing but compaction, or a segment that was lost, leaves offsets out between two
-            // segments.
+            // Compaction does not explain this gap between segments, so records were lost.
             segments.holes.push(Hole {
                 from: end,
                 end: next,
@@ -499,8 +501,9 @@ fn load_segments(
     Ok(Some(segments))
 }
 
-/// A missing `.txnindex` looks like a segment without aborted transactions. Where producers have written
-/// transactions, and the log is small enough to be read at every start, its markers are looked for.
+/// A missing `.txnindex` looks like a segment without aborted transactions. If producers have written
+/// transactions, and the log is small enough to be read at every startup, this scans such segments for abort
+/// markers.
 fn distrust_missing_txnindexes(
     disk: &dyn Disk,
     files: &mut Files,
@@ -531,11 +534,11 @@ fn distrust_missing_txnindexes(
         return Ok(());
     }
     let Segments { loaded, holes } = segments;
-    // Where the cleaner has been, a marker may have outlived all that it aborts.
+    // In a compacted log, a marker may outlive all records of its transaction.
     let mut begun: Map<ProducerId, ()> = Map::default();
     for opened in loaded.iter_mut().filter(|opened| missing(opened)) {
-        // A marker ends nothing where it was sent twice, or where its transaction wrote nothing here. The
-        // snapshot at the segment's base says which were open.
+        // A marker aborts no records if it is a duplicate, or if its transaction wrote nothing to this
+        // partition. The snapshot at the segment's base offset has the open transactions.
         let base = opened.segment.base;
         let before = files.read(disk, &names::segment_file(base, names::SNAPSHOT), SNAPSHOT_BYTES_MAX);
         let before = before.ok().and_then(|bytes| crate::snapshot::decode(&bytes)).filter(|_| !has_gaps);
@@ -564,7 +567,7 @@ fn distrust_missing_txnindexes(
     Ok(())
 }
 
-/// Completes or undoes what a compaction or a deletion had begun, by the rules of Kafka's loader. Returns
+/// Completes or rolls back an interrupted compaction or deletion, by the rules of Kafka's loader. Returns
 /// whether there was anything to do.
 fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::Result<bool> {
     let mut changed = false;
@@ -575,7 +578,7 @@ fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::
         ignore_missing(disk.remove_file(&dir.join(&entry.name)))?;
         changed = true;
     }
-    // Swap files at or behind an unfinished one belong to a split that did not come to its end.
+    // `.swap` files at or after the first `.cleaned` file belong to an incomplete segment split.
     let cleaned_min = ending(names::CLEANED).filter_map(|e| names::leading_offset(&e.name)).min();
     let mut swaps: Vec<&str> = Vec::new();
     for entry in ending(names::SWAP) {
@@ -594,7 +597,7 @@ fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::
     if swaps.is_empty() {
         return Ok(changed);
     }
-    // Segments that the swapped-in ones replace, by the range of offsets the latter cover.
+    // Deletes the segments in the offset range that the `.swap` segments cover.
     let mut from = Offset(i64::MAX);
     let mut end = Offset(i64::MIN);
     for name in &swaps {
@@ -618,7 +621,7 @@ fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::
     Ok(true)
 }
 
-/// Index files without a log.
+/// Deletes index files that have no `.log` file.
 fn remove_orphans(disk: &dyn Disk, files: &Files) -> io::Result<bool> {
     let mut changed = false;
     for entry in &files.entries {
@@ -650,8 +653,9 @@ fn read_epochs(disk: &dyn Disk, files: &Files) -> io::Result<Option<Epochs>> {
     }
 }
 
-/// The epochs' file may have been cut to a log start that its checkpoint never got. A leader would take the
-/// records in between for those of any older epoch, and let a follower keep others there.
+/// Restores the oldest epochs, since `leader-epoch-checkpoint` may have been truncated to a log start offset
+/// that was never checkpointed. A leader would otherwise attribute the records in between to any older epoch,
+/// and let a follower keep divergent ones.
 fn restore_first_epochs(
     disk: &dyn Disk,
     segments: &Segments,
@@ -669,7 +673,7 @@ fn restore_first_epochs(
     Ok(())
 }
 
-/// Leader epochs as the batches show them, of the segments that begin before `end`.
+/// Rebuilds the leader epochs from the batches of the segments that start before `end`.
 fn walk_epochs(disk: &dyn Disk, segments: &Segments, dir: &Path, end: Offset) -> io::Result<Epochs> {
     let mut epochs = Epochs::default();
     for opened in segments.loaded.iter().take_while(|opened| opened.segment.base < end) {

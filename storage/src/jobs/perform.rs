@@ -16,7 +16,8 @@ use crate::lookup::{Lookup, Outcome};
 use crate::names;
 use crate::work::{CorruptionScan, DeleteSegments, Finish, Piece, SidecarWrite, SyncPlan, Work};
 
-/// What one more name in a directory may take: ext4 splits a block, and XFS reserves blocks for its B-trees.
+/// The space that a new directory entry may need: ext4 splits a block, and XFS reserves blocks for its
+/// B-trees.
 const DIR_GROWTH_BYTES: u64 = 64 << 10;
 
 /// Finishes a segment.
@@ -60,7 +61,7 @@ pub fn close(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
     }
 }
 
-/// Writes gathered index entries.
+/// Writes buffered index entries.
 pub fn write_sidecars(disk: &dyn Disk, work: &SidecarWrite) -> io::Result<()> {
     put_sidecars(disk, work, work.last)
 }
@@ -79,7 +80,7 @@ fn put_sidecars(disk: &dyn Disk, work: &SidecarWrite, is_durable: bool) -> io::R
     Ok(())
 }
 
-/// Writes a producer snapshot. Its checksum tells a torn one, so it goes under its name at once, as in Kafka.
+/// Writes a producer snapshot directly under its final name, as Kafka does. Its CRC detects a torn write.
 pub fn write_snapshot(disk: &dyn Disk, piece: &Piece) -> io::Result<()> {
     let file = disk.open(&piece.path, OpenMode::Truncate)?;
     file.write_at(&piece.bytes, 0)?;
@@ -114,12 +115,13 @@ pub fn replace_with_reserve(
     }
 }
 
-/// A rename that leads to free space. If the directory must grow on a full disk, it uses the reserve.
+/// Renames a file as a step towards freeing space. If the directory must grow on a full disk, it uses the
+/// reserve.
 pub fn rename_with_reserve(disk: &dyn Disk, from: &Path, to: &Path) -> io::Result<()> {
     replace_with_reserve(disk, to, DIR_GROWTH_BYTES, &|| disk.rename(from, to))
 }
 
-/// Likewise for opening a file that may have to be created.
+/// Opens or creates a file, using the reserve if the directory must grow on a full disk.
 pub(super) fn open_with_reserve(disk: &dyn Disk, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
     let opened = Cell::new(None);
     let open = || disk.open(path, mode).map(|file| opened.set(Some(file)));
@@ -188,7 +190,7 @@ pub fn run_lookup(disk: &dyn Disk, lookup: &mut Lookup) -> io::Result<Outcome> {
         buffer.resize(wanted.len as usize, 0);
         let read = match wanted.file.get(disk) {
             Ok(file) => crate::file::read_full(file, &mut buffer, wanted.position)?,
-            // An index may be missing; the look-up goes on without it.
+            // An index may be missing; the look-up continues without it.
             Err(error) if error.kind() == ErrorKind::NotFound => 0,
             Err(error) => return Err(error),
         };
@@ -207,14 +209,14 @@ pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Opt
     let (mut position, upto) = (u64::from(work.position), u64::from(work.upto));
     let mut walk = Walk::new(file, 0, upto);
     let mut expected = work.segment.base;
-    // Where the last batch that was passed lies, and what was expected of it.
+    // The position and the expected offset of the last batch scanned.
     let (mut last_at, mut last_from) = (0, expected);
     let mut last_magic = 0;
     while walk.position() < position
         && let Step::Batch { position: at, header, .. } = walk.next_header()?
     {
         if header.base > last_from {
-            // The batch before may have claimed too much.
+            // The previous batch's offsets may be too high.
             expected = expected.min(header.base);
         }
         // A wrong length leads into records, which easily look like headers of an older format.
@@ -226,7 +228,7 @@ pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Opt
     let is_reached = walk.position() == position;
     let mut from = if is_reached { expected } else { work.from };
     walk.seek(position);
-    // The checksum does not cover the base offset: the batch behind it must lie above.
+    // The CRC does not cover the base offset, so the next batch must not overlap this one.
     if let Some(header) = walk.next_valid(from)?
         && header.last < work.end
         && walk.header_at(walk.position())?.is_none_or(|next| next.base > header.last)
@@ -254,7 +256,7 @@ pub(crate) fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
     }
 }
 
-/// `None` where there is no such file.
+/// Maps `NotFound` to `None`.
 pub(crate) fn missing_as_none<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

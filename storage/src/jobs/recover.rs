@@ -53,20 +53,20 @@ pub(super) struct Noted {
 }
 
 impl Noted {
-    /// Older formats know no producers.
+    /// `None` for formats 0 and 1, which have no producer ids.
     pub fn of(position: u64, header: &Header, bytes: &[u8]) -> Option<Self> {
         let (position, base, last) = (position as u32, header.base, header.last);
         (header.magic == 2).then(|| Self { position, base, last, info: header.info(bytes) })
     }
 }
 
-/// Batches are noted in so many of a log's last segments, if one has no more than so many: about 10 MB each.
-/// A kill seldom leaves more segments to be recovered; the others are read a second time.
+/// Limits on caching batch headers for the replay: the number of trailing segments, and the batches in each
+/// (about 10 MB). A kill seldom leaves more segments to recover; any others are read twice.
 const NOTED_SEGMENTS_MAX: usize = 2;
 const NOTED_COUNT_MAX: usize = 1 << 17;
 
-/// Recovers one segment: cuts or keeps, and writes its `.index` and `.timeindex`. `.txnindex` needs the
-/// producers and is written later.
+/// Recovers one segment, and writes its `.index` and `.timeindex`. `.txnindex` needs the producer state and
+/// is written later.
 pub(super) fn segment(
     disk: &dyn Disk,
     files: &Files,
@@ -150,7 +150,7 @@ pub(super) fn segment(
         torn = true;
         break;
     }
-    // Before new indexes hide them from the next look.
+    // Marks the holes first, because the new indexes hide them from the next startup's check.
     holes.iter().try_for_each(|hole| hole_marks::maybe_add(disk, files, options, hole))?;
     let cut_bytes = len - valid;
     // Also frees preallocated space.
@@ -179,7 +179,7 @@ pub(super) fn write_txnindex(disk: &dyn Disk, dir: &Path, segment: &mut LoadedSe
     for txn in &segment.aborted {
         bytes.extend_from_slice(&txn.encode());
     }
-    // Not emptied first: of a marker in a hole nothing else is left, should the node be killed now.
+    // The file is not truncated first: a kill would then lose the only record of an abort marker in a hole.
     let written = disk.open(&path, OpenMode::Create).and_then(|file| {
         file.write_at(&bytes, 0)?;
         file.set_len(bytes.len() as u64)?;
@@ -187,7 +187,7 @@ pub(super) fn write_txnindex(disk: &dyn Disk, dir: &Path, segment: &mut LoadedSe
     });
     match written {
         Err(error) if is_full(&error) => {
-            // Without the others too, or the segment would look like one in which nothing was aborted.
+            // Deletes the other indexes too, or the segment would appear to have no aborted transactions.
             segment.aborted_persisted = 0;
             ignore_missing(disk.remove_file(&path))?;
             drop_indexes(disk, dir, segment.base, &mut segment.tip)
@@ -199,7 +199,7 @@ pub(super) fn write_txnindex(disk: &dyn Disk, dir: &Path, segment: &mut LoadedSe
     }
 }
 
-/// Where the batches of a file end, in offsets; `base` if it has none.
+/// The offset after the last batch of a file; `base` if it has none.
 pub(super) fn end_of_batches(disk: &dyn Disk, path: &Path, base: Offset) -> io::Result<Offset> {
     let file = disk.open(path, OpenMode::Read)?;
     let mut walk = Walk::new(&*file, 0, file.len()?);
@@ -210,7 +210,7 @@ pub(super) fn end_of_batches(disk: &dyn Disk, path: &Path, base: Offset) -> io::
     Ok(end)
 }
 
-/// Hands every batch of a segment to `see`: its position, its header, its first bytes. Passes over holes.
+/// Calls `see` with the position, header and first bytes of each batch in a segment. Skips holes.
 pub(super) fn walk_headers(
     disk: &dyn Disk,
     dir: &Path,
@@ -235,7 +235,7 @@ pub(super) fn walk_headers(
     }
 }
 
-/// Moves a walk through the segment at `base` over the hole it stands in front of, if there is one.
+/// Skips the hole at the scan's position in the segment at `base`. Returns whether there was one.
 pub(super) fn pass_hole(walk: &mut Walk<'_>, base: Offset, holes: &[Hole]) -> bool {
     let at = walk.position();
     let hole = holes.iter().find(|hole| hole.segment == base && u64::from(hole.position) == at);
@@ -244,7 +244,7 @@ pub(super) fn pass_hole(walk: &mut Walk<'_>, base: Offset, holes: &[Hole]) -> bo
     true
 }
 
-/// In formats 0 and 1 only the last offset is known from outside.
+/// In formats 0 and 1 the header has only the last offset.
 fn first_offset(header: &Header) -> Offset {
     if header.magic == 2 { header.base } else { header.last }
 }
@@ -290,7 +290,7 @@ fn write_indexes(disk: &dyn Disk, files: &Files, segment: &Segment) -> io::Resul
     write_whole(disk, &names::segment_path(&files.dir, segment.base, names::TIMEINDEX), &times)
 }
 
-/// Leaves no half-written index, and counts no entry that is in no file.
+/// Deletes partly written indexes, and resets their entry counts.
 fn drop_indexes(disk: &dyn Disk, dir: &Path, base: Offset, tip: &mut Tip) -> io::Result<()> {
     for suffix in [names::INDEX, names::TIMEINDEX] {
         ignore_missing(disk.remove_file(&names::segment_path(dir, base, suffix)))?;
@@ -300,7 +300,7 @@ fn drop_indexes(disk: &dyn Disk, dir: &Path, base: Offset, tip: &mut Tip) -> io:
     Ok(())
 }
 
-/// Puts `bytes` into a file of their own, durable but for its name.
+/// Writes and syncs a file, but does not sync its directory.
 pub(super) fn write_whole(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let file = disk.open(path, OpenMode::Truncate)?;
     file.write_at(bytes, 0)?;

@@ -2,21 +2,21 @@
 //!
 //! A snapshot keeps the last batch of each producer, as in Kafka, and the replay adds those after it. A
 //! producer may have five in flight, and if it retries them across a restart it must get the offsets of all
-//! five. The others are found by the headers of the batches in front of the snapshot: backward, in windows
-//! that begin at entries of the offset index.
+//! five. The others are found by scanning batch headers backward from the snapshot, in windows that begin at
+//! entries of the offset index.
 //!
 //! The startup cost is bounded: [`READ_BYTES_MAX`] for a partition, each header counted with the 4 KiB read
 //! for it. That reaches back over some 400 batches of any size, eighty producers with five in flight each, in
 //! some 500 reads however large the segments are: under a millisecond from the page cache, some tens from a
-//! cold disk. Most starts read one or two windows: the walk ends when no producer lacks a batch, and one
+//! cold disk. Most startups read one or two windows: the scan ends when no producer lacks a batch, and one
 //! whose first known sequence is 0 lacks none. Beyond [`NEAR_BYTES`] it ignores producers that have been idle
 //! for [`IN_FLIGHT_MS`]: a snapshot names every producer that wrote within a day.
 //!
 //! If the scan stops early (the limit, corruption, a wrong index), a retry of a batch that was not found gets
 //! OUT_OF_ORDER_SEQUENCE_NUMBER, as in Kafka. As in the replay, CRCs are not checked.
 //!
-//! Invariant: a batch is taken over only if its epoch is the producer's and its sequence leads to the oldest
-//! one known.
+//! Invariant: a batch is restored only if it has the producer's epoch and its sequence directly precedes the
+//! oldest known batch.
 
 use std::io;
 use std::path::Path;
@@ -36,23 +36,23 @@ use crate::producers::{BATCHES_MAX, BatchMetadata, Producers};
 
 /// Bytes read for a partition at most, index pages and opened files included.
 const READ_BYTES_MAX: u64 = 2 << 20;
-/// Up to here every producer that lacks a batch is looked for, whatever its timestamps say.
+/// Within this many bytes read, the scan includes idle producers too.
 const NEAR_BYTES: u64 = 256 << 10;
 /// A client stops retrying a batch long before this: twice the longest default among clients (librdkafka,
 /// five minutes).
 const IN_FLIGHT_MS: i64 = 10 * 60 * 1000;
 /// Bytes of log in the first window; each one is twice the last.
 const WINDOW_BYTES: u64 = 64 << 10;
-/// What opening a file, and beginning a window, is counted as.
+/// The read budget charged for opening a file or starting a window.
 const OPEN_BYTES: u64 = 4096;
 const PAGE_ENTRIES: u32 = 512;
-/// A producer whose sequence wrapped has written so many records below.
+/// The number of records after which a sequence wraps.
 const SEQUENCES: i64 = 1 << 31;
 
-/// A place between batches: a segment's number and a position in it.
+/// A batch boundary: a segment's index and a position in it.
 pub(super) type Edge = (usize, u64);
 
-/// Completes the batches of `producers` by those in front of `edge`.
+/// Adds each producer's recent batches from before `edge` to `producers`.
 pub(super) fn refill(
     disk: &dyn Disk,
     dir: &Path,
@@ -108,7 +108,7 @@ impl<'p> Search<'p> {
         Self { producers, lacking, newest, now, read: 0, window: WINDOW_BYTES }
     }
 
-    /// Whether nothing is left to be looked for, or it would cost too much.
+    /// Whether no producer lacks a batch, or the read budget is used up.
     fn is_over(&self) -> bool {
         // Sequence 0 is where a producer began, or where its sequence wrapped.
         let is_first =
@@ -116,7 +116,7 @@ impl<'p> Search<'p> {
         self.read + OPEN_BYTES >= READ_BYTES_MAX || self.lacking.values().all(|one| is_first(&one.oldest))
     }
 
-    /// Walks a segment backward from `upper`. Whether its beginning was reached.
+    /// Scans a segment backward from `upper`. Returns whether the scan reached its start.
     fn segment(
         &mut self,
         disk: &dyn Disk,
@@ -155,7 +155,7 @@ impl<'p> Search<'p> {
         Ok(true)
     }
 
-    /// The batches in a window of producers that are looked for; none if it cannot be walked to its end.
+    /// The window's batches from producers that lack some; `None` if the scan cannot complete the window.
     fn window(
         &mut self,
         walk: &mut Walk<'_>,
@@ -217,14 +217,13 @@ impl<'p> Search<'p> {
 /// The offset index of a segment, read page by page from its end.
 struct Entries {
     file: Option<Box<dyn File>>,
-    /// Entries in front of the page.
+    /// The number of entries before the current page.
     left: u32,
     page: Vec<u8>,
 }
 
 impl Entries {
-    /// The last position at or below `target` where the index says that a batch begins, else the beginning of
-    /// the segment. Targets fall from call to call.
+    /// The last indexed position at or below `target`, or 0. Targets must decrease from call to call.
     fn at_or_below(&mut self, target: u64, read: &mut u64) -> io::Result<u64> {
         let Some(file) = &self.file else { return Ok(0) };
         loop {

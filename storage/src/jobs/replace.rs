@@ -1,5 +1,5 @@
-//! A cleaned copy takes the place of the segments it was made of, in Kafka's order: `.cleaned` becomes
-//! `.swap`, the old files become `.deleted`, `.swap` loses its suffix.
+//! Replaces segments with their cleaned copy, in Kafka's order: `.cleaned` becomes `.swap`, the old files
+//! become `.deleted`, `.swap` loses its suffix.
 //!
 //! After a crash, both Kafka's loader and the open job keep the old segments unless all files of the copy are
 //! `.swap`, in which case they complete the swap. A failed swap can be retried.
@@ -16,10 +16,10 @@ use crate::file::{Disk, OpenMode, with_suffix};
 use crate::names;
 use crate::work::Replace;
 
-/// The records first: while they are missing the others mean nothing.
+/// The `.log` file is first, because the indexes are meaningless without it.
 const COPIED: [&str; 4] = [names::LOG, names::INDEX, names::TIMEINDEX, names::TXNINDEX];
 
-/// Puts the copy in its place.
+/// Swaps in the cleaned copy.
 pub fn replace(disk: &dyn Disk, work: &Replace) -> io::Result<()> {
     let Replace { dir, bases, in_use, .. } = work;
     let Some(&base) = bases.first() else { return Ok(()) };
@@ -42,13 +42,13 @@ pub fn replace(disk: &dyn Disk, work: &Replace) -> io::Result<()> {
             for suffix in COPIED {
                 rename(old, suffix, "", names::DELETED)?;
             }
-            // The copy begins where the first one did, and no segment where the others did.
+            // Only the first segment's snapshot still matches a base offset.
             if old != base {
                 rename(old, names::SNAPSHOT, "", names::DELETED)?;
             }
         }
-        // Filesystems may keep a later name without an earlier one: an old segment would lie beside the copy
-        // of its records.
+        // A filesystem may persist renames out of order, which would leave an old segment next to its cleaned
+        // copy.
         disk.sync_dir(dir)?;
     }
     for suffix in COPIED {
@@ -57,7 +57,7 @@ pub fn replace(disk: &dyn Disk, work: &Replace) -> io::Result<()> {
     disk.sync_dir(dir)
 }
 
-/// Removes a copy that is not wanted, whole or not.
+/// Deletes a complete or partial cleaned copy.
 pub fn remove_copy(disk: &dyn Disk, dir: &Path, base: Offset) -> io::Result<()> {
     for suffix in COPIED {
         let path = names::segment_path(dir, base, suffix);

@@ -1,10 +1,10 @@
 //! Rebuilds producer state at the log end from the newest valid snapshot, the batches after it, and the
 //! earlier batches that may still be retried (`refill`).
 //!
-//! Also finds the aborted transactions of segments whose sidecars are rebuilt, for which the replay begins at
-//! or before the first of them. Removes snapshots that cannot be right: beyond the end, below the log start,
-//! unreadable, or of no segment (but for the newest, which a clean shutdown leaves at the end). The one at
-//! the log start is all that is known of producers where every record was deleted.
+//! Also finds the aborted transactions of segments whose indexes are rebuilt, so the replay starts at or
+//! before the first of them. Deletes snapshots that are beyond the log end, below the log start, corrupt, or
+//! not at a segment's base offset (except the newest, which a clean shutdown leaves at the log end). If all
+//! records were deleted, the snapshot at the log start is the only source of producer state.
 //!
 //! No producer expires here. Expiration uses record timestamps, which may be years old in a batch that was
 //! just sent, and a retry across this restart must be deduplicated. The log expires producers later.
@@ -53,7 +53,7 @@ pub(super) fn bring_producers_to_end(
     }
     // The newest snapshot also knows producers whose batches are all below the log start.
     let (mut producers, start) = load_newest(disk, files, options, log_start, end)?;
-    // After a kill it is mostly the one at the begin of what was rebuilt, and one replay does for both.
+    // After a kill the newest snapshot is usually at the first rebuilt segment, so one replay is enough.
     let earlier = rebuilt_from.filter(|&base| base < start);
     if let Some(base) = earlier {
         let (mut producers, start) = load_newest(disk, files, options, log_start, base)?;
@@ -65,7 +65,7 @@ pub(super) fn bring_producers_to_end(
         Some(start) => replay(disk, files, segments, &mut producers, start, earlier.is_none())?,
         None => None,
     };
-    // Where nothing was replayed all that is there lies in front of the snapshot.
+    // If nothing was replayed, the whole log precedes the snapshot.
     let edge = edge.unwrap_or((segments.loaded.len().saturating_sub(1), u64::MAX));
     refill(disk, &files.dir, segments, &mut producers, edge, options.now)?;
     producers.set_end(end);
@@ -74,8 +74,8 @@ pub(super) fn bring_producers_to_end(
     Ok(Some(Replayed { producers, snapshot_at, removed, from }))
 }
 
-/// The producers of the newest snapshot at or below `upto` that can be read, and its offset; none, and the
-/// log start, if there is no such snapshot.
+/// Loads the newest valid snapshot at or below `upto`, and returns it with its offset. Without one, returns
+/// empty state at the log start offset.
 fn load_newest(
     disk: &dyn Disk,
     files: &mut Files,
@@ -120,7 +120,7 @@ fn replay(
         if opened.end <= start && own_holes().next().is_none() {
             continue;
         }
-        // Only the old `.txnindex` still says what the markers in holes have decided.
+        // Only the old `.txnindex` still records the abort markers in holes.
         let old = match holes.is_empty() {
             true => Vec::new(),
             false => read_txnindex(disk, files, base, Offset(i64::MAX))?.unwrap_or_default(),
@@ -149,7 +149,7 @@ fn replay(
             aborted.push(*txn);
         }
         for txn in &mut aborted {
-            // Behind a lost commit marker the producer's next abort would take the committed records with it.
+            // After a lost commit marker, the producer's next abort would also cover the committed records.
             if let Ok(at) = old.binary_search_by_key(&txn.last, |old| old.last)
                 && holes.iter().any(|hole| txn.first < hole.from && hole.from < old[at].first)
             {

@@ -1,8 +1,7 @@
 //! Truncates a follower's log to match its leader's.
 //!
-//! Later segments go first, newest first, so that a crash in between leaves a log without a gap. The offset
-//! and time indexes of the segment that is cut are removed before it is, which makes the open job read it
-//! whole.
+//! Later segments are deleted first, newest first, so that a crash leaves no gap. A segment's offset and time
+//! indexes are deleted before it is truncated, which forces the open job to recover it.
 
 use std::io;
 use std::path::Path;
@@ -46,7 +45,7 @@ pub fn truncate_log(
     disk.sync_dir(dir)?;
     let options = OpenRules {
         clean: true,
-        // This start is from memory. Above the recovery point it would be taken for a damaged one.
+        // This log start offset comes from memory. Above the recovery point it would be treated as corrupt.
         recovery_point: options.recovery_point.max(options.log_start.unwrap_or_default()).min(to),
         log_start: options.log_start.map(|start| start.min(to)),
         ..options.clone()
@@ -114,7 +113,7 @@ fn cut_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io::Res
     let len = file.len()?;
     let mut walk = Walk::new(&*file, 0, len);
     let mut end = base;
-    // Whole batches are read: a damaged header would move the cut.
+    // Validates whole batches, because a corrupt header would move the truncation point.
     let cut = loop {
         let at = walk.position();
         if at == len {

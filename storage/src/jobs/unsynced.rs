@@ -1,7 +1,7 @@
 //! Rewrites data that a failed sync has left only in the page cache.
 //!
 //! Linux reports the failure once, and keeps the pages as if they were written. A later process reads them,
-//! and its syncs succeed with nothing to do. Only to write the same bytes again makes the kernel try again.
+//! and its syncs succeed with nothing to do. Only rewriting the bytes makes the kernel retry.
 
 use std::io;
 use std::ops::Range;
@@ -23,13 +23,12 @@ pub fn never_retried(error: io::Error) -> io::Error {
     if dir::is_failure(&error) { error } else { io::Error::from_raw_os_error(EIO) }
 }
 
-/// Writes every segment of a log dir again that recovery will read. Their sidecars are rebuilt there in any
-/// case.
+/// Rewrites every segment of a log dir that recovery will read. Recovery rebuilds their indexes anyway.
 pub(super) fn write_logs_again(disk: &dyn Disk, log_dir: &Path) -> io::Result<()> {
     let found = dir::open_log_dir(disk, log_dir)?;
     let points = found.recovery_points.iter().flatten();
     let points: Map<_, _> = points.map(|row| ((row.topic.as_str(), row.partition), row.offset)).collect();
-    // The metadata log has no recovery point, and its end is written again after any unclean shutdown.
+    // The metadata log has no recovery point, and its end is rewritten after any unclean shutdown.
     for partition in found.partitions.iter().filter(|found| found.name.topic != names::METADATA_TOPIC) {
         let name = &partition.name;
         let again = |point| write_log_again(disk, &partition.path, point).map_err(never_retried);
@@ -37,7 +36,7 @@ pub(super) fn write_logs_again(disk: &dyn Disk, log_dir: &Path) -> io::Result<()
             DirKind::Current => again(points.get(&(name.topic.as_str(), name.partition)).copied())?,
             // A future replica is synced before its promotion, and is otherwise copied again.
             DirKind::Future => {}
-            // These can become logs again, but are not worth the log dir.
+            // These directories may be restored, but an error in them must not fail the log dir.
             DirKind::Delete | DirKind::Stray => _ = again(None),
         }
     }
@@ -55,7 +54,7 @@ fn write_log_again(disk: &dyn Disk, dir: &Path, recovery_point: Option<Offset>) 
     Ok(())
 }
 
-/// Writes a part of a file over itself and syncs it. A file system that copies on write needs room for that.
+/// Rewrites a byte range in place and syncs it. A copy-on-write filesystem needs free space for that.
 pub fn write_again(disk: &dyn Disk, path: &Path, range: Range<u64>) -> io::Result<()> {
     let file = disk.open(path, OpenMode::Write)?;
     let mut piece = Vec::new();

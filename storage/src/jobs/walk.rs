@@ -1,5 +1,4 @@
-//! Walking a segment's log batch by batch, whole batches or only their headers, and finding where batches
-//! begin again behind damage.
+//! Scans a segment's batches or their headers, and finds the next valid batch after corruption.
 //!
 //! Invariant: no buffer is larger than the file it reads from.
 
@@ -10,11 +9,11 @@ use protocol::Offset;
 use crate::batch::{Broken, HEADER_BYTES, Header};
 use crate::file::{File, read_full};
 
-/// Read at once where batches are read whole: the kernel copies them without giving up the CPU, which others
-/// may wait for.
+/// Bytes per read when scanning whole batches. The kernel does not yield the CPU while it copies, so larger
+/// reads would delay other threads.
 const READ_BYTES: usize = 128 << 10;
 const HEADER_READ_BYTES: usize = 4096;
-/// A header, and all that a marker needs.
+/// Enough for a batch header and a transaction marker.
 const FIRST_BYTES: usize = HEADER_BYTES + 64;
 
 /// A cursor over a segment's batches.
@@ -29,8 +28,8 @@ pub struct Walk<'f> {
 
 /// The result of one step of a scan.
 pub enum Step<'w> {
-    /// A batch that fits into the file; its checksum is not looked at. The bytes are the whole batch, or as
-    /// much of it as was asked for.
+    /// A batch that ends within the file. Its CRC is not checked. `bytes` is the whole batch or the requested
+    /// prefix.
     Batch { position: u64, header: Header, bytes: &'w [u8] },
     /// The end of the file.
     End,
@@ -45,7 +44,7 @@ impl<'f> Walk<'f> {
         Self { file, len, position, buffer: Vec::new(), buffer_at: 0, read_bytes: 0 }
     }
 
-    /// Where the next batch is looked for.
+    /// The position of the next batch.
     #[must_use]
     pub fn position(&self) -> u64 {
         self.position
@@ -68,7 +67,7 @@ impl<'f> Walk<'f> {
         self.next(usize::MAX, READ_BYTES, Some(expected))
     }
 
-    /// The header of that batch, if its checksum is right and it does not begin below `expected`.
+    /// The next batch's header, if its CRC matches and it does not start below `expected`.
     pub fn next_valid(&mut self, expected: Offset) -> io::Result<Option<Header>> {
         Ok(match self.next_whole_from(expected)? {
             Step::Batch { header, bytes, .. } if header.base >= expected && header.crc_matches(bytes) => {
@@ -78,20 +77,18 @@ impl<'f> Walk<'f> {
         })
     }
 
-    /// The next batch's first bytes: its header, and for a control batch all that a marker needs.
+    /// Reads the next batch's header, and enough bytes for a transaction marker.
     pub fn next_header(&mut self) -> io::Result<Step<'_>> {
         self.next(FIRST_BYTES, HEADER_READ_BYTES, None)
     }
 
-    /// Like `next_header`, for a walk over a whole segment, where the batch before had this size. Among large
-    /// batches nothing but their first bytes is read; among small ones a read for each would cost more than
-    /// copying them all.
+    /// Like `next_header`, with the read size chosen by `size`, that of the previous batch. Large batches get
+    /// one short read each. Small ones are read in bulk, which is cheaper than a read per batch.
     pub fn next_header_after(&mut self, size: u32) -> io::Result<Step<'_>> {
         let is_large = size as usize >= HEADER_READ_BYTES;
         self.next(FIRST_BYTES, if is_large { FIRST_BYTES } else { 4 * HEADER_READ_BYTES }, None)
     }
 
-    /// Goes to another position.
     pub fn seek(&mut self, position: u64) {
         self.position = position;
     }
@@ -128,11 +125,10 @@ impl<'f> Walk<'f> {
         Ok(Step::Batch { position, header, bytes: &self.bytes_at(position)[..wanted] })
     }
 
-    /// The first position from `from` on where a format 2 batch begins that is whole, has a right checksum,
-    /// begins at or above `offset_min`, ends below `offset_end`, and is continued by the batch behind it, if
-    /// that one is sound. The checksum does not cover the base offset, so without the last condition a page
-    /// lost in the middle of it would go unnoticed. With `gaps`, as compaction leaves them, the continuation
-    /// may leave offsets out.
+    /// Finds the first complete format 2 batch from position `from` on that has a valid CRC and offsets
+    /// within `offset_min..offset_end`. If the batch after it is valid, their offsets must be consecutive:
+    /// the CRC does not cover the base offset, so a page lost within that field would otherwise go unnoticed.
+    /// `gaps` allows compaction gaps between the two.
     pub fn find_next(
         &mut self,
         from: u64,
@@ -149,7 +145,7 @@ impl<'f> Walk<'f> {
             }
             let mut candidate = None;
             for at in 0..=window.len() - HEADER_BYTES {
-                // The format byte first: it rules out nearly every place.
+                // The magic byte rules out nearly every position.
                 if window[at + 16] != 2 {
                     continue;
                 }
@@ -184,11 +180,12 @@ impl<'f> Walk<'f> {
         Ok(None)
     }
 
-    /// As [`Walk::find_next`], behind the bad batch at `position`, which was to begin at `expected`.
+    /// Like [`Walk::find_next`], after the corrupt batch at `position`, whose expected base offset is
+    /// `expected`.
     ///
-    /// A record's value may hold batches. So what lies within the length that the bad batch claims counts
-    /// only where that length is seen to be wrong: the checksum fits up to there, or sound batches lead from
-    /// there to the end of the length or of the file.
+    /// A record's value may contain batches. So a candidate within the corrupt batch's declared length counts
+    /// only if that length is provably wrong: the CRC matches up to the candidate, or valid batches lead from
+    /// it to the declared end or the end of the file.
     pub fn find_after(
         &mut self,
         position: u64,
@@ -247,7 +244,7 @@ impl<'f> Walk<'f> {
         Ok(Header::parse(&bytes[..read]).ok())
     }
 
-    /// The header of the batch at `position`, if one is there whole with a right checksum.
+    /// The header of the batch at `position`, if the batch is complete and its CRC matches.
     fn valid_header_at(&mut self, position: u64) -> io::Result<Option<Header>> {
         self.position = position;
         Ok(match self.next_whole()? {
@@ -261,7 +258,7 @@ impl<'f> Walk<'f> {
         self.buffer.get(at..).unwrap_or(&[])
     }
 
-    /// Sees to it that `wanted` bytes from `position` on are in the buffer, if the file has them.
+    /// Ensures that `wanted` bytes from `position` on are in the buffer, if the file has them.
     fn fill(&mut self, position: u64, wanted: usize, read_bytes: usize) -> io::Result<()> {
         if self.bytes_at(position).len() >= wanted {
             return Ok(());

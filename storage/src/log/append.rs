@@ -1,6 +1,6 @@
 //! Appends: assigns offsets, decides when to roll, and handles completed and failed writes.
 //!
-//! Knows that writes of one log complete in the order they were planned in; the I/O layer sees to that.
+//! The I/O layer guarantees that a log's writes complete in the order in which they were planned.
 
 use protocol::records;
 use protocol::{LeaderEpoch, Now, Offset, Timestamp};
@@ -17,13 +17,12 @@ use crate::snapshot;
 pub struct Placement {
     /// The segment's log.
     pub file: FileRef,
-    /// Where in it.
     pub position: u64,
     /// First offset.
     pub base: Offset,
     /// Last offset.
     pub last: Offset,
-    /// The broker's timestamp if it stamped the records, else -1.
+    /// The log append time, or -1 with CreateTime.
     pub append_time: Timestamp,
     /// Whether this batch is the first of a new segment.
     pub rolled: bool,
@@ -34,17 +33,17 @@ pub struct Placement {
 pub enum AppendError {
     /// The batch is already in the log; respond with these offsets.
     Duplicate(BatchMetadata),
-    /// Its sequence does not follow the producer's last one.
+    /// The batch's sequence does not follow the producer's last one.
     OutOfOrderSequence,
     /// A newer epoch of the producer has been seen.
     OldProducerEpoch,
-    /// A marker by a coordinator that has been replaced.
+    /// The marker has an old coordinator epoch.
     CoordinatorFenced,
-    /// Not transactional, while the producer has a transaction open.
+    /// The batch is not transactional, but the producer has an open transaction.
     TransactionOpen,
-    /// Larger than a whole segment may be.
+    /// The batch exceeds `segment.bytes`.
     LargerThanSegment,
-    /// A follower's batch that does not begin at or after the end.
+    /// A replicated batch starts below the log end offset, or its offsets overflow.
     OffsetOutOfOrder,
 }
 
@@ -66,17 +65,17 @@ impl From<ProducerError> for AppendError {
 pub struct Rollback {
     /// The file that holds the written end.
     pub file: FileRef,
-    /// Its length.
+    /// The file's length after the rollback.
     pub truncate_to: u64,
-    /// Files of segments that were never begun; they may not exist.
+    /// The files of segments whose roll is undone. They may not exist.
     pub remove: Vec<FileRef>,
     /// The truncation must be synced before the next append.
     pub must_sync: bool,
 }
 
 impl Log {
-    /// Appends as leader: gives the batch its offsets, stamps them and the epoch into its header, and says
-    /// where it goes. `batch` is a whole, validated format 2 batch; `info` is what its header says.
+    /// Appends as leader: assigns offsets, writes them and the epoch into the header, and returns where to
+    /// write the batch. `batch` is a complete, validated format 2 batch with the header fields `info`.
     pub fn plan_append(
         &mut self,
         now: Now,
@@ -92,7 +91,7 @@ impl Log {
     }
 
     /// Appends a batch that has its offsets and epoch already, as a follower and a quorum's log do. Offsets
-    /// may leave gaps, but not go back. What the leader has taken is never too large.
+    /// may leave gaps, but not go back. The size is not checked, since the leader has accepted the batch.
     pub fn plan_append_as_follower(
         &mut self,
         now: Now,
@@ -124,7 +123,8 @@ impl Log {
         let size = size as u32;
         let last = Offset(base.0 + i64::from(info.last_offset_delta));
         let rolled = self.must_roll(now, size, last, info.max_timestamp) && {
-            // A gap between two segments would pass for a lost segment where the topic is compacted no more.
+            // A gap between two segments would look like a lost segment once the topic is no longer
+            // compacted.
             let is_seamless = last.0 - self.planned_end.0 <= i64::from(i32::MAX);
             self.roll_to(now, if is_seamless { self.planned_end } else { base })
         };
@@ -147,7 +147,7 @@ impl Log {
         Ok(Placement { file, position: u64::from(position), base, last, append_time, rolled })
     }
 
-    /// Writes up to this offset (exclusive) are complete, in order. Moves the log end.
+    /// Advances the log end offset after all writes below `upto` have completed.
     pub fn written(&mut self, upto: Offset) {
         while let Some(&Planned { last, segment, tip, .. }) = self.planned.front() {
             if last >= upto {
@@ -176,7 +176,7 @@ impl Log {
     pub fn roll_back(&mut self) -> Rollback {
         let mut remove = Vec::new();
         while self.active().base != self.written_segment {
-            let dropped = self.segments.pop_back().expect("it was there a moment ago");
+            let dropped = self.segments.pop_back().expect("a log always has a segment");
             dropped.set_gone();
             remove.push(dropped.log);
         }
@@ -196,7 +196,7 @@ impl Log {
     }
 
     /// Rolls the active segment unless it is empty, as retention and a snapshot do. Takes effect once all
-    /// that is planned is written.
+    /// planned batches are written.
     pub fn roll(&mut self, now: Now) -> bool {
         if self.is_held || self.active().tip.size == 0 || !self.roll_to(now, self.planned_end) {
             return false;
@@ -209,7 +209,7 @@ impl Log {
         let segment = self.active();
         let tip = &segment.tip;
         let index_max = self.config.segment_index_bytes / 8;
-        // The last slot of the time index is kept for the entry made at the roll.
+        // The last slot of the time index is reserved for the entry added at the roll.
         let time_max = (self.config.segment_index_bytes / 12).saturating_sub(1);
         u64::from(tip.size) + u64::from(size) > u64::from(self.config.segment_bytes)
             || (tip.size > 0
@@ -219,7 +219,7 @@ impl Log {
             || last.0 - segment.base.0 > i64::from(i32::MAX)
     }
 
-    /// Begins a segment at `base`; not where one begins already, which is then empty and serves as well.
+    /// Starts a segment at `base`. Returns false if the active segment already starts there, and so is empty.
     fn roll_to(&mut self, now: Now, base: Offset) -> bool {
         if self.active().base == base {
             return false;
@@ -234,7 +234,7 @@ impl Log {
         true
     }
 
-    /// The written end has passed into the segment at `base`: the one before it is complete.
+    /// Finishes the segments before `base`, once the completed writes have reached that segment.
     fn finish_rolled(&mut self, base: Offset) {
         while self.written_segment != base {
             let at = self.segment_index(self.written_segment).expect("the written segment is kept");
@@ -255,7 +255,7 @@ impl Log {
     }
 }
 
-/// Where the next byte of this segment stands in the count of bytes since the log was opened.
+/// The segment's end, counted in bytes appended since the log was opened.
 pub(super) fn segment_origin_end(segment: &Segment) -> i64 {
     segment.origin + i64::from(segment.tip.size)
 }

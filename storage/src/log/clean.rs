@@ -1,9 +1,8 @@
 //! Decides when and how far a log is compacted, and swaps in cleaned segments.
 //!
-//! Kafka's rules: nothing from the active segment on is touched, nothing at or above the last stable offset,
-//! and nothing younger than `min.compaction.lag.ms`. Here these bounds hold whole segments back. The work
-//! itself is done by `jobs::clean`, which needs nothing of the log until a copy is whole; appends, reads and
-//! retention go on meanwhile.
+//! As in Kafka, the cleaner skips the active segment, offsets from the last stable offset on, and records
+//! newer than `min.compaction.lag.ms`. These bounds exclude whole segments. `jobs::clean` does the work and
+//! does not access the log until a copy is complete, so appends, reads and retention continue.
 //!
 //! Invariants:
 //! - A segment is replaced only if it is the one that was read.
@@ -23,11 +22,11 @@ use crate::work::Replace;
 pub struct CleanRules {
     /// The dirty ratio that triggers compaction (`min.cleanable.dirty.ratio`).
     pub dirty_ratio_min: f64,
-    /// Younger records are left alone (`min.compaction.lag.ms`).
+    /// Newer records are not compacted (`min.compaction.lag.ms`).
     pub lag_ms_min: i64,
-    /// Older ones do not wait for the ratio (`max.compaction.lag.ms`).
+    /// Older records are compacted regardless of the dirty ratio (`max.compaction.lag.ms`).
     pub lag_ms_max: i64,
-    /// How long tombstones and markers outlive what they delete or end (`delete.retention.ms`).
+    /// How long tombstones and markers are retained (`delete.retention.ms`).
     pub delete_retention_ms: i64,
 }
 
@@ -50,7 +49,7 @@ pub struct Source {
     pub index_entries: u32,
     /// Entries of its time index.
     pub time_entries: u32,
-    /// When it was last written.
+    /// The modification time.
     pub modified: Timestamp,
 }
 
@@ -72,17 +71,17 @@ pub struct CleanPlan {
     pub sources: Vec<Source>,
     /// The first dirty offset.
     pub dirty_from: Offset,
-    /// The sources end here.
+    /// The end offset of the last source.
     pub end: Offset,
-    /// Aborted transactions that reach into them, by rising first offsets.
+    /// The aborted transactions that overlap the sources, sorted by first offset.
     pub aborted: Vec<AbortedTxn>,
-    /// Producers whose last batch or marker lies there.
+    /// Producers whose last batch or marker is in the sources.
     pub producers: Map<ProducerId, LastRecord>,
     /// The start time of the compaction.
     pub now: Timestamp,
     /// As in [`CleanRules`].
     pub delete_retention_ms: i64,
-    /// As in the log's settings; small segments become one up to this size.
+    /// Small segments are merged up to this size (`segment.bytes`).
     pub segment_bytes: u32,
     /// `segment.index.bytes`
     pub segment_index_bytes: u32,
@@ -172,8 +171,8 @@ impl Log {
             time_entries: segment.written.time_entries,
             modified: segment.modified,
         });
-        // The marker of a transaction that begins below the last stable offset may lie above it, but not
-        // above the watermark.
+        // The marker of a transaction that begins below the last stable offset may be above it, but not above
+        // the high watermark.
         let aborted = self.segments.iter().flat_map(|segment| &segment.aborted);
         let mut aborted: Vec<_> =
             aborted.filter(|txn| txn.first < end && txn.last < self.high_watermark).copied().collect();
@@ -209,7 +208,7 @@ impl Log {
             return Replaceable::Changed;
         }
         self.is_replacing = true;
-        let at = self.index_of(old[0]).expect("all of them are present");
+        let at = self.index_of(old[0]).expect("all source segments exist");
         let in_use = self.segments.iter_mut().skip(at).take(old.len());
         let in_use = in_use.flat_map(|old| [old.log.clone(), old.index_file(), old.timeindex_file()]);
         Replaceable::Yes(Replace {
@@ -223,7 +222,7 @@ impl Log {
     /// Completes the swap after the renames. Planned reads continue in the old files.
     pub fn replaced(&mut self, copy: LoadedSegment, old: &[SegmentId], now: Timestamp) {
         assert!(std::mem::take(&mut self.is_replacing), "a replacement was begun");
-        let first = self.index_of(old[0]).expect("nothing is given up while segments are replaced");
+        let first = self.index_of(old[0]).expect("no segment is deleted during a swap");
         self.copies += 1;
         let number = self.copies;
         // Reads must not assume that the copy is in the page cache.
@@ -238,7 +237,7 @@ impl Log {
         let kept_from = self.recent.partition_point(|batch| batch.base < end);
         self.recent.drain(..kept_from);
         self.spots.retain(|spot| !old.contains(&spot.segment));
-        // Records are missing between segments from now on, which the checkpoint tells the next start.
+        // The cleaner checkpoint shows the next startup that gaps between segments are legitimate.
         self.cleaned.get_or_insert(self.log_start);
     }
 
@@ -246,7 +245,7 @@ impl Log {
         self.cleaned.map_or(self.log_start, |cleaned| cleaned.max(self.log_start))
     }
 
-    /// How many segments, from the first one on, the cleaner may touch. There is one behind them.
+    /// The number of leading segments that may be compacted. At least one segment follows them.
     fn cleanable_count(&self, now: Timestamp, rules: &CleanRules) -> usize {
         if self.holes.iter().any(|hole| hole.segment < self.active().base) {
             return 0;
@@ -262,5 +261,5 @@ impl Log {
     }
 }
 
-/// Before every byte that this log may take for resident.
+/// A segment origin so low that its bytes never count as being in the page cache.
 const NEVER_RESIDENT: i64 = i64::MIN / 2;

@@ -1,8 +1,7 @@
 //! One partition's log: assigns offsets and file positions, and keeps the state needed to locate batches.
 //!
-//! Pure: every file operation is either described (a [`Placement`], a [`Work`]) or asked for (a
-//! [`crate::lookup::Lookup`]). Knows no request, response, group or broker id, no other partition and no
-//! clock.
+//! The log performs no I/O: it returns each file operation as a [`Placement`], a [`Work`] or a
+//! [`crate::lookup::Lookup`]. It is independent of requests, other partitions and the clock.
 //!
 //! Invariants:
 //! - `synced_end <= end <= planned_end`; `log_start <= local_start <= high_watermark <= end`; readers see
@@ -10,9 +9,8 @@
 //!   segments are only in remote storage.
 //! - Batches are stored in the order they were planned in, without gaps; the next one begins where the last
 //!   one planned ends.
-//! - Of the segments, all but the last planned one are never appended to again; every segment but those with
-//!   planned batches has `tip == written`.
-//! - Nothing is rolled back once `written` has named it, but by a follower (`rewind`).
+//! - Only the last segment gets appends. A segment without planned batches has `tip == written`.
+//! - A batch reported to `written` is never rolled back, except by a follower (`rewind`).
 
 mod append;
 pub mod clean;
@@ -49,11 +47,11 @@ pub struct Hole {
     pub from: Offset,
     /// The first readable offset after the hole.
     pub end: Offset,
-    /// Segment in which the bad bytes begin.
+    /// The base offset of the segment in which the corruption starts.
     pub segment: Offset,
-    /// Where they begin.
+    /// The position of the corruption.
     pub position: u32,
-    /// Where good bytes begin again in that segment; its size if none do.
+    /// The position of the next valid batch, or the segment's size if there is none.
     pub position_end: u32,
 }
 
@@ -63,11 +61,10 @@ pub struct LoadedSegment {
     pub base: Offset,
     /// The segment's size, index counts and timestamps.
     pub tip: Tip,
-    /// When it was last written.
+    /// The modification time.
     pub modified: Timestamp,
-    /// Its aborted transactions.
     pub aborted: Vec<AbortedTxn>,
-    /// How many of them its `.txnindex` holds.
+    /// The number of `aborted` entries in `.txnindex`.
     pub aborted_persisted: usize,
 }
 
@@ -83,27 +80,27 @@ impl LoadedSegment {
 pub struct Loaded {
     /// The partition's directory.
     pub dir: PathBuf,
-    /// At least one segment, by rising base; the last is appended to.
+    /// At least one segment, sorted by base offset. The last is the active segment.
     pub segments: Vec<LoadedSegment>,
-    /// Producers at `end`.
+    /// The producer state at `end`.
     pub producers: Producers,
     /// Offset of the newest producer snapshot on disk.
     pub snapshot_at: Offset,
     /// Leader epochs.
     pub epochs: Epochs,
-    /// Whether `leader-epoch-checkpoint` says the same.
+    /// Whether `leader-epoch-checkpoint` is up to date.
     pub epochs_written: bool,
     /// First offset that is served.
     pub log_start: Offset,
     /// Log end offset.
     pub end: Offset,
-    /// Everything below is durable.
+    /// All lower offsets are durable.
     pub recovery_point: Offset,
     /// The unreadable offset ranges.
     pub holes: Vec<Hole>,
-    /// Whether the last segment's index files are there and hold all its entries, and no more.
+    /// Whether the active segment's index files exist and contain exactly its entries.
     pub active_complete: bool,
-    /// Whether names of files may not be durable yet.
+    /// Whether directory entries may not be durable yet.
     pub names_new: bool,
 }
 
@@ -128,7 +125,7 @@ impl Loaded {
         }
     }
 
-    /// The log of a partition that `jobs::create` has just made.
+    /// The log of a partition that `jobs::create` has just created.
     #[must_use]
     pub fn made(dir: PathBuf, epoch: Option<LeaderEpoch>, config: &LogConfig, now: Timestamp) -> Self {
         let epochs = Epochs::of_new(epoch);
@@ -144,7 +141,7 @@ struct Planned {
     tip: Tip,
 }
 
-/// The place of a batch that was appended recently. Sixteen bytes each.
+/// The position of a batch that was appended recently. Sixteen bytes each.
 #[derive(Clone, Copy, Debug)]
 struct Recent {
     base: Offset,
@@ -152,12 +149,13 @@ struct Recent {
     last_delta: u32,
 }
 
-/// Where in the count of all bytes of this log recent ages of the page cache began. See [`Log::enter_age`].
+/// Where the current and the previous page cache age began, in bytes appended since the log was opened. See
+/// [`Log::enter_age`].
 #[derive(Clone, Copy, Default, Debug)]
 struct Resident {
     age: u64,
     begin: i64,
-    /// Of the age before.
+    /// The start of the previous age.
     floor: i64,
 }
 
@@ -169,7 +167,7 @@ pub struct Log {
     rng: Rng,
     segments: VecDeque<Segment>,
     planned: VecDeque<Planned>,
-    /// None where the log has no other replica.
+    /// The points to which the log can be rewound; `None` if it is not replicated.
     ends: Option<rewind::Ends>,
     recent: VecDeque<Recent>,
     spots: VecDeque<BatchLocation>,
@@ -181,18 +179,18 @@ pub struct Log {
     snapshots: VecDeque<(Offset, Vec<u8>)>,
     epochs: Epochs,
     epochs_owed: u64,
-    /// The file may still have the line of an epoch without records that the opening has dropped.
+    /// The checkpoint file may still list an empty epoch that was dropped when the log was opened.
     may_have_stale_epoch: bool,
     holes: Vec<Hole>,
-    /// Damage below the log start. Nothing is missing there, but look-ups have to pass it.
+    /// Corruption below the log start offset. No records are missing, but look-ups must skip it.
     cleared_holes: Vec<(crate::SegmentId, Hole)>,
     /// The first dirty offset; `None` if the log was never compacted.
     cleaned: Option<Offset>,
-    /// A copy is about to take the place of some segments, which must stay until it has.
+    /// The cleaner is swapping segments, so none may be deleted.
     is_replacing: bool,
-    /// No file may change, because the log is about to lie in another directory (`moving`).
+    /// No file may change, because the log is about to move to another directory (`moving`).
     is_held: bool,
-    /// Copies that have taken the place of segments so far.
+    /// The last value assigned to `SegmentId::copy`.
     copies: u32,
     log_start: Offset,
     planned_end: Offset,
@@ -209,7 +207,7 @@ pub struct Log {
 }
 
 impl Log {
-    /// A log from what the open job found. `rng` is for the jitter of time rolls.
+    /// Builds a log from the open job's result. `rng` is for `segment.jitter.ms`.
     #[must_use]
     pub fn new(loaded: Loaded, config: LogConfig, now: Now, rng: Rng) -> Self {
         let Loaded { dir, producers, snapshot_at, epochs, log_start, end, recovery_point, holes, .. } =
@@ -277,8 +275,7 @@ impl Log {
         &self.config
     }
 
-    /// Changes the settings; they hold from the next append on. Gaps between offsets stay whatever becomes of
-    /// compaction.
+    /// Applies new settings from the next append on. `has_gaps` stays set even if compaction is disabled.
     pub fn set_config(&mut self, config: LogConfig) {
         let has_gaps = config.has_gaps || self.config.has_gaps;
         self.config = LogConfig { has_gaps, ..config };
@@ -304,22 +301,21 @@ impl Log {
         self.end
     }
 
-    /// The next offset to be given out.
+    /// The next offset to assign.
     #[must_use]
     pub fn planned_end(&self) -> Offset {
         self.planned_end
     }
 
-    /// Everything below is durable.
+    /// All lower offsets are durable.
     #[must_use]
     pub fn synced_end(&self) -> Offset {
         self.synced_end
     }
 
-    /// What `recovery-point-offset-checkpoint` may say: durable, and so are the sidecars of every segment
-    /// before the one that holds it, which alone is recovered with those behind it. So it stays within the
-    /// first segment whose sidecars are not, and before its end, where the next one will begin. Never goes
-    /// back.
+    /// The offset for `recovery-point-offset-checkpoint`, which never decreases. Only the segment that
+    /// contains it and later ones are recovered, so the indexes of all earlier segments must be durable. It
+    /// is therefore below the end of the first segment with unsynced indexes, and at most the synced offset.
     #[must_use]
     pub fn recovery_point(&self) -> Offset {
         let is_pending =
@@ -335,7 +331,7 @@ impl Log {
         self.high_watermark
     }
 
-    /// Moves the high watermark; what lies below may be deleted, and transactions that end below become
+    /// Moves the high watermark. Records below it may be deleted, and transactions that end below it become
     /// stable.
     pub fn on_high_watermark(&mut self, hw: Offset) {
         self.high_watermark = hw;
@@ -343,8 +339,8 @@ impl Log {
         self.assert_order();
     }
 
-    /// The high watermark of a log that was just opened. No snapshot says which aborted transactions end
-    /// above it, and the cleaner would take them for committed.
+    /// Sets the high watermark of a log that was just opened. No snapshot records which aborted transactions
+    /// end above it, and the cleaner would treat them as committed.
     pub fn restore_high_watermark(&mut self, hw: Offset) {
         self.on_high_watermark(hw.max(self.local_start()).min(self.end));
         for segment in &self.segments {
@@ -355,25 +351,25 @@ impl Log {
 
     /// Checks the order of offsets that the module's invariants require.
     fn assert_order(&self) {
-        assert!(self.high_watermark <= self.end, "readers would see what is not written");
-        assert!(self.end <= self.planned_end, "what is written was planned");
-        assert!(self.synced_end <= self.end, "only what is written can be durable");
+        assert!(self.high_watermark <= self.end, "the high watermark exceeds the log end");
+        assert!(self.end <= self.planned_end, "the log end exceeds the planned end");
+        assert!(self.synced_end <= self.end, "the synced offset exceeds the log end");
     }
 
-    /// The last stable offset: what read_committed readers see ends here.
+    /// The last stable offset, which bounds read_committed fetches.
     #[must_use]
     pub fn last_stable_offset(&self) -> Offset {
         let unstable = self.first_unstable_offset().unwrap_or(self.high_watermark);
         unstable.min(self.high_watermark)
     }
 
-    /// The first offset of a transaction that is open or whose end lies above the high watermark.
+    /// The first offset of a transaction that is open or whose marker is not yet below the high watermark.
     #[must_use]
     pub fn first_unstable_offset(&self) -> Option<Offset> {
         self.producers.first_unstable().map(|offset| offset.max(self.log_start))
     }
 
-    /// Bytes of records, as written.
+    /// The written size of all segments.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.segments.iter().map(|segment| u64::from(segment.written.size)).sum()
@@ -390,7 +386,7 @@ impl Log {
         self.segments.iter().map(|s| (s.base, s.written.size, s.written.max_timestamp))
     }
 
-    /// Base of the segment that is appended to.
+    /// The base offset of the active segment.
     #[must_use]
     pub fn active_base(&self) -> Offset {
         self.active().base
@@ -417,13 +413,13 @@ impl Log {
         self.epochs.latest().map(|entry| entry.epoch)
     }
 
-    /// A leader of this epoch begins at the log end.
+    /// Starts a leader epoch at the log end.
     pub fn assign_epoch(&mut self, epoch: LeaderEpoch) {
         self.epochs.assign(epoch, self.planned_end);
     }
 
-    /// To be called before a follower appends: an epoch in which this replica has led and written nothing is
-    /// forgotten, in the file too. What comes may be of an older one.
+    /// Drops an epoch in which this replica led without appending, also from the checkpoint file. Call it
+    /// before a follower appends, since the fetched batches may have an older epoch.
     pub fn drop_empty_epoch(&mut self) {
         if self.epochs.latest().is_some_and(|latest| latest.start >= self.planned_end) {
             self.epochs.truncate_from_end(self.planned_end);
@@ -433,8 +429,8 @@ impl Log {
         }
     }
 
-    /// The largest known epoch not above `epoch` and its end (KIP-320); `None` where Kafka answers
-    /// "undefined".
+    /// The largest known epoch not above `epoch` and its end offset (KIP-320); `None` where Kafka returns
+    /// `UNDEFINED_EPOCH`.
     #[must_use]
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         self.epochs.end_offset_for(epoch, self.end)
@@ -483,7 +479,7 @@ impl Log {
         closed
     }
 
-    /// A segment whose files are complete, as a job has found or made them.
+    /// Builds a segment from complete files that a job has loaded or written.
     fn finished_segment(&mut self, loaded: LoadedSegment, now: Timestamp, origin: i64) -> Segment {
         let jitter_ms = self.jitter();
         let mut segment = Segment::new(&self.dir, loaded.base, now, jitter_ms, origin);

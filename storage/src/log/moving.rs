@@ -1,8 +1,8 @@
 //! Moves a log to another log dir (KIP-113): lists what the future replica must copy, and switches to the
 //! copy.
 //!
-//! The copy is made byte for byte (`jobs::future`), so a position in an old file is the same position in the
-//! new one, and what was planned meanwhile goes on there.
+//! The copy is byte-identical (`jobs::future`), so a position in an old file is the same position in the new
+//! one, and writes planned during the move continue in the new files.
 //!
 //! Invariant: from `hold` to `release` or `moved` no file of the log changes. Batches are planned as usual,
 //! but their writes wait.
@@ -21,7 +21,7 @@ pub struct Part {
     pub id: SegmentId,
     /// Bytes of records that are written.
     pub size: u32,
-    /// Nothing of it changes any more, its indexes are whole.
+    /// The segment is rolled, and its indexes are complete.
     pub is_finished: bool,
 }
 
@@ -43,7 +43,7 @@ impl Log {
         self.is_held = true;
     }
 
-    /// Whether nothing may be written for the moment.
+    /// Whether writes are paused.
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.is_held
@@ -56,7 +56,7 @@ impl Log {
 
     /// Switches to the complete, synced copy in `dir`. Planned reads continue in old files that are open.
     pub fn moved(&mut self, dir: PathBuf) {
-        assert!(std::mem::take(&mut self.is_held), "a log that is written to is not copied whole");
+        assert!(std::mem::take(&mut self.is_held), "writes must be paused to complete a move");
         self.copies += 1;
         for segment in &mut self.segments {
             segment.move_to(&dir, self.copies);
@@ -103,7 +103,7 @@ impl Log {
         }
     }
 
-    /// The segment's file that has the name of this one, which was the log's before it moved.
+    /// Maps a segment file from before the move to the file of the same name in the new directory.
     #[must_use]
     pub fn counterpart(&self, file: &FileRef) -> FileRef {
         let name = file.path().file_name();

@@ -1,8 +1,8 @@
-//! A log's pending file work other than its appends: finishing rolled segments, gathered index entries, the
+//! A log's pending file work other than its appends: finishing rolled segments, buffered index entries, the
 //! epoch file, syncs, preallocation.
 //!
-//! The owner asks after every turn in which the log changed; performing may take as long as it takes, since
-//! the log does not depend on it until it is reported back.
+//! The owning shard polls for work after every turn in which the log changed. The work may be slow, since the
+//! log does not depend on it until its completion is reported.
 
 use protocol::{Now, Offset};
 
@@ -13,12 +13,12 @@ use crate::snapshot;
 use crate::txn_index::ENTRY_BYTES;
 use crate::work::{Finish, Piece, Preallocate, SidecarWrite, SidecarsDone, SyncPlan, Work};
 
-/// Index entries of the active segment that may gather in memory before they must be written.
+/// Index entries of the active segment that may be buffered before they must be written.
 const TAIL_ENTRIES_MAX: u32 = 1024;
 
 impl Log {
-    /// The next piece of file work, until there is none. Pieces are independent of each other, but those of
-    /// one segment are to be performed in this order.
+    /// Returns the next item of file work. Items for the same segment must be performed in order; others are
+    /// independent.
     pub fn next_work(&mut self) -> Option<Work> {
         if self.is_held {
             return None;
@@ -58,7 +58,7 @@ impl Log {
         }
     }
 
-    /// Whether [`Log::next_work`] may have something; cheap enough to ask every turn.
+    /// Whether [`Log::next_work`] may return work. Cheap enough to call on every turn.
     #[must_use]
     pub fn has_pending_work(&self) -> bool {
         !self.work.is_empty()
@@ -70,8 +70,8 @@ impl Log {
             })
     }
 
-    /// The active segment's index entries that lie in memory only, however few: at a flush and every so
-    /// often.
+    /// Returns a write of all buffered index entries of the active segment. Called at a flush and
+    /// periodically.
     pub fn gathered_sidecars(&mut self) -> Option<SidecarWrite> {
         if self.is_held {
             return None;
@@ -98,7 +98,8 @@ impl Log {
         self.sidecars_under_way = false;
     }
 
-    /// A segment is finished and durable, and with it all before the first one that is not.
+    /// Marks a segment as finished and durable, and advances the synced offset to the first unfinished
+    /// segment.
     pub fn finished(&mut self, finish: &Finish) {
         self.set_persisted(&finish.sidecars.done());
         if let Some(segment) = self.segment_mut(finish.segment)
@@ -130,13 +131,13 @@ impl Log {
         self.finish_of(self.segments.len() - 1, snapshot)
     }
 
-    /// The log as it lies on disk once [`Log::close`] is performed: for the checkpoints.
+    /// The recovery point to checkpoint once [`Log::close`] has been performed.
     #[must_use]
     pub fn closed_recovery_point(&self) -> Offset {
         self.end
     }
 
-    /// Whether `flush.messages` or `flush.ms` wants a sync now.
+    /// Whether `flush.messages` or `flush.ms` requires a sync now.
     #[must_use]
     pub fn sync_due(&self, now: Now) -> bool {
         let waiting = self.end.0 - self.synced_end.0;
@@ -204,7 +205,7 @@ impl Log {
         Some(Preallocate { file: segment.log.clone(), from, len })
     }
 
-    /// Space kept beyond the written bytes of the active segment.
+    /// The space preallocated beyond the written bytes of the active segment.
     #[must_use]
     pub fn preallocated_bytes(&self) -> u64 {
         let active = self.active();
@@ -250,8 +251,7 @@ impl Log {
     }
 }
 
-/// The entries of a segment that lie in memory only and whose batches are written: those of offsets below
-/// `end`.
+/// Builds the write of a segment's buffered index entries for the written batches, those below `end`.
 fn sidecars(segment: &Segment, end: Offset, last: bool) -> SidecarWrite {
     let path = |suffix: &str| segment.log.path().with_extension(&suffix[1..]);
     let aborted = segment.aborted.partition_point(|txn| txn.last < end);

@@ -1,7 +1,7 @@
 //! Locates the file range for a fetch, from memory where possible.
 //!
-//! Memory knows the last batches appended (`recent`) and the batches that look-ups have found (`spots`),
-//! which is where sequential readers stopped. Everything else takes a [`Lookup`].
+//! The log caches the positions of the last appended batches (`recent`) and the results of look-ups
+//! (`spots`), which is where sequential readers stopped. Any other offset needs a [`Lookup`].
 
 use protocol::{Offset, Timestamp};
 
@@ -15,46 +15,42 @@ use crate::work::CorruptionScan;
 
 /// The most cached look-up results per log.
 const SPOTS_MAX: usize = 32;
-/// The end of a range up to this size is found by a walk from its start, in no more reads than an index
+/// The end of a range up to this size is found by a scan from its start, in no more reads than an index
 /// search takes.
 const WALK_BYTES_MAX: u32 = 16 << 10;
 
-/// Bytes to send. They begin with a whole batch header; the last batch may be cut.
+/// A file range to send. It starts at a batch boundary, and the last batch may be partial.
 #[derive(Clone, Debug)]
 pub struct ReadRange {
     pub file: FileRef,
-    /// The file of its segment.
     pub segment: SegmentId,
-    /// Where to begin.
     pub position: u64,
     /// Never 0.
     pub len: u32,
-    /// How much of it is the first batch; all of it where that is not known.
+    /// The bytes of the range that belong to the first batch; `len` if unknown.
     pub first_len: u32,
-    /// How far the next segment's base lies above that of this one; the largest number if there is none.
+    /// The next segment's base offset minus this segment's; `u32::MAX` if there is no next segment.
     pub segment_span: u32,
-    /// Whether all of it was appended recently enough to lie in the page cache: at or above the resident
-    /// floor.
+    /// Whether the whole range was appended recently enough to be in the page cache.
     pub resident: bool,
-    /// It is not resident, but its CRCs were checked in this run: if it is still cached, it can be sent
-    /// without being read.
+    /// The range is not resident, but its CRCs were checked in this run: if it is still cached, it can be
+    /// sent without being read.
     pub is_checked: bool,
-    /// Whether the limit lies in a later segment. This one will never hold more, so there is nothing to wait
-    /// for.
+    /// Whether the fetch limit is in a later segment. This segment will not grow, so the fetch need not wait.
     pub on_older_segment: bool,
 }
 
 /// The result of locating an offset.
 #[derive(Clone, Debug)]
 pub enum Located {
-    /// Nothing below the limit yet, or no byte asked for.
+    /// No records are below the limit yet, or zero bytes were requested.
     Empty,
     Range(ReadRange),
     /// The position is unknown: run the look-up, pass its result to `Log::learn`, and retry.
     Lookup(Box<Lookup>),
 }
 
-/// An offset that no whole batch of a [`ReadRange`] reaches.
+/// An exclusive upper bound for the offsets of the complete batches in a [`ReadRange`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum UpperBound {
     /// At most one batch too high.
@@ -66,10 +62,10 @@ pub enum UpperBound {
 /// The result of a search by timestamp.
 #[derive(Clone, Debug)]
 pub enum TimestampSearch {
-    /// No record is that late.
+    /// No record has a timestamp at or after the target.
     None,
-    /// Run this; the batch it finds holds the first record that is late enough, unless all such records lie
-    /// below the log start or the batch's largest timestamp was wrong: then go on with `Lookup::behind`.
+    /// The look-up finds the batch with the first matching record. If its matching records are all below the
+    /// log start offset, or its max timestamp is wrong, continue with `Lookup::behind`.
     Lookup(Box<Lookup>),
 }
 
@@ -89,14 +85,14 @@ enum Position {
     Unknown,
 }
 
-/// Positions no batch can have, as file sizes have 31 bits: marks what a look-up did not find.
+/// Sentinel positions for failed look-ups. No batch can have them, since file sizes have 31 bits.
 const PAST: u32 = u32::MAX;
 const DAMAGED: u32 = u32::MAX - 1;
 
 impl Log {
-    /// Which bytes hold the batches from `offset` on, below `limit` (the high watermark, the last stable
-    /// offset, or the log end), at most `max_bytes` of them; with `at_least_one`, the first batch whole
-    /// however large.
+    /// Locates up to `max_bytes` of batches from `offset` to `limit` (the high watermark, the last stable
+    /// offset or the log end offset). With `at_least_one`, the first batch is included in full whatever its
+    /// size.
     pub fn locate(
         &mut self,
         offset: Offset,
@@ -117,7 +113,7 @@ impl Log {
         let Some(mut at) = self.segment_index(offset) else { return Err(ReadError::OutOfRange) };
         loop {
             if self.segments[at].written.size == 0 {
-                // An empty segment is passed over; behind the last one nothing is left.
+                // Skips an empty segment.
                 at += 1;
                 if at == self.segments.len() {
                     return Ok(Located::Empty);
@@ -173,7 +169,7 @@ impl Log {
         }
         let available = upto - start;
         if at_least_one && size.is_none() && max_bytes < available {
-            // The first batch may be larger than what is asked for.
+            // The first batch may be larger than `max_bytes`.
             let segment_view = self.segment_view(at, offset);
             return Located::Lookup(Box::new(Lookup::from_position(segment_view, offset, start)));
         }
@@ -224,7 +220,7 @@ impl Log {
                 BatchLocation { segment, from, last: target, position: DAMAGED, size: 0 }
             }
         };
-        // A reader that stops in front of a hole has seen the damaged header there.
+        // A read that stops at a hole has parsed the corrupt header there.
         let is_at = |hole: &Hole| {
             hole.segment == spot.segment.base && (hole.position..hole.position_end).contains(&spot.position)
         };
@@ -276,9 +272,8 @@ impl Log {
         })
     }
 
-    /// To be called before anything is appended or located, with a number that grows as data passes through
-    /// the page cache: what was appended in that age or the one before counts as resident, up to
-    /// `resident_bytes` of it.
+    /// Call this before an append or a read. `age` increases as data passes through the page cache. Up to
+    /// `resident_bytes` appended in the current and the previous age count as resident.
     pub fn enter_age(&mut self, age: u64) {
         let resident = &mut self.resident;
         if age != resident.age {
@@ -289,8 +284,7 @@ impl Log {
         }
     }
 
-    /// Where bytes that were appended recently begin, in the count of all bytes of this log since it was
-    /// opened.
+    /// The start of the resident range, in bytes appended since the log was opened.
     fn resident_floor(&self) -> i64 {
         let end = segment_origin_end(self.active());
         (end - self.config.resident_bytes as i64).max(self.resident.floor)
@@ -301,7 +295,7 @@ impl Log {
         self.offset_for_timestamp_from(0, target)
     }
 
-    /// Goes on where a segment has not had what its largest timestamp promised, if a hole may be the reason.
+    /// Continues the search after a segment without a match, if the matching record may have been in a hole.
     pub fn offset_for_timestamp_after(&mut self, segment: SegmentId, target: Timestamp) -> TimestampSearch {
         match self.index_of(segment) {
             Some(at) if self.holes.iter().any(|hole| hole.segment == segment.base) => {
@@ -343,7 +337,7 @@ impl Log {
         best
     }
 
-    /// The whole batch that holds `offset`, or the next one behind it.
+    /// Locates the whole batch that contains `offset`, or the next batch.
     pub fn locate_batch(&mut self, offset: Offset) -> Result<Located, ReadError> {
         self.locate(offset.max(self.log_start), 1, self.end, true)
     }
@@ -371,7 +365,7 @@ impl Log {
         })
     }
 
-    /// Aborted transactions that reach into `from..upto`, in the order of their markers, for a read_committed
+    /// Aborted transactions that overlap `from..upto`, in the order of their markers, for a read_committed
     /// fetch.
     pub fn aborted(&self, from: Offset, upto: Offset) -> impl Iterator<Item = &AbortedTxn> {
         let at = self.segment_index(from).unwrap_or(0);
@@ -379,7 +373,7 @@ impl Log {
         self.segments
             .range(at..)
             .flat_map(move |segment| {
-                // They are in the order of their markers.
+                // The entries are sorted by marker offset.
                 let ended_before = segment.aborted.partition_point(|txn| txn.last < from);
                 &segment.aborted[ended_before..]
             })
@@ -447,7 +441,7 @@ impl Log {
         self.holes.iter().find(|hole| hole.from <= offset && offset < hole.end)
     }
 
-    /// Where, in one segment, the first batch begins that ends at or after `offset`.
+    /// The position of the segment's first batch that ends at or after `offset`.
     fn position_of(&self, at: usize, offset: Offset) -> Position {
         let segment = &self.segments[at];
         if offset >= self.end {
@@ -487,7 +481,7 @@ impl Log {
         let mut at = self.recent.partition_point(|batch| batch.base <= offset) - 1;
         let mut batch = self.recent[at];
         if offset.0 > batch.base.0 + i64::from(batch.last_delta) {
-            // In a gap, which only compaction at the leader leaves: the next batch answers.
+            // The offset is in a gap left by the leader's compaction, so the read starts at the next batch.
             at += 1;
             batch = *self.recent.get(at)?;
         }

@@ -1,9 +1,9 @@
 //! Deletes segments for retention by time, size and log start offset, for DeleteRecords, and after
 //! truncation.
 //!
-//! Kafka's rules: only whole segments go, oldest first, and only below the high watermark; when the active
-//! one is due too, an empty one takes its place first. In a tiered log, local retention deletes only segments
-//! that have a finished copy, and leaves the log start where it is.
+//! As in Kafka, only whole segments are deleted, oldest first, and only below the high watermark. If the
+//! active segment has expired too, the log rolls first. In a tiered log, local retention deletes only
+//! segments that have a finished copy, and leaves the log start where it is.
 
 use std::path::PathBuf;
 
@@ -19,7 +19,7 @@ use crate::{names, snapshot};
 /// The number of deleted segments, by reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Deleted {
-    /// Segments that lay below the log start.
+    /// Segments below the log start offset.
     pub below_start: usize,
     /// Segments beyond `retention.bytes`.
     pub by_size: usize,
@@ -30,12 +30,12 @@ pub struct Deleted {
 /// Clock skew is below this, so a timestamp further ahead is wrong or deliberate.
 const AHEAD_MS: i64 = 86_400_000;
 
-/// DeleteRecords asked for an offset that cannot be the log start.
+/// The DeleteRecords offset is above the high watermark.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AboveHighWatermark;
 
 impl Log {
-    /// Moves the log start up to `offset`, which must not lie above the high watermark. Returns whether it
+    /// Moves the log start up to `offset`, which must not exceed the high watermark. Returns whether it
     /// moved: then `log-start-offset-checkpoint` must be written before the response. Segments are deleted at
     /// the next [`Log::delete_old_segments`].
     pub fn delete_records(&mut self, offset: Offset) -> Result<bool, AboveHighWatermark> {
@@ -55,8 +55,8 @@ impl Log {
         deleted
     }
 
-    /// Local retention: deletes the segments that are due and have a finished copy. An active segment that is
-    /// due is rolled, so that it can be copied.
+    /// Local retention: deletes the segments that have expired and have a finished copy. An active segment
+    /// that has expired is rolled, so that it can be copied.
     pub fn delete_copied_segments(&mut self, now: Now, remote: &RemoteLog) -> Deleted {
         let Some(tiering) = self.config.tiering.filter(|it| it.is_copying) else { return Deleted::default() };
         Deleted {
@@ -66,7 +66,7 @@ impl Log {
         }
     }
 
-    /// The log start after the closed local segments that `retention.ms` or `retention.bytes` has passed,
+    /// The log start offset after the closed local segments that breach `retention.ms` or `retention.bytes`,
     /// copied or not. `remote` is the index if it is loaded.
     #[must_use]
     pub fn start_by_total_retention(&self, now: Now, remote: Option<&RemoteLog>) -> Option<Offset> {
@@ -75,7 +75,7 @@ impl Log {
         }
         let (keep_ms, keep_bytes) = (self.config.retention_ms, self.config.retention_bytes);
         let is_old = |timestamp: Timestamp| keep_ms >= 0 && now.wall.0.saturating_sub(timestamp.0) > keep_ms;
-        // Retention by time stops at the first segment that is not due, which may be a remote one.
+        // Retention by time stops at the first segment that has not expired, which may be a remote one.
         let mut is_first = self.log_start >= self.local_start()
             || remote.is_some_and(|remote| {
                 let earlier =
@@ -99,8 +99,8 @@ impl Log {
         self.config.tiering.is_some_and(|tiering| tiering.is_copying)
     }
 
-    /// The first segment with records dated more than a day ahead, and its largest timestamp. By record time
-    /// nothing is due there for as long: it does not roll, and retention stops at it.
+    /// The first segment with records dated more than a day ahead, and its largest timestamp. Until then the
+    /// segment does not roll by time, and it blocks retention by time.
     #[must_use]
     pub fn dated_ahead(&self, now: Now) -> Option<(Offset, Timestamp)> {
         let latest = now.wall.0.saturating_add(AHEAD_MS);
@@ -120,10 +120,10 @@ impl Log {
         self.segments.iter().for_each(Segment::set_gone);
     }
 
-    /// Takes over what `jobs::truncate` left. Nothing may be planned and no work in flight.
+    /// Reloads the log from the result of `jobs::truncate`. No append or file work may be in flight.
     pub fn reload(&mut self, loaded: Loaded, now: Now) {
         assert!(self.planned.is_empty(), "writes in flight would land after the new end");
-        assert!(!self.is_replacing, "the copy would bring back what is cut off");
+        assert!(!self.is_replacing, "the copy would restore truncated records");
         self.segments.iter().for_each(Segment::set_gone);
         let hw = self.high_watermark.min(loaded.end).max(loaded.log_start);
         let (copies, cleaned) = (self.copies + 1, self.cleaned);
@@ -138,7 +138,7 @@ impl Log {
     /// nothing before it. Nothing may be planned. The file work is in [`Log::next_work`].
     pub fn restart_at(&mut self, start: Offset, now: Now) {
         assert!(self.planned.is_empty(), "writes in flight would land in deleted files");
-        assert!(!self.is_replacing, "the copy would bring back what is given up");
+        assert!(!self.is_replacing, "the copy would restore deleted records");
         let bases: Vec<Offset> = self.segments.iter().map(|segment| segment.base).collect();
         self.segments.iter().for_each(Segment::set_gone);
         self.work.retain(|work| matches!(work, Work::Delete(_)));
@@ -193,8 +193,8 @@ impl Log {
         })
     }
 
-    /// Deletes segments from the front while `due` says so; it sees each one and the base of the next. With
-    /// `remote`, only those that have a copy there.
+    /// Deletes the oldest segments while `due`, given a segment and the next base offset, returns true. With
+    /// `remote`, deletes only segments that have been copied.
     fn delete_while(
         &mut self,
         now: Now,
@@ -209,8 +209,8 @@ impl Log {
         while let Some(segment) = self.segments.get(count) {
             let next = self.segments.get(count + 1).map(|next| next.base);
             let upper = next.unwrap_or(self.end);
-            // Writes in flight may still fail, and then go back into this segment. Or they have yet to make
-            // the next one's file.
+            // In-flight writes may still fail and roll back into this segment, or may not have created the
+            // next segment's file yet.
             let quiet = (segment.base < self.written_segment && upper < self.end) || self.planned.is_empty();
             let empty_last = next.is_none() && segment.tip.size == 0;
             if !quiet || empty_last || self.high_watermark < upper || !due(segment, next) {
@@ -227,7 +227,7 @@ impl Log {
         if count == 0 {
             return 0;
         }
-        // A segment without records may have no file, and then nothing would say where the log ends.
+        // A segment without records may have no file, and then nothing would record the log end offset.
         let begin = self.segments.get(count).is_none_or(|left| left.base == self.end).then(|| {
             self.roll(now);
             let snapshot = self.snapshot_piece(self.end, snapshot::encode(&self.producers));
@@ -246,7 +246,7 @@ impl Log {
             Work::Sidecars(write) => !bases.contains(&write.segment),
             Work::Epochs { .. } | Work::Delete(_) => true,
         });
-        let first = self.segments.front().expect("the active segment was rolled before it was given up").base;
+        let first = self.segments.front().expect("the active segment was rolled before its deletion").base;
         self.enqueue_delete(bases, begin);
         if remote.is_some() {
             self.holes.retain(|hole| hole.end > first);

@@ -1,11 +1,11 @@
 //! Truncates the last few batches without reads, for an in-sync follower that was slightly ahead of its new
 //! leader. Produce requests wait for that follower, and `jobs::truncate` would read the whole segment.
 //!
-//! For batches above the high watermark it is remembered how segment and producers stood before them. The log
-//! goes on in a new segment once the old one is cut: Kafka would serve both where they overlap. Where all
-//! that stays is synced, the cut is synced too: that is quick, and the next sync would be of the new segment
-//! alone. Otherwise it would wait for all of the segment that is only in memory, so it is left to the roll or
-//! the next sync, and the recovery repeats a cut that was lost.
+//! The log keeps the segment and producer state from before each batch above the high watermark. It continues
+//! in a new segment only after the old one is truncated, because Kafka would serve both if they overlapped.
+//! If all remaining records are synced, the truncation is synced too: that is quick, and the next sync would
+//! cover only the new segment. Otherwise a sync would wait for all dirty pages, so it is left to the roll or
+//! the next flush, and recovery repeats a lost truncation.
 //!
 //! Invariant: no offset that a checkpoint, a snapshot or a `.txnindex` refers to is truncated here.
 
@@ -19,7 +19,7 @@ use crate::segment::Tip;
 /// The most batches that can be rewound, at about 300 bytes each.
 const BATCHES_MAX: usize = 1024;
 
-/// Where a log has ended in its active segment, and the tip then; oldest first.
+/// Earlier log end offsets in the active segment, each with the tip at that time, oldest first.
 pub(super) type Ends = VecDeque<(Offset, Tip)>;
 
 impl Log {

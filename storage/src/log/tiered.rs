@@ -47,7 +47,7 @@ pub struct ClosedSegment {
     pub(crate) producers_max: usize,
 }
 
-/// A remote segment, from some offset on as far as it has this log's records.
+/// A remote segment, and the offset up to which its records match this log.
 #[derive(Clone, Copy, Debug)]
 pub struct RemoteSpan<'a> {
     pub segment: &'a RemoteSegment,
@@ -72,8 +72,8 @@ impl Log {
     }
 
     /// The first segment that ends after `from` and after the log start, if it is rolled and durable, and
-    /// ends at or below the last stable offset. One that compaction has emptied is copied too, so that the
-    /// remote tier has no gap.
+    /// ends at or below the last stable offset. A segment that compaction has emptied is copied too, so that
+    /// the remote tier has no gap.
     pub fn closed_segment(&mut self, from: Offset) -> Option<ClosedSegment> {
         let at = self.segment_index(from.max(self.log_start)).unwrap_or(0);
         let (base, end) = (self.segments[at].base, self.segments.get(at + 1)?.base);
@@ -131,7 +131,7 @@ impl Log {
         (end > offset).then_some(RemoteSpan { segment, end })
     }
 
-    /// The remote segments that a reader passes from `from` on, up to the first offset that none has.
+    /// The consecutive remote segments from offset `from` on, up to the first gap.
     pub fn remote_spans<'a>(
         &'a self,
         remote: &'a RemoteLog,
@@ -171,7 +171,7 @@ impl Log {
     }
 
     /// Remote segments are found by leader epoch, and message formats 0 and 1, or a gap that compaction has
-    /// left, have none. So a leader that copies counts local offsets before its first epoch to that epoch;
+    /// left, have none. So a leader that copies assigns local offsets before its first epoch to that epoch;
     /// followers restore it from the copies. It waits until the epoch has a committed record, so that every
     /// replica has that epoch. Returns whether the epochs have changed.
     pub fn maybe_extend_first_epoch(&mut self) -> bool {

@@ -1,8 +1,8 @@
 //! The index of one partition's remote segments (KIP-405), built from the records of `__remote_log_metadata`.
 //!
-//! It holds the segments of every lineage and state, and knows nothing of the store or of who leads. Replicas
-//! roll at different offsets, so segments overlap after a change of leader: one is found by leader epoch and
-//! offset, and the later copy wins.
+//! It holds the segments of every lineage and state, and is independent of the store and of leadership.
+//! Replicas roll at different offsets, so segments overlap after a change of leader: a segment is found by
+//! leader epoch and offset, and the later copy wins.
 //!
 //! Invariants:
 //! - A segment's state never moves back, so a repeated or late record changes nothing.
@@ -44,10 +44,11 @@ enum PendingDeletions {
     Switched,
 }
 
-/// A dead copy that only more segments than this cover stays until the log start passes it.
+/// If it takes more segments than this to cover an abandoned copy, the copy is kept until the log start
+/// offset passes it.
 const COVERING_COUNT_MAX: usize = 256;
 
-/// A segment's base offset and id: its place in the index.
+/// A segment's base offset and id: its key in the index.
 type Position = (Offset, Uuid);
 
 #[derive(Debug)]
@@ -91,7 +92,7 @@ impl RemoteLog {
         self.pending_deletions.take_if(|reason| *reason == PendingDeletions::BeforeLoad);
     }
 
-    /// Applies the next record. As in Kafka, one that names an unknown segment or an impossible transition is
+    /// Applies the next record. As in Kafka, a record with an unknown segment or an impossible transition is
     /// ignored.
     pub fn apply(&mut self, change: Change) {
         match change {
@@ -121,29 +122,29 @@ impl RemoteLog {
             .map(|entry| &entry.segment)
     }
 
-    /// The segments of any state and lineage, by rising base offset.
+    /// The segments of any state and lineage, by ascending base offset.
     pub fn segments(&self) -> impl DoubleEndedIterator<Item = &RemoteSegment> {
         self.entries.values().map(|entry| &entry.segment)
     }
 
-    /// The finished segments of any lineage, by rising base offset.
+    /// The finished segments of any lineage, by ascending base offset.
     pub fn finished(&self) -> impl DoubleEndedIterator<Item = &RemoteSegment> {
         self.segments().filter(|segment| segment.is_finished())
     }
 
-    /// The finished segments of any lineage that end at or after `offset`, by rising base offset.
+    /// The finished segments of any lineage that end at or after `offset`, by ascending base offset.
     pub fn finished_from(&self, offset: Offset) -> impl Iterator<Item = &RemoteSegment> {
         let first = self.reaching(offset).last().map_or(offset, |entry| entry.segment.base);
         let segments = self.entries.range((first, Uuid::ZERO)..).map(|(_, entry)| &entry.segment);
         segments.filter(move |segment| segment.is_finished() && segment.last >= offset)
     }
 
-    /// The segments whose copy or deletion has started and not finished, by rising base offset.
+    /// The segments whose copy or deletion has started and not finished, by ascending base offset.
     pub fn unfinished(&self) -> impl Iterator<Item = &RemoteSegment> {
         self.unfinished.iter().map(|position| &self.entries[position].segment)
     }
 
-    /// The unfinished copies with offsets in `range` that no finished segment has, by rising base offset.
+    /// The unfinished copies with offsets in `range` that no finished segment has, by ascending base offset.
     pub fn sole_copies(&self, range: Range<Offset>) -> impl Iterator<Item = &RemoteSegment> {
         let Range { start, end } = range;
         let unfinished = self.unfinished().take_while(move |it| it.base.max(start) < end);
@@ -198,7 +199,7 @@ impl RemoteLog {
         self.highest_deleted
     }
 
-    /// Every entry that includes `offset`, and maybe some between them, by falling base offset.
+    /// Every entry that includes `offset`, and maybe some between them, by descending base offset.
     fn reaching(&self, offset: Offset) -> impl Iterator<Item = &Entry> {
         let entries = self.entries.range(..=(offset, Uuid([u8::MAX; 16]))).rev();
         entries.map(|(_, entry)| &**entry).take_while(move |entry| entry.reach >= offset)
@@ -254,7 +255,7 @@ impl RemoteLog {
         self.entries.range(..position).next_back().map_or(Offset::NONE, |(_, entry)| entry.reach)
     }
 
-    /// The entries up to `position` reach `reach`.
+    /// Recomputes `reach` for the entries after `position`, given its value up to there.
     fn update_reaches(&mut self, position: Position, mut reach: Offset) {
         for (_, entry) in self.entries.range_mut((Bound::Excluded(position), Bound::Unbounded)) {
             reach = reach.max(entry.segment.last);

@@ -15,7 +15,7 @@ use crate::epochs::EpochStart;
 
 pub const METADATA_TOPIC: &str = "__remote_log_metadata";
 
-/// What one record says about a segment of a tiered partition.
+/// A metadata record about one segment of a tiered partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SegmentRecord<'a> {
     pub topic: Cow<'a, str>,
@@ -77,7 +77,7 @@ impl<'a> SegmentRecord<'a> {
         Ok(Some(Self { topic, topic_id, partition: PartitionIndex(partition), change }))
     }
 
-    /// The value of the record, as that broker writes it at `now`.
+    /// Encodes the record's value, with `now` as its event timestamp.
     #[must_use]
     pub fn encode(&self, broker_id: i32, now: Timestamp) -> Vec<u8> {
         let (name, id, partition) = (Cow::Borrowed(&*self.topic), self.topic_id, self.partition.0);
@@ -146,7 +146,7 @@ fn null_if_empty(bytes: &[u8]) -> Option<Cow<'_, [u8]>> {
     (!bytes.is_empty()).then_some(Cow::Borrowed(bytes))
 }
 
-/// The hash by which a key chooses its partition in Kafka.
+/// The hash of Kafka's default partitioner.
 #[must_use]
 pub fn murmur2(bytes: &[u8]) -> u32 {
     const M: u32 = 0x5bd1_e995;

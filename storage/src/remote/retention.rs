@@ -23,7 +23,7 @@ pub struct Lineage<'a> {
     pub end: Offset,
 }
 
-/// A walk from the newest remote segment back to where `retention.bytes` are reached.
+/// A scan from the newest remote segment back to where `retention.bytes` are reached.
 #[derive(Clone, Copy, Debug)]
 pub struct SizeWalk {
     pub retention_bytes: u64,
@@ -121,9 +121,9 @@ impl Lineage<'_> {
             .filter(move |segment| segment.last < log_start || is_outdated(segment))
     }
 
-    /// The segments whose deletion is to be resumed, and copies that died. Another broker may still finish
-    /// such a copy, and replicas would then rely on it, or its COPY_SEGMENT_FINISHED was lost. So it is
-    /// deleted only when finished segments have all of its offsets from the log start on.
+    /// The segments whose deletion must be resumed, and abandoned copies. Another broker may still finish
+    /// such a copy, and replicas would then rely on it, or its COPY_SEGMENT_FINISHED may have been lost. So
+    /// it is deleted only when finished segments have all of its offsets from the log start on.
     pub fn unfinished<'r>(&self, remote: &'r RemoteLog) -> impl Iterator<Item = &'r RemoteSegment> {
         let needed = self.log_start..Offset(i64::MAX);
         let unfinished = remote.unfinished().take(SLICE_COUNT);

@@ -15,13 +15,13 @@ pub enum SegmentState {
     /// The only state in which a segment is read.
     CopyFinished = 1,
     DeleteStarted = 2,
-    /// The index forgets such a segment.
+    /// The index drops such a segment.
     DeleteFinished = 3,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RemoteSegment {
-    /// Each attempt to copy a segment has a new one.
+    /// Each attempt to copy a segment has a new id.
     pub id: Uuid,
     pub base: Offset,
     /// Inclusive, as Kafka's `EndOffset`.
@@ -71,7 +71,7 @@ impl RemoteSegment {
         Self { id, base, last, size_bytes, max_timestamp, is_txn_index_empty, state, epochs, custom_metadata }
     }
 
-    /// Rising.
+    /// The segment's leader epochs, ascending.
     pub fn epochs(&self) -> impl Iterator<Item = EpochStart> + '_ {
         self.epoch_entries().iter().copied()
     }
@@ -81,7 +81,7 @@ impl RemoteSegment {
         self.state == SegmentState::CopyFinished
     }
 
-    /// What the storage manager returned for the copy; empty for none.
+    /// The metadata that the storage manager returned for the copy; empty for none.
     #[must_use]
     pub fn custom_metadata(&self) -> &[u8] {
         &self.custom_metadata

@@ -1,5 +1,5 @@
-//! Directories that Apache Kafka left, unpacked into memory one partition at a time, and the tables that say
-//! what is in them.
+//! Directories that Apache Kafka left, unpacked into memory one partition at a time, and the tables that
+//! describe their contents.
 //!
 //! Index files of a killed node are sparse and some megabytes large each, so a whole archive is never
 //! unpacked at once.
@@ -20,7 +20,7 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// One of this crate's, or one of those that whole nodes are started on.
+    /// Opens an archive from this crate's test data, or from that of the integration tests.
     pub fn open(name: &str) -> Self {
         let crate_dir = Path::new(env!("CARGO_MANIFEST_DIR"));
         let folder = crate_dir.join("tests/data").join(name);
@@ -30,7 +30,7 @@ impl Archive {
         Self { folder, files: untar(&tar) }
     }
 
-    /// Every file, its log dir first.
+    /// All files, with paths that start at their log dir.
     pub fn files(&self) -> impl Iterator<Item = (&Path, &Packed)> {
         self.files.iter().map(|(path, packed)| (path.as_path(), packed))
     }
@@ -72,7 +72,7 @@ impl Archive {
         text.lines().skip(1).map(|line| line.split('\t').map(str::to_owned).collect()).collect()
     }
 
-    /// First and last offset, position and file of every batch of a partition, as Kafka's tool prints them.
+    /// The first and last offset of each batch by partition, as Kafka's tool prints them.
     pub fn batches(&self) -> BTreeMap<String, Vec<(i64, i64)>> {
         let mut batches: BTreeMap<String, Vec<(i64, i64)>> = BTreeMap::new();
         for row in self.table("batches.tsv") {
@@ -96,8 +96,8 @@ impl Archive {
     /// The settings a partition's log had, as far as its layout depends on them.
     pub fn config(&self, partition: &str) -> LogConfig {
         let topic = partition.rsplit_once('-').unwrap().0;
-        // As the nodes were set; the damaged ones carried old record times, by which their producers would be
-        // expired.
+        // Matches the recorded nodes' config. The corrupted archives have old timestamps, which would expire
+        // their producers.
         let producer_expiration_ms =
             if self.folder.to_str().unwrap().contains("damaged") { i64::MAX } else { 2_147_483_647 };
         let mut config = LogConfig { producer_expiration_ms, ..LogConfig::default() };
@@ -120,7 +120,7 @@ impl Archive {
         config
     }
 
-    /// What one of the four checkpoints says of a partition.
+    /// A partition's offset in one of the four checkpoint files.
     pub fn checkpoint(&self, file: &str, partition: &str) -> Option<Offset> {
         let packed = self.files.get(&Path::new("data").join(file))?;
         let text: Vec<u8> = packed.pieces.iter().flat_map(|(_, piece)| piece.clone()).collect();

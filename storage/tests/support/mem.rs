@@ -1,9 +1,8 @@
-//! A disk in memory that can lose what was not synced, fail, and stop at any file operation.
+//! An in-memory disk that can lose unsynced data, fail, and stop at any file operation.
 //!
-//! Each file has its bytes and those that a crash would leave; names made, changed and removed since the last
-//! sync of a directory are kept in order. A crash leaves of each file the synced bytes and, by chance, some
-//! of the later writes whole or torn; of the changes of names the first few, as a journalling filesystem
-//! does, or any.
+//! Each file has its current and its synced bytes. Directory changes since the last directory sync are
+//! journaled. A crash keeps the synced bytes and a random part of the later writes, possibly torn. It keeps a
+//! prefix of the directory changes, as a journaling filesystem does, or optionally any subset.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, IoSlice};
@@ -67,7 +66,7 @@ impl MemDisk {
         self.0.lock().unwrap().fail_writes = fail;
     }
 
-    /// Whether of the changes of names the first ones are kept when the power goes, or any of them.
+    /// Sets whether a power loss keeps a prefix of the directory changes, or any subset.
     pub fn keep_names_in_order(&self, in_order: bool) {
         self.0.lock().unwrap().loses_any_name = !in_order;
     }
@@ -130,7 +129,7 @@ impl MemDisk {
         state.names.get(path).map_or(0, |node| node.lock().unwrap().synced.len())
     }
 
-    /// Puts a file there, durable.
+    /// Creates a durable file.
     pub fn put(&self, path: &Path, bytes: Vec<u8>) {
         let node = Arc::new(Mutex::new(Inode { synced: bytes.clone(), bytes }));
         let mut state = self.0.lock().unwrap();

@@ -118,12 +118,12 @@ pub fn read_range(
             Located::Range(range) => {
                 let mut bytes = vec![0; range.len as usize];
                 let read = read_full(range.file.get(disk).unwrap(), &mut bytes, range.position).unwrap();
-                assert_eq!(read, bytes.len(), "a range lies within its file");
+                assert_eq!(read, bytes.len(), "a range is within its file");
                 return Ok((bytes, lookups, (range.segment, range.position as u32)));
             }
             Located::Lookup(mut lookup) => {
                 lookups += 1;
-                assert!(lookups < 5, "look-ups come to an end");
+                assert!(lookups < 5, "look-ups terminate");
                 let outcome = perform::run_lookup(disk, &mut lookup).unwrap();
                 log.learn(&outcome);
                 if let Outcome::Damaged { segment, position, from, .. } = outcome
@@ -157,7 +157,7 @@ pub fn read_all(log: &mut Log, disk: &dyn Disk, from: Offset, max_bytes: u32) ->
             offset = Offset(header.last.0 + 1);
             at = end;
         }
-        assert!(at > 0, "at least one whole batch comes");
+        assert!(at > 0, "at least one whole batch is returned");
     }
 }
 

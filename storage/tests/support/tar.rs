@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// A file of which only what was written is kept.
+/// A sparse file: its size and its written ranges.
 #[derive(Clone)]
 pub struct Packed {
     pub size: usize,

@@ -1,4 +1,4 @@
-//! The segment that a cleaning writes, under names that end in `.cleaned`.
+//! The segment that the cleaner writes, in files with the suffix `.cleaned`.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,8 +14,8 @@ use crate::names;
 use crate::segment::Segment;
 use crate::txn_index::{AbortedTxn, ENTRY_BYTES};
 
-/// Bytes that are written at once: the kernel copies them without giving up the CPU, which others may wait
-/// for.
+/// Bytes per write. The kernel does not yield the CPU while it copies, so larger writes would delay other
+/// threads.
 const BUFFER_BYTES: usize = 128 << 10;
 const BLOCK_BYTES: u64 = 4 << 10;
 
@@ -24,7 +24,7 @@ pub(super) struct Copy {
     segment: Segment,
     /// `None` in a dry run.
     log: Option<Box<dyn File>>,
-    /// Not in the file yet.
+    /// Batches that have not been written yet.
     buffer: Vec<u8>,
     written: u64,
     interval: u32,
@@ -56,7 +56,7 @@ impl Copy {
         self.log.as_ref().filter(|_| size_bytes > 0).map_or(Ok(()), |log| log.allocate(0, size_bytes))
     }
 
-    /// Adds a batch. False if the segment would become larger than one can be.
+    /// Adds a batch. False if the segment would exceed `i32::MAX` bytes.
     pub fn put(&mut self, header: &Header, batch: &[u8]) -> io::Result<bool> {
         if u64::from(self.segment.tip.size) + batch.len() as u64 > i32::MAX as u64 {
             return Ok(false);

@@ -1,13 +1,13 @@
 //! Filters one batch by Kafka's compaction rules.
 //!
-//! - A record stays if its key has no newer one among those that were read. So does whatever lies behind
-//!   them.
-//! - A tombstone stays until the delete horizon of its batch has passed, and so does a marker of which the
-//!   transaction is gone. The horizon is set by the first cleaning that finds nothing older than it:
-//!   attribute bit 6, in the base timestamp's place.
-//! - A batch that unpacks to too much stays as it is, and so do all tombstones behind it.
-//! - A batch without records stays, with count 0 and base timestamp -1, where its offsets or its last
-//!   sequence are needed.
+//! - A record is retained unless the offset map has a newer offset for its key. Records after the mapped
+//!   range are always retained.
+//! - A tombstone, or a marker whose transaction has no batches left, is retained until its batch's delete
+//!   horizon has passed. The first compaction that leaves no older data for it sets the horizon: attribute
+//!   bit 6, with the time in the base timestamp field.
+//! - A batch that is too large to decompress is retained unchanged, and so are all later tombstones.
+//! - An empty batch is retained, with count 0 and base timestamp -1, if its offsets or its last sequence are
+//!   needed.
 //!
 //! Batches of formats 0 and 1 that lose a record or get a horizon are written in format 2.
 
@@ -52,11 +52,11 @@ impl From<OldError> for Fault {
 /// Retention decisions for a whole batch, regardless of its records.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BatchRetention {
-    /// None of its records stays.
+    /// All records of the batch are discarded.
     pub drops_records: bool,
     /// The batch is retained even if it becomes empty.
     pub keeps_batch: bool,
-    /// A marker of which the transaction is gone: it needs a delete horizon.
+    /// The batch is a marker whose transaction has no batches left, so it needs a delete horizon.
     pub is_idle_marker: bool,
 }
 
@@ -70,19 +70,19 @@ pub(super) enum Left {
     Nothing,
 }
 
-/// Reads and rewrites batches; its buffers are used again.
+/// Reads and rewrites batches, reusing its buffers.
 #[derive(Default)]
 pub(super) struct Filter {
     scratch: Scratch,
     unpacked: Vec<u8>,
-    /// Whether each record stays.
+    /// Whether each record is retained.
     stays: Vec<bool>,
 }
 
 /// The inputs that decide whether a record is retained.
 pub(super) struct RecordRetention<'k> {
     pub keys: &'k Keys,
-    /// The first and the last offset of which the key was read.
+    /// The first and the last offset that the offset map covers.
     pub dirty_from: Offset,
     pub last_read: Offset,
     pub now: Timestamp,
@@ -98,8 +98,8 @@ enum Decision {
 }
 
 impl RecordRetention<'_> {
-    /// Whether a record stays, or the hash of its key if that depends on a lookup. `was_put` if all keys of
-    /// its batch were.
+    /// Decides whether a record is retained, or returns its key's hash if that needs a lookup. `is_mapped`
+    /// means that all keys of its batch are in the offset map.
     fn decide(
         &self,
         offset: Offset,
@@ -200,7 +200,7 @@ impl Filter {
         }
     }
 
-    /// The records of a batch, unpacked where they are compressed.
+    /// The records of a batch, decompressed if necessary.
     fn records<'r>(&'r mut self, batch: &BatchView<'r>) -> Result<Records<'r>, Fault> {
         let codec = batch.codec().map_err(|_| Fault::Unreadable)?;
         if codec == Codec::None || batch.record_count() == 0 {
@@ -244,7 +244,8 @@ impl Filter {
             }));
             for &(offset, has_value, decision) in &group[..count] {
                 let is_kept = judge.stays(offset, decision);
-                // The horizon begins when no older value is left, which is known as far as keys were read.
+                // The delete horizon is set once no older value is left, which is known only within the
+                // mapped range.
                 has_tombstone |= is_kept && !has_value && offset <= judge.last_read;
                 stays.push(is_kept);
             }
@@ -325,7 +326,7 @@ impl Filter {
     }
 }
 
-/// A batch without records that has everything else of `batch`, to be filled.
+/// An empty builder with the header fields of `batch`.
 fn copy_of(batch: &BatchView<'_>) -> BatchBuilder {
     let builder = BatchBuilder::new(batch.base_offset())
         .leader_epoch(batch.leader_epoch())

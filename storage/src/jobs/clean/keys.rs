@@ -1,11 +1,11 @@
-//! The newest offset of each key, in a table of bounded size.
+//! The cleaner's offset map: the newest offset of each key, in a hash table of bounded size.
 //!
 //! Keys are kept as 128 bits of a keyed hash (SipHash-2-4). Two keys with the same hash would cost the older
 //! one its record, so no client may be able to find such a pair: the hash's own key is random and never
 //! leaves the process.
 //!
-//! 24 bytes a slot. The table grows with the keys, since a log has far fewer of them than records and a small
-//! table misses the CPU's caches less. Invariant: more slots than entries, so every search ends.
+//! A slot takes 24 bytes. The table grows with the keys, since a log has far fewer of them than records and a
+//! small table misses the CPU's caches less. Invariant: more slots than entries, so every search ends.
 
 use std::ops::Range;
 
@@ -18,7 +18,7 @@ const SLOT_BYTES: u64 = size_of::<Slot>() as u64;
 const FIRST_SLOTS_COUNT_MAX: usize = 4096;
 /// The table grows by this factor, so the old one exceeds the budget by a quarter for a moment.
 const GROWTH: usize = 4;
-/// The bits of [`Superseded`] take at most this part of the budget.
+/// The [`Superseded`] bitmap takes at most the budget divided by this.
 const BITS_PART: u64 = 32;
 
 /// How much memory the table may take.
@@ -26,16 +26,15 @@ const BITS_PART: u64 = 32;
 pub struct KeyBudget {
     /// Bytes (`log.cleaner.dedupe.buffer.size`).
     pub bytes: u64,
-    /// How full it may become (`log.cleaner.io.buffer.load.factor`).
+    /// The maximum load factor (`log.cleaner.io.buffer.load.factor`).
     pub load_factor: f64,
 }
 
-/// A key as the table knows it.
 pub(super) type KeyHash = [u64; 2];
 
 pub(super) struct Keys {
     slots: Vec<Slot>,
-    /// The size that the table may grow to, and the keys that it holds then.
+    /// The maximum number of slots, and of keys at that size.
     slots_count_max: usize,
     count_max: u64,
     count: u64,
@@ -43,13 +42,13 @@ pub(super) struct Keys {
     superseded: Superseded,
 }
 
-/// A bit for each offset from `from` on: a newer record with the same key was put. It spares the second pass
-/// over the dirty records their hashes and lookups.
+/// A bitmap of the offsets from `from` on whose key has a newer record. It saves hashing and lookups in the
+/// second pass over the dirty records.
 struct Superseded {
     from: Offset,
-    /// Grows with the offsets put, up to `words_count_max`.
+    /// Grows with the mapped offsets, up to `words_count_max`.
     words: Vec<u64>,
-    /// 0 once offsets have failed to rise, since an offset may then stand for several records.
+    /// 0 once offsets are not increasing, since an offset may then stand for several records.
     words_count_max: usize,
     last: Offset,
 }
@@ -61,7 +60,7 @@ impl Keys {
         let load_factor = budget.load_factor.clamp(0.01, 0.95);
         let words_count_max = wanted.div_ceil(64).min(budget.bytes / BITS_PART / 8);
         let slots_max = ((budget.bytes - 8 * words_count_max) / SLOT_BYTES).max(64);
-        // Half empty where there is memory for it: searches are short.
+        // If the budget allows, the table stays half empty, which keeps probe sequences short.
         let slots = slots_max.min(wanted.saturating_mul(2).max(64));
         let count_max = ((slots as f64 * load_factor) as u64).max(1);
         assert!(count_max < slots, "every search ends at an empty slot");
@@ -89,7 +88,7 @@ impl Keys {
     }
 
     /// Loads the slots of these keys into the CPU's cache. No load depends on another, so the misses overlap,
-    /// which those of one search after the other do not.
+    /// unlike those of consecutive lookups.
     pub fn prefetch(&self, hashes: impl Iterator<Item = KeyHash>) {
         let slots = hashes.map(|hash| &self.slots[self.home(hash)]);
         std::hint::black_box(slots.fold(0, |sum, slot| sum ^ slot[0] ^ slot[2]));
@@ -125,27 +124,27 @@ impl Keys {
         self.superseded.disable();
     }
 
-    /// The offset of the key's newest record, if it was met.
+    /// The offset of the key's newest record, if the key is in the map.
     pub fn get(&self, hash: KeyHash) -> Option<Offset> {
         offset_in(&self.slots[self.slot(hash)])
     }
 
-    /// Whether a record that was put has a newer one; `None` where only [`Keys::get`] can tell.
+    /// Whether a mapped record's key has a newer record; `None` if the caller must use [`Keys::get`].
     pub fn is_superseded(&self, offset: Offset) -> Option<bool> {
         let (word, bit) = self.superseded.place(offset)?;
         Some(self.superseded.words.get(word).is_some_and(|word| word & bit != 0))
     }
 
-    /// A record lies outside the offsets of its batch, so its offset may be that of another one, which is
-    /// never put.
+    /// Disables the bitmap after a record with an offset outside its batch's range. That offset may also
+    /// belong to another record that is never mapped.
     pub fn distrust_offsets(&mut self) {
         self.superseded.disable();
     }
 
-    /// Slots are in the order of their hashes, so both tables are walked from front to back.
+    /// Grows the table. Slots are ordered by hash, so both tables are accessed sequentially.
     fn grow(&mut self) {
         let count = (self.slots.len() * GROWTH).min(self.slots_count_max);
-        // Written now: a page of zeros that is read first would fault twice.
+        // Touches the pages now, because a zero page that is read before it is written faults twice.
         let mut slots = Vec::with_capacity(count);
         slots.resize(count, std::hint::black_box([0; 3]));
         for slot in std::mem::replace(&mut self.slots, slots).into_iter().filter(|slot| slot[2] != 0) {
@@ -154,7 +153,7 @@ impl Keys {
         }
     }
 
-    /// Where the search for a hash begins.
+    /// The first slot to probe for a hash.
     fn home(&self, hash: KeyHash) -> usize {
         ((u128::from(hash[0]) * self.slots.len() as u128) >> 64) as usize
     }
@@ -173,7 +172,7 @@ impl Keys {
 }
 
 impl Superseded {
-    /// The record at `offset` was put, in the place of `older`.
+    /// Records that the record at `offset` supersedes the one at `older`.
     fn note(&mut self, older: Option<Offset>, offset: Offset) {
         if offset <= std::mem::replace(&mut self.last, offset) {
             self.disable();
@@ -259,7 +258,7 @@ mod tests {
         let budget = KeyBudget { bytes: 100 * SLOT_BYTES, load_factor: 0.9 };
         let mut keys = Keys::new(budget, Offset(0)..Offset(i64::MAX), &mut Rng::new(1));
         let taken = (0..200).filter(|&n| keys.put(key(n), Offset(n))).count();
-        assert_eq!(taken, 87, "nine tenths of the 97 slots that the bits leave");
+        assert_eq!(taken, 87, "nine tenths of the 97 slots left beside the bitmap");
         assert!(keys.put(key(3), Offset(500)));
         assert_eq!((keys.get(key(3)), keys.get(key(4))), (Some(Offset(500)), Some(Offset(4))));
         assert_eq!(keys.get(key(199)), None);
@@ -270,7 +269,7 @@ mod tests {
         let budget = KeyBudget { bytes: 1 << 20, load_factor: 0.9 };
         let mut keys = Keys::new(budget, Offset(70)..Offset(1 << 40), &mut Rng::new(1));
         let mut rng = Rng::new(2);
-        // The later offsets lie beyond the bits.
+        // The later offsets are beyond the bitmap.
         let records: Vec<(i64, i64)> =
             (10..50_000).map(|n| (7 * n, (rng.next_u64() % 20_000) as i64)).collect();
         assert!(records.iter().all(|&(offset, n)| keys.put(key(n), Offset(offset))));

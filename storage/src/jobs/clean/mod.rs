@@ -46,14 +46,14 @@ const GROUP_COUNT_MAX: usize = 64;
 pub struct Cleaning {
     plan: CleanPlan,
     keys: Keys,
-    /// The last offset of which the key was read.
+    /// The last offset that the offset map covers.
     last_read: Offset,
     filter: Filter,
     transactions: Transactions,
     /// Index ranges of the sources that are merged into one segment each; `None` while the offset map is
     /// built.
     groups: Option<VecDeque<Range<usize>>>,
-    /// The source that is read, and how far.
+    /// The index of the current source segment, and the read position in it.
     at: usize,
     position: u64,
     copy: Option<Copy>,
@@ -70,7 +70,7 @@ pub struct Cleaning {
     totals: Totals,
 }
 
-/// How much a cleaning has done.
+/// The statistics of a compaction.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Totals {
     /// Bytes of segments that were copied.
@@ -81,12 +81,12 @@ pub struct Totals {
     pub key_bytes: u64,
 }
 
-/// How far a cleaning has come.
+/// The result of a compaction step.
 #[derive(Debug)]
 pub enum Progress {
     /// There is more to do.
     More,
-    /// A copy of some segments is whole and durable.
+    /// A copy of some segments is complete and durable.
     Copied(CleanedCopy),
     /// Compaction has finished, and the log is clean below this offset.
     Done(Offset),
@@ -97,7 +97,7 @@ pub enum Progress {
 pub struct CleanedCopy {
     /// Consecutive segments.
     pub old: Vec<SegmentId>,
-    /// Its files' names end in `.cleaned`.
+    /// The new segment, whose files still have the suffix `.cleaned`.
     pub segment: LoadedSegment,
 }
 
@@ -108,9 +108,8 @@ pub enum CleanError {
     Io(io::Error),
     /// The compacted copy of a segment does not fit on the disk.
     NoSpace {
-        /// With its indexes.
+        /// The size of the copy, including its indexes.
         needed_bytes: u64,
-        /// Of the file system.
         free_bytes: u64,
     },
     /// The batch at this position is corrupt.
@@ -235,7 +234,7 @@ impl Cleaning {
         Ok(())
     }
 
-    /// Copies until a segment is whole, or so many bytes were moved.
+    /// Copies until a segment is complete or the byte limit is reached.
     fn copy(&mut self, disk: &dyn Disk, upto: u64) -> Result<Progress, CleanError> {
         while let Some(group) = self.groups.as_ref().and_then(|groups| groups.front().cloned()) {
             let sources = &self.plan.sources[group.clone()];
@@ -266,7 +265,7 @@ impl Cleaning {
             self.totals.before += sources.iter().map(|source| u64::from(source.size)).sum::<u64>();
             self.totals.after += copy.size();
             self.unclaimed = Some(base);
-            self.groups.as_mut().expect("it had a group").pop_front();
+            self.groups.as_mut().expect("a group is being copied").pop_front();
             if group.len() == 1 && !copy.is_changed {
                 drop(copy);
                 self.remove_unclaimed(disk)?;
@@ -281,8 +280,8 @@ impl Cleaning {
         Ok(Progress::Done(self.last_read.plus(1)))
     }
 
-    /// Begins the real copy if it fits, be it in the reserve. Otherwise the segments are compacted one by
-    /// one.
+    /// Begins the real copy if it fits, using the reserve if necessary. Otherwise the segments are compacted
+    /// one by one.
     fn end_dry_run(
         &mut self,
         disk: &dyn Disk,
@@ -308,16 +307,16 @@ impl Cleaning {
             remove_copy(disk, &self.plan.dir, base)?;
         }
         if group.len() == 1 {
-            // Skipping it would keep records whose tombstones a later segment loses.
+            // Skipping the segment would keep records whose tombstones a later segment loses.
             return Err(CleanError::NoSpace { needed_bytes, free_bytes });
         }
-        let groups = self.groups.as_mut().expect("it had a group");
+        let groups = self.groups.as_mut().expect("a group is being copied");
         groups.pop_front();
         group.rev().for_each(|at| groups.push_front(at..at + 1));
         Ok(())
     }
 
-    /// Copies what is left of the sources before `end`. False if there is more for the next step.
+    /// Copies the rest of the sources before `end`. Returns false if another step is needed.
     fn copy_group(
         &mut self,
         disk: &dyn Disk,
@@ -358,7 +357,7 @@ impl Cleaning {
                 let has_room = match left {
                     Left::All => copy.put(&header, bytes)?,
                     Left::Some => {
-                        let header = Header::parse(thinned).expect("it was written a moment ago");
+                        let header = Header::parse(thinned).expect("the filter writes valid headers");
                         copy.put(&header, thinned)?
                     }
                     Left::Nothing => true,
@@ -378,15 +377,15 @@ impl Cleaning {
     }
 }
 
-/// A descriptor of our own, and not for long: a log may have more segments than there are descriptors.
+/// Opens a short-lived descriptor, because a log may have more segments than the descriptor limit.
 fn open(disk: &dyn Disk, plan: &CleanPlan, source: &Source) -> io::Result<Box<dyn File>> {
     disk.open(&names::segment_path(&plan.dir, source.id.base, names::LOG), OpenMode::Read)
 }
 
-/// A batch: where it begins, its header, all its bytes.
+/// A batch's position, header and bytes.
 type Batch<'w> = (u32, Header, &'w [u8]);
 
-/// The next batch of a source, with a right checksum and offsets that fit; `None` at the segment's end.
+/// The next batch of a source, with its CRC and offsets validated; `None` at the segment's end.
 fn next_batch<'w>(
     walk: &'w mut Walk<'_>,
     plan: &CleanPlan,
@@ -394,8 +393,8 @@ fn next_batch<'w>(
 ) -> Result<Option<Batch<'w>>, CleanError> {
     let (source, at) = (&plan.sources[number], walk.position() as u32);
     let offsets = source.id.base..plan.sources.get(number + 1).map_or(plan.end, |next| next.id.base);
-    // Any overlap counts, whichever batch is damaged: by a wrong offset an old record would take the place of
-    // a newer one.
+    // Any overlap is an error, whichever batch is corrupt: a wrong offset could let an old record supersede a
+    // newer one.
     match walk.next_whole_from(Offset(i64::MIN))? {
         Step::End => Ok(None),
         Step::Batch { header, bytes, .. } if offsets.contains(&header.last) && header.crc_matches(bytes) => {
@@ -430,7 +429,7 @@ fn orders(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: TxnStatus
     }
 }
 
-/// Which of the first `count` sources become one segment, so that a log does not end as many small ones.
+/// Groups the first `count` sources into output segments, so that small segments do not accumulate.
 fn groups(plan: &CleanPlan, count: usize) -> VecDeque<Range<usize>> {
     let mut groups: VecDeque<Range<usize>> = VecDeque::new();
     let (mut size, mut index_bytes, mut time_bytes) = (0, 0, 0);

@@ -1,7 +1,7 @@
 //! Tracks which batches are aborted, and which markers have no batches left.
 //!
-//! Fed with the headers of a log in their order. Everything in it must be decided, so that the aborted
-//! transactions are known beforehand: the cleaner stops at the last stable offset.
+//! It receives the batch headers in log order. The cleaner stops at the last stable offset, so all aborted
+//! transactions are known in advance.
 
 use std::collections::VecDeque;
 
@@ -34,7 +34,7 @@ pub(super) struct Transactions {
 }
 
 impl Transactions {
-    /// For a walk that begins at `from`.
+    /// Starts tracking at offset `from`.
     pub fn new(aborted: &[AbortedTxn], from: Offset) -> Self {
         let aborted = aborted.iter().filter(|txn| txn.last >= from).copied().collect();
         Self { aborted, open_aborted: Map::default(), open_committed: Map::default() }
@@ -56,7 +56,7 @@ impl Transactions {
                     Some(()) => TxnStatus::Ends(None),
                     None => TxnStatus::EndsNothing,
                 },
-                // Emptied by an earlier cleaning, or a control batch of another kind.
+                // The batch was emptied by an earlier compaction, or is another type of control batch.
                 None if header.count == 0 => TxnStatus::EndsNothing,
                 None => TxnStatus::Ends(None),
             };
