@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn the_old_checksum_is_the_well_known_one() {
+    fn legacy_crc_is_ieee_crc32() {
         for cut in 0..9 {
             let (front, rest) = b"123456789".split_at(cut);
             assert_eq!(crc32_append(crc32_append(0, front), rest), 0xcbf4_3926);
@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn no_bytes_make_the_parser_panic() {
+    fn header_parser_does_not_panic_on_random_bytes() {
         let mut rng = protocol::Rng::new(3);
         let mut bytes = [0u8; 96];
         for _ in 0..20_000 {

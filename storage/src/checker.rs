@@ -95,11 +95,11 @@ impl Checker {
         Ok(())
     }
 
-    /// Checks the last complete batch against the next header in `behind`, if the file has one. Does not
+    /// Checks the last complete batch against the next header in `following`, if the file has one. Does not
     /// consume those bytes.
-    pub fn confirm(&self, behind: &[u8]) -> Result<(), CorruptBatch> {
+    pub fn confirm(&self, following: &[u8]) -> Result<(), CorruptBatch> {
         match self.jump {
-            Some(jump) if self.clone().take(behind) == Err(jump.at) => Err(jump.at),
+            Some(jump) if self.clone().take(following) == Err(jump.at) => Err(jump.at),
             _ => Ok(()),
         }
     }
@@ -209,16 +209,16 @@ mod tests {
     }
 
     #[test]
-    fn sound_batches_pass_in_pieces_of_any_size() {
+    fn valid_batches_pass_in_chunks_of_any_size() {
         let (bytes, starts) = batches();
         for piece in 1..=bytes.len() {
             let whole = check(&bytes, piece).expect("valid batches");
             assert_eq!((whole.position(), whole.spot(FILE)), (1000 + bytes.len() as u64, None));
-            let cut = check(&bytes[..starts[3] + HEADER_BYTES], piece).expect("a valid prefix");
+            let split = check(&bytes[..starts[3] + HEADER_BYTES], piece).expect("a valid prefix");
             let position = 1000 + starts[3] as u32;
             let size = (bytes.len() - starts[3]) as u32;
             let spot = BatchLocation { segment: FILE, from: Offset(16), last: Offset(19), position, size };
-            assert_eq!(cut.spot(FILE), Some(spot));
+            assert_eq!(split.spot(FILE), Some(spot));
         }
     }
 
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_byte_is_found_in_its_batch_before_the_batch_is_whole() {
+    fn a_corrupt_byte_is_detected_before_its_batch_is_complete() {
         let (bytes, starts) = batches();
         for at in 0..bytes.len() {
             let batch = starts.partition_point(|start| *start <= at) - 1;
@@ -252,7 +252,7 @@ mod tests {
             broken[at] ^= 0x40;
             for piece in [1, 61, 100, bytes.len()] {
                 match check(&broken, piece) {
-                    Err(unsound) => assert_eq!(unsound.position, 1000 + starts[batch] as u64, "byte {at}"),
+                    Err(corrupt) => assert_eq!(corrupt.position, 1000 + starts[batch] as u64, "byte {at}"),
                     // The corrupt length is too large, so the batch is still incomplete.
                     Ok(checker) => assert_eq!(checker.position(), 1000 + starts[batch] as u64, "byte {at}"),
                 }
@@ -261,26 +261,26 @@ mod tests {
     }
 
     #[test]
-    fn a_raised_base_offset_is_found_before_its_batch_is_handed_on_and_a_gap_passes() {
+    fn a_corrupt_base_offset_is_distinguished_from_a_gap() {
         let (mut bytes, starts) = batches();
         let with_gap = [&bytes[..starts[1]], &bytes[starts[2]..]].concat();
         bytes[starts[1] + 7] += 4;
-        for cut in starts[2]..with_gap.len() {
-            let judge = |bytes: &[u8]| check(&bytes[..cut], 7)?.confirm(&bytes[cut..]);
+        for split in starts[2]..with_gap.len() {
+            let validate = |bytes: &[u8]| check(&bytes[..split], 7)?.confirm(&bytes[split..]);
             assert_eq!(
-                judge(&bytes),
+                validate(&bytes),
                 Err(CorruptBatch { position: 1000 + starts[1] as u64, from: Offset(11) })
             );
-            assert_eq!(judge(&with_gap), Ok(()));
+            assert_eq!(validate(&with_gap), Ok(()));
         }
     }
 
     #[test]
-    fn batches_that_reach_the_end_or_go_back_are_none() {
+    fn out_of_range_or_decreasing_offsets_are_corrupt() {
         let (bytes, starts) = batches();
         let mut checker = Checker::new(0, Offset(10), Offset(19));
-        let unsound = CorruptBatch { position: starts[3] as u64, from: Offset(16) };
-        assert_eq!(checker.take(&bytes), Err(unsound));
+        let corrupt = CorruptBatch { position: starts[3] as u64, from: Offset(16) };
+        assert_eq!(checker.take(&bytes), Err(corrupt));
         let mut checker = Checker::new(0, Offset(10), Offset(20));
         assert_eq!(checker.take(&bytes[..starts[2]]), Ok(()));
         assert_eq!(checker.take(&bytes), Err(CorruptBatch { position: starts[2] as u64, from: Offset(13) }));

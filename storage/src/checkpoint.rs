@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn offset_checkpoints_are_kafkas_text() {
+    fn offset_checkpoints_use_kafkas_format() {
         let text = b"0\n2\nt.delrec 1 100\n__x 0 37\n";
         let read = decode_offsets(text).unwrap();
         assert_eq!(

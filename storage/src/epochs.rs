@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_without_records_leaves_no_line() {
+    fn an_epoch_without_records_leaves_no_entry() {
         assert_eq!(shown(&epochs(&[(0, 0), (2, 10), (4, 10), (5, 12)])), [(0, 0), (4, 10), (5, 12)]);
         assert_eq!(shown(&epochs(&[(0, 0), (0, 5), (3, 9), (2, 20)])), [(0, 0), (2, 20)]);
         assert_eq!(shown(&epochs(&[(-1, 0)])), []);
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_is_kafkas() {
+    fn leader_epoch_checkpoint_uses_kafkas_format() {
         let known = epochs(&[(0, 0), (4, 200)]);
         assert_eq!(known.encode(), b"0\n2\n0 0\n4 200\n");
         assert_eq!(shown(&Epochs::decode(&known.encode()).unwrap()), shown(&known));

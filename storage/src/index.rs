@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_index_forgets_its_last_entries() {
+    fn index_truncation_drops_the_last_entries() {
         let mut index = Index::new(0);
         for n in 0..10 {
             index.push(TimeEntry { timestamp: Timestamp(n), offset: Offset(n) });

@@ -121,7 +121,7 @@ const SCAN_BYTES: u32 = 8192;
 impl Lookup {
     pub(crate) fn by_offset(segment_view: SegmentView, index: &Index<OffsetEntry>, target: Offset) -> Self {
         let mut lookup = Self::new(segment_view, Target::Offset(target));
-        lookup.on_index_answer(index.lookup(target));
+        lookup.on_index_result(index.lookup(target));
         lookup
     }
 
@@ -244,10 +244,10 @@ impl Lookup {
 
     /// Continues a search by timestamp after a batch that had no matching record.
     #[must_use]
-    pub fn behind(mut self, spot: &BatchLocation) -> Self {
+    pub fn behind(mut self, location: &BatchLocation) -> Self {
         self.stage = Stage::Scan;
-        self.position = spot.position + spot.size;
-        self.next = Offset(spot.last.0 + 1);
+        self.position = location.position + location.size;
+        self.next = Offset(location.last.0 + 1);
         self.trusted = true;
         self
     }
@@ -256,12 +256,12 @@ impl Lookup {
         let Target::Time(_, from) = self.target else { return };
         let start = entry.map_or(self.segment.base, |entry| entry.offset);
         if let Some(index) = self.index.take() {
-            self.on_index_answer(index.lookup(start.max(from)));
+            self.on_index_result(index.lookup(start.max(from)));
         }
     }
 
-    fn on_index_answer(&mut self, answer: Found<OffsetEntry>) {
-        match answer {
+    fn on_index_result(&mut self, result: Found<OffsetEntry>) {
+        match result {
             Found::Entry(entry) => self.on_index_entry(entry),
             Found::Search(search) => self.stage = Stage::Index(search),
         }
@@ -304,9 +304,9 @@ impl Lookup {
                     if header.size <= left && header.last >= self.next && !self.jumped_over(&header) =>
                 {
                     self.trusted = true;
-                    if self.answers(&header) {
-                        if let Some(damaged) = self.overlap_behind(&header, rest) {
-                            return Some(damaged);
+                    if self.is_target(&header) {
+                        if let Some(corrupt) = self.check_overlap(&header, rest) {
+                            return Some(corrupt);
                         }
                         let from = match self.target {
                             Target::Offset(target) => target.min(header.base),
@@ -351,7 +351,7 @@ impl Lookup {
 
     /// Reports corruption if `bytes` includes the next header and it overlaps this batch. A corruption scan
     /// then determines which of the two is wrong.
-    fn overlap_behind(&self, header: &Header, bytes: &[u8]) -> Option<Outcome> {
+    fn check_overlap(&self, header: &Header, bytes: &[u8]) -> Option<Outcome> {
         let position = self.position + header.size;
         let next = Header::parse(bytes.get(header.size as usize..)?).ok()?;
         let is_known = self.holes.iter().any(|hole| hole.0 == position);
@@ -370,7 +370,7 @@ impl Lookup {
         }
     }
 
-    fn answers(&self, header: &Header) -> bool {
+    fn is_target(&self, header: &Header) -> bool {
         match self.target {
             Target::Offset(target) => header.last >= target,
             Target::Time(time, from) => header.max_timestamp >= time && header.last >= from,

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_hold_over_leap_years() {
+    fn java_dates_handle_leap_years() {
         assert_eq!(java_date(Timestamp(0)), "Thu Jan 01 00:00:00 UTC 1970");
         assert_eq!(java_date(Timestamp(951_782_400_000)), "Tue Feb 29 00:00:00 UTC 2000");
         assert_eq!(java_date(Timestamp(4_107_542_399_999)), "Sun Feb 28 23:59:59 UTC 2100");

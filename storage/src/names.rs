@@ -137,8 +137,8 @@ impl DirName {
             DirKind::Stray => "stray",
         };
         let tail = format!("-{partition}.{id:032x}-{suffix}");
-        let room = if kind == DirKind::Future { topic.len() } else { 255 - tail.len() };
-        let mut end = topic.len().min(room);
+        let topic_len_max = if kind == DirKind::Future { topic.len() } else { 255 - tail.len() };
+        let mut end = topic.len().min(topic_len_max);
         while !topic.is_char_boundary(end) {
             end -= 1;
         }

@@ -661,7 +661,7 @@ mod tests {
     }
 
     #[test]
-    fn sequences_go_on_at_zero_after_the_largest() {
+    fn sequences_wrap_to_zero() {
         let mut state = Producers::new(Offset(0), 100);
         append(&mut state, &data(1, 0, i32::MAX - 1, 3, false)).unwrap();
         assert_eq!(state.get(ProducerId(1)).unwrap().last_sequence(), 0);
@@ -740,7 +740,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_comes_before_a_first_batch_that_was_not_written() {
+    fn a_rolled_back_first_batch_must_be_retried_before_later_ones() {
         let mut state = Producers::new(Offset(0), 100);
         append(&mut state, &data(1, 3, 0, 5, false)).unwrap();
         state.roll_back(Offset(0));
@@ -750,7 +750,7 @@ mod tests {
     }
 
     #[test]
-    fn too_many_producers_push_out_the_longest_silent_without_a_transaction() {
+    fn producer_limit_evicts_the_longest_idle_without_a_transaction() {
         let mut state = Producers::new(Offset(0), 100);
         for id in 0..100 {
             let mut info = data(id, 0, 0, 1, id == 3);

@@ -16,8 +16,8 @@ pub fn find_record(bytes: &[u8], fits: impl Fn(Offset, Timestamp) -> bool) -> Op
             let (mut scratch, mut buffer) = (Scratch::default(), Vec::new());
             let mut records = message.records(UNPACKED_BYTES_MAX, &mut scratch, &mut buffer).ok()?;
             records.find_map(|record| {
-                let place = (record.offset, record.timestamp);
-                fits(place.0, place.1).then_some(place)
+                let candidate = (record.offset, record.timestamp);
+                fits(candidate.0, candidate.1).then_some(candidate)
             })
         }
     }
@@ -27,19 +27,20 @@ fn find_in_batch(
     batch: &BatchView<'_>,
     fits: impl Fn(Offset, Timestamp) -> bool,
 ) -> Option<(Offset, Timestamp)> {
-    let place = |offset_delta: i32, timestamp_delta: i64| {
-        let place =
+    let candidate = |offset_delta: i32, timestamp_delta: i64| {
+        let candidate =
             (batch.base_offset().plus(i64::from(offset_delta)), batch.record_timestamp(timestamp_delta));
-        fits(place.0, place.1).then_some(place)
+        fits(candidate.0, candidate.1).then_some(candidate)
     };
     if let Some(mut records) = batch.records() {
-        return records.find_map(|record| record.ok().and_then(|r| place(r.offset_delta, r.timestamp_delta)));
+        return records
+            .find_map(|record| record.ok().and_then(|r| candidate(r.offset_delta, r.timestamp_delta)));
     }
     let mut scratch = Scratch::default();
     let codec = batch.codec().ok()?;
     let mut stream = RecordStream::new(batch, codec, UNPACKED_BYTES_MAX, i32::MAX, &mut scratch);
     while let Ok(Some(record)) = stream.next_record() {
-        if let Some(found) = place(record.offset_delta, record.timestamp_delta) {
+        if let Some(found) = candidate(record.offset_delta, record.timestamp_delta) {
             return Some(found);
         }
     }

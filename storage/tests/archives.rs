@@ -60,7 +60,7 @@ fn epochs(archive: &Archive, partition: &str) -> Vec<(i32, i64)> {
 }
 
 #[test]
-fn a_clean_directory_is_what_kafkas_tools_say() {
+fn a_clean_directory_matches_the_output_of_kafkas_tools() {
     let archive = Archive::open("static-clean");
     let batches = archive.batches();
     let offsets = archive.table("offsets.tsv");
@@ -116,7 +116,7 @@ fn a_clean_directory_is_what_kafkas_tools_say() {
 }
 
 #[test]
-fn behind_a_snapshot_of_kafkas_the_last_five_batches_of_a_producer_are_found() {
+fn the_last_five_batches_of_a_producer_are_restored_from_a_kafka_directory() {
     let mut found = 0;
     for (name, clean) in [("static-clean", true), ("static-killed-1", false), ("static-killed-3", false)] {
         let archive = Archive::open(name);
@@ -207,9 +207,9 @@ fn look_ups_by_time_find_the_batch_kafka_finds() {
         let inexact = archive.config(&partition).has_gaps || start > Offset(0);
         log.delete_records(start).unwrap();
         for row in rows {
-            let asked: i64 = row[2].parse().unwrap();
+            let target: i64 = row[2].parse().unwrap();
             let expected: Option<i64> = row[3].parse().ok().filter(|&offset| offset >= 0);
-            let found = match log.offset_for_timestamp(Timestamp(asked)) {
+            let found = match log.offset_for_timestamp(Timestamp(target)) {
                 TimestampSearch::None => None,
                 TimestampSearch::Lookup(mut lookup) => loop {
                     match run_lookup(&disk, &mut lookup).unwrap() {
@@ -231,10 +231,10 @@ fn look_ups_by_time_find_the_batch_kafka_finds() {
                 (Some(offset), Some(spot)) => {
                     assert!(
                         spot.from.0 <= offset && offset <= spot.last.0,
-                        "{partition} {asked}: {offset} {spot:?}"
+                        "{partition} {target}: {offset} {spot:?}"
                     );
                 }
-                other => panic!("{partition} {asked}: {other:?}"),
+                other => panic!("{partition} {target}: {other:?}"),
             }
             compared += 1;
         }
@@ -298,7 +298,7 @@ fn plain() -> Vec<(i64, i64)> {
 #[test]
 fn corrupt_indexes_are_rebuilt_after_a_clean_shutdown() {
     let archive = Archive::open("damaged-files-marked");
-    let sound = Archive::open("damaged-txnindex-garbage");
+    let valid = Archive::open("damaged-txnindex-garbage");
     for (partition, noticed) in [
         ("t.plain-0", true),
         ("t.plain-1", true),
@@ -322,36 +322,36 @@ fn corrupt_indexes_are_rebuilt_after_a_clean_shutdown() {
         }
         if noticed {
             for suffix in [".index", ".timeindex"] {
-                let sound = with_suffix(&sound.disk(partition), suffix);
-                assert_eq!(with_suffix(&disk, suffix), sound, "{partition}");
+                let valid = with_suffix(&valid.disk(partition), suffix);
+                assert_eq!(with_suffix(&disk, suffix), valid, "{partition}");
             }
         }
     }
 }
 
 #[test]
-fn lost_producer_state_and_aborted_transactions_come_back_after_a_clean_stop() {
+fn lost_producer_snapshots_and_txn_indexes_are_rebuilt_after_a_clean_shutdown() {
     let archive = Archive::open("damaged-files-marked");
     let whole = Archive::open("damaged-logs-unmarked");
-    let sound = |partition: &str| open(&whole, &whole.disk(partition), partition, false, Offset(0)).0;
+    let valid = |partition: &str| open(&whole, &whole.disk(partition), partition, false, Offset(0)).0;
     for partition in ["t.idem-0", "t.idem-1", "t.idem-2"] {
         let disk = archive.disk(partition);
         let (log, _) = open(&archive, &disk, partition, true, Offset(200));
-        assert_eq!(producers_of(&log), producers_of(&sound(partition)), "{partition}");
+        assert_eq!(producers_of(&log), producers_of(&valid(partition)), "{partition}");
         assert!(log.producers().count() > 0);
     }
     for partition in ["t.tx-0", "t.tx-1", "t.tx-2"] {
         let disk = archive.disk(partition);
         let (log, _) = open(&archive, &disk, partition, true, Offset(160));
-        let sound = sound(partition);
-        assert!(aborted_of(&sound).len() >= 12, "{partition}");
-        assert_eq!(aborted_of(&log), aborted_of(&sound), "{partition}");
-        assert_eq!(producers_of(&log), producers_of(&sound), "{partition}");
+        let valid = valid(partition);
+        assert!(aborted_of(&valid).len() >= 12, "{partition}");
+        assert_eq!(aborted_of(&log), aborted_of(&valid), "{partition}");
+        assert_eq!(producers_of(&log), producers_of(&valid), "{partition}");
     }
 }
 
 #[test]
-fn damage_behind_the_clean_marker_costs_no_more_than_it_must() {
+fn corruption_after_a_clean_shutdown_loses_only_the_affected_batches() {
     let archive = Archive::open("damaged-files-marked");
     // A torn tail is truncated to its last complete batch, whereas Kafka goes back to the segment's base.
     let disk = archive.disk("t.plain-10");
@@ -409,7 +409,7 @@ fn damage_behind_the_clean_marker_costs_no_more_than_it_must() {
 }
 
 #[test]
-fn damage_without_the_clean_marker_is_cut_at_the_tail_and_kept_as_a_hole_inside() {
+fn corruption_after_an_unclean_shutdown_is_truncated_or_becomes_a_hole() {
     let archive = Archive::open("damaged-logs-unmarked");
     let end_of =
         |partition: &str| open(&archive, &archive.disk(partition), partition, false, Offset(0)).0.end().0;
@@ -448,12 +448,12 @@ fn damage_without_the_clean_marker_is_cut_at_the_tail_and_kept_as_a_hole_inside(
             "{partition}"
         );
         for offset in 0..200 {
-            let answer = support::read(&mut log, &disk, Offset(offset), 10_000, true);
+            let fetched = support::read(&mut log, &disk, Offset(offset), 10_000, true);
             if (hole.0..hole.1).contains(&offset) {
-                assert!(answer.is_err(), "{partition} {offset}");
+                assert!(fetched.is_err(), "{partition} {offset}");
                 continue;
             }
-            let (bytes, _) = answer.unwrap();
+            let (bytes, _) = fetched.unwrap();
             let mut at = 0;
             while at < bytes.len() {
                 let header = Header::parse(&bytes[at..]).expect("a range stops before a hole");
@@ -478,7 +478,7 @@ fn damage_without_the_clean_marker_is_cut_at_the_tail_and_kept_as_a_hole_inside(
 }
 
 #[test]
-fn formats_of_old_are_read_as_they_are() {
+fn message_formats_0_and_1_are_read_unconverted() {
     let archive = Archive::open("damaged-old-magic");
     let mut old = 0;
     for partition in archive.partitions().into_iter().filter(|name| is_current(name)) {
@@ -518,7 +518,7 @@ fn a_log_dir_shows_its_identity_partitions_and_checkpoints() {
 }
 
 #[test]
-fn a_read_from_a_gap_does_not_pass_the_damage_behind_it() {
+fn a_read_from_a_compaction_gap_does_not_skip_the_next_hole() {
     let (disk, dir) = (MemDisk::default(), Path::new("/t-0"));
     disk.create_dir(dir).unwrap();
     for base in [0_i64, 10] {

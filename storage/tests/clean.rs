@@ -118,7 +118,7 @@ impl World {
     fn clean(&mut self, rules: &CleanRules, budget: KeyBudget) -> io::Result<bool> {
         let Some(mut cleaning) = self.begin(rules, budget) else { return Ok(false) };
         while let Some(copy) = self.next_copy(&mut cleaning)? {
-            assert!(self.put_in_place(&mut cleaning, copy)?, "nothing has changed");
+            assert!(self.swap_in(&mut cleaning, copy)?, "nothing has changed");
         }
         Ok(true)
     }
@@ -143,7 +143,7 @@ impl World {
         }
     }
 
-    fn put_in_place(&mut self, cleaning: &mut Cleaning, copy: CleanedCopy) -> io::Result<bool> {
+    fn swap_in(&mut self, cleaning: &mut Cleaning, copy: CleanedCopy) -> io::Result<bool> {
         let Replaceable::Yes(work) = self.log.begin_replacement(&copy.old) else { return Ok(false) };
         replace::replace(&self.disk, &work)?;
         self.log.replaced(copy.segment, &copy.old, Timestamp(self.clock));
@@ -307,7 +307,7 @@ fn recorded(name: &str) -> World {
 }
 
 #[test]
-fn the_newest_record_of_each_key_stays_where_it_is() {
+fn compaction_retains_the_newest_record_of_each_key_at_its_offset() {
     check("a=1,b=1 a=2,c=1 / b=2 / d=1", "", &["2:a=2,3:c=1 4:b=2 5:d=1"]);
     check("a=1,b=1 / a=2 / a=3", "", &["1:b=1 2:a=2 3:a=3"]);
 }
@@ -344,7 +344,7 @@ fn compaction_removes_aborted_records_before_their_marker() {
 }
 
 #[test]
-fn the_last_batch_of_a_producer_keeps_its_place() {
+fn compaction_retains_a_producers_last_batch_as_an_empty_batch() {
     let mut world = World::of("7.a=1 7.a=2,b=2 / a=3,b=3 / c=1");
     world.clean(&RULES, BUDGET).unwrap();
     assert_eq!(world.shown(), "<1-2> 3:a=3,4:b=3 5:c=1");
@@ -391,7 +391,7 @@ fn max_compaction_lag_overrides_the_dirty_ratio() {
 }
 
 #[test]
-fn with_little_memory_several_cleanings_come_to_the_same() {
+fn a_small_dedupe_buffer_gives_the_same_result_in_several_passes() {
     let mut script = String::new();
     for n in 0..400 {
         let _ = write!(script, "k{}={n} {}", n % 170, if n % 90 == 89 { "/ " } else { "" });
@@ -409,9 +409,9 @@ fn with_little_memory_several_cleanings_come_to_the_same() {
 }
 
 #[test]
-fn a_read_that_was_planned_before_goes_on_in_the_old_file() {
+fn a_read_planned_before_a_swap_continues_in_the_old_file() {
     let mut world = World::of("a=1 b=1 a=2 b=2 / c=1");
-    let place = |world: &mut World| loop {
+    let locate_range = |world: &mut World| loop {
         match world.log.locate(Offset(2), 1 << 20, Offset(5), true).unwrap() {
             Located::Range(range) => return range,
             Located::Lookup(mut lookup) => {
@@ -420,7 +420,7 @@ fn a_read_that_was_planned_before_goes_on_in_the_old_file() {
             Located::Empty => panic!("there are records"),
         }
     };
-    let range = place(&mut world);
+    let range = locate_range(&mut world);
     let bytes_of = |world: &World, range: &storage::ReadRange| {
         let mut bytes = vec![0; range.len as usize];
         assert_eq!(
@@ -437,13 +437,13 @@ fn a_read_that_was_planned_before_goes_on_in_the_old_file() {
     let position = range.position as u32;
     world.log.learn(&Outcome::Damaged { segment: range.segment, position, from, target: from });
     assert!(world.log.scan_corruption(range.segment, position, from).is_none());
-    let new = place(&mut world);
+    let new = locate_range(&mut world);
     assert!(new.segment != range.segment && new.position == 0 && !new.resident);
     assert_eq!(bytes_of(&world, &new), old);
 }
 
 #[test]
-fn a_record_with_a_raised_offset_displaces_no_newer_one() {
+fn a_corrupt_base_offset_does_not_supersede_a_newer_record() {
     for script in ["a=1 a=2 b=1 / c=1", "a=1 / a=2 b=1 / c=1"] {
         let mut world = World::of(script);
         let path = Path::new(DIR).join("00000000000000000000.log");
@@ -456,14 +456,14 @@ fn a_record_with_a_raised_offset_displaces_no_newer_one() {
 }
 
 #[test]
-fn retention_goes_on_and_is_not_undone() {
+fn compaction_does_not_restore_a_segment_that_retention_deleted() {
     let mut world = World::of("a=1 / a=2 / b=1 / c=1");
     let mut cleaning = world.begin(&RULES, BUDGET).unwrap();
     let copy = world.next_copy(&mut cleaning).unwrap().unwrap();
     world.log.delete_records(Offset(1)).unwrap();
     world.log.delete_old_segments(now(world.clock));
     support::perform(&mut world.log, &world.disk).unwrap();
-    assert!(!world.put_in_place(&mut cleaning, copy).unwrap(), "one of its segments is gone");
+    assert!(!world.swap_in(&mut cleaning, copy).unwrap(), "one of its segments is gone");
     cleaning.discard(&world.disk).unwrap();
     assert_eq!(world.shown(), "1:a=2 2:b=1 3:c=1");
     let left = support::list(&world.disk, Path::new(DIR));
@@ -500,7 +500,7 @@ fn a_corrupt_batch_fails_compaction() {
 }
 
 #[test]
-fn a_batch_that_unpacks_to_too_much_stays_and_so_do_tombstones_behind_it() {
+fn a_batch_too_large_to_decompress_is_retained_with_later_tombstones() {
     let mut world = World::of("a=1,b=1 /");
     let mut builder = BatchBuilder::new(Offset(0)).compression(Compression::new(Codec::Zstd));
     builder.append(Timestamp(world.clock), Some(b"c"), Some(&vec![0; (256 << 20) + 1]), []);

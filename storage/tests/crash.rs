@@ -261,14 +261,14 @@ impl World {
                     Err(error) => panic!("{error:?} at {offset} of {start}..{end}"),
                 };
             let header = Header::parse(&bytes).ok();
-            let sound = header.filter(|header| {
+            let valid = header.filter(|header| {
                 bytes.get(..header.size as usize).is_some_and(|whole| header.crc_matches(whole))
             });
-            let Some(header) = sound else {
+            let Some(header) = valid else {
                 // Handles a corrupt batch as a cold read does.
                 let from = header.map_or(offset, |header| header.base);
-                let survey = self.log.scan_corruption(segment, at, from).unwrap();
-                let hole = perform::scan_corruption(&self.disk, &survey).unwrap().expect("the batch is bad");
+                let scan = self.log.scan_corruption(segment, at, from).unwrap();
+                let hole = perform::scan_corruption(&self.disk, &scan).unwrap().expect("the batch is bad");
                 self.log.mark_hole(hole);
                 assert!(support::read(&mut self.log, &self.disk, offset, max, true).is_err());
                 continue;

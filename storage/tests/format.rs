@@ -53,7 +53,7 @@ fn form(name: &str) -> String {
 }
 
 #[test]
-fn every_name_that_kafka_gives_stands_on_the_page() {
+fn every_kafka_file_name_is_documented() {
     let mut forms = BTreeSet::new();
     for name in NODES {
         for (path, _) in Archive::open(name).files() {
@@ -80,7 +80,7 @@ fn every_name_that_kafka_gives_stands_on_the_page() {
 }
 
 #[test]
-fn small_text_files_are_written_again_byte_for_byte() {
+fn small_text_files_round_trip_byte_for_byte() {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     for (node, archive) in untouched() {
         for (path, packed) in archive.files() {
@@ -121,7 +121,7 @@ fn small_text_files_are_written_again_byte_for_byte() {
 }
 
 #[test]
-fn producer_snapshots_are_written_again_byte_for_byte() {
+fn producer_snapshots_round_trip_byte_for_byte() {
     let (mut count, mut producers_max) = (0, 0);
     for (node, archive) in untouched() {
         for (path, packed) in archive.files().filter(|(path, _)| file_name(path).ends_with(names::SNAPSHOT)) {
@@ -146,7 +146,7 @@ fn producer_snapshots_are_written_again_byte_for_byte() {
 }
 
 #[test]
-fn aborted_transactions_are_written_again_byte_for_byte() {
+fn txn_indexes_round_trip_byte_for_byte() {
     let mut count = 0;
     for (node, archive) in untouched() {
         for (path, packed) in archive.files().filter(|(path, _)| file_name(path).ends_with(names::TXNINDEX)) {
@@ -209,7 +209,7 @@ fn partition_of(key: &[u8], count: i32) -> i32 {
 }
 
 #[test]
-fn records_of_coordinators_are_written_again_byte_for_byte() {
+fn coordinator_records_round_trip_byte_for_byte() {
     let mut seen: BTreeMap<(String, i16), BTreeSet<i16>> = BTreeMap::new();
     for (node, archive) in untouched() {
         for (path, packed) in archive.files().filter(|(path, _)| file_name(path).ends_with(names::LOG)) {
@@ -270,7 +270,7 @@ fn logs(archive: &Archive) -> BTreeMap<String, (i64, BTreeSet<i64>, i64)> {
 }
 
 #[test]
-fn a_clean_stop_leaves_every_end_in_the_checkpoints_and_a_snapshot_there() {
+fn a_clean_shutdown_checkpoints_and_snapshots_each_log_end_offset() {
     for (node, archive) in untouched().take(4) {
         let logs = logs(&archive);
         let checkpoint = |file: &str| -> BTreeMap<String, i64> {

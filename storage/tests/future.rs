@@ -14,7 +14,7 @@ const LOG: &str = "00000000000000000000.log";
 
 /// More is appended during each sync than the final step may leave unsynced.
 #[test]
-fn a_log_that_is_written_quickly_is_copied_all_the_same() {
+fn a_future_replica_catches_up_when_appends_outpace_syncs() {
     let (disk, from) = (MemDisk::default(), Path::new("/a/t-0"));
     disk.put(Path::new("/b/meta.properties"), Vec::new());
     let mut replica =
@@ -37,7 +37,7 @@ fn a_log_that_is_written_quickly_is_copied_all_the_same() {
 
 /// Appends are paused during the final step, and each file costs a sync.
 #[test]
-fn little_is_left_for_the_end_of_a_log_of_many_small_segments() {
+fn the_final_step_of_a_move_is_cheap_with_many_small_segments() {
     let (disk, from) = (MemDisk::default(), Path::new("/a/t-0"));
     disk.put(Path::new("/b/meta.properties"), Vec::new());
     let mut replica =

@@ -15,7 +15,7 @@ use support::archive::Archive;
 use support::mem::MemDisk;
 use support::{append, batch, close, log_of, now, perform};
 
-fn damage(rng: &mut Rng, disk: &MemDisk, dir: &Path) {
+fn corrupt_files(rng: &mut Rng, disk: &MemDisk, dir: &Path) {
     let files: Vec<(PathBuf, Vec<u8>)> =
         disk.files().into_iter().filter(|(path, _)| path.parent() == Some(dir)).collect();
     for _ in 0..=rng.below(3) {
@@ -63,7 +63,7 @@ fn run(archive: &Archive, partition: &str, seed: u64) {
             at += header.size as usize;
         }
     }
-    damage(&mut rng, &disk, &dir);
+    corrupt_files(&mut rng, &disk, &dir);
     let config = archive.config(partition);
     for _ in 0..2 {
         let rules = OpenRules {
@@ -83,13 +83,13 @@ fn run(archive: &Archive, partition: &str, seed: u64) {
             let header = match support::read(&mut log, &disk, offset, max, true) {
                 Ok((bytes, _)) => Header::parse(&bytes).ok().filter(|header| {
                     let whole = bytes.get(..header.size as usize);
-                    let sound = whole.is_some_and(|whole| header.crc_matches(whole));
+                    let valid = whole.is_some_and(|whole| header.crc_matches(whole));
                     // The checksum covers neither offset nor epoch.
                     assert!(
-                        !sound || known.iter().any(|batch| batch[12 + 4..] == whole.unwrap()[12 + 4..]),
+                        !valid || known.iter().any(|batch| batch[12 + 4..] == whole.unwrap()[12 + 4..]),
                         "seed {seed}"
                     );
-                    sound && header.last >= offset
+                    valid && header.last >= offset
                 }),
                 Err(_) => None,
             };
@@ -127,7 +127,7 @@ fn run(archive: &Archive, partition: &str, seed: u64) {
 }
 
 #[test]
-fn no_bytes_on_disk_make_the_log_panic() {
+fn random_file_corruption_causes_no_panic() {
     let archive = Archive::open("damaged-txnindex-garbage");
     for (partition, seeds) in [("t.plain-3", 120), ("t.tx-1", 80), ("t.idem-0", 60), ("t.compact-0", 60)] {
         for seed in 0..seeds {

@@ -36,17 +36,17 @@ fn holes(holes: &[Hole]) -> Vec<(i64, i64)> {
     holes.iter().map(|hole| (hole.from.0, hole.end.0)).collect()
 }
 
-fn sound() -> Vec<u8> {
+fn valid() -> Vec<u8> {
     batches((0..90).step_by(3))
 }
 
 /// The valid log with one bit flipped, for each bit in the base offset, length, magic and last offset delta
 /// of the batch at offsets 9 to 11.
 fn flips() -> impl Iterator<Item = (String, Vec<u8>)> {
-    let sound = sound();
+    let valid = valid();
     (0..12).chain([16]).chain(23..27).flat_map(|at| (0..8).map(move |bit| (at, bit))).map(move |(at, bit)| {
-        let mut bytes = sound.clone();
-        bytes[sound.len() / 10 + at] ^= 1 << bit;
+        let mut bytes = valid.clone();
+        bytes[valid.len() / 10 + at] ^= 1 << bit;
         (format!("byte {at} bit {bit}"), bytes)
     })
 }
@@ -65,28 +65,28 @@ fn a_flipped_header_costs_recovery_one_batch_and_does_not_move_a_truncation() {
 }
 
 #[test]
-fn a_flipped_header_does_not_mislead_a_reader_behind_it() {
-    let sound = sound();
+fn a_corrupt_header_does_not_affect_reads_of_later_offsets() {
+    let valid = valid();
     for (what, bytes) in flips() {
         for from in [12, 26, 80] {
-            let (disk, mut log) = recovered(sound.clone());
+            let (disk, mut log) = recovered(valid.clone());
             disk.put(Path::new(FILE), bytes.clone());
             log.close_files(true);
             let fetch = |log: &mut Log| read_range(log, &disk, Offset(from), 1 << 20, true).expect(&what);
             let (mut got, _, (segment, position)) = fetch(&mut log);
-            if let Err(unsound) = Checker::new(position.into(), Offset(from), log.end()).take(&got) {
-                let work = log.scan_corruption(segment, unsound.position as u32, unsound.from).unwrap();
+            if let Err(corrupt) = Checker::new(position.into(), Offset(from), log.end()).take(&got) {
+                let work = log.scan_corruption(segment, corrupt.position as u32, corrupt.from).unwrap();
                 log.mark_hole(scan_corruption(&disk, &work).unwrap().expect(&what));
                 got = fetch(&mut log).0;
             }
-            assert!(got == sound[from as usize / 3 * sound.len() / 30..], "{what} from {from}");
+            assert!(got == valid[from as usize / 3 * valid.len() / 30..], "{what} from {from}");
             assert!(holes(log.holes()).iter().all(|hole| *hole == (9, 12)), "{what}: {:?}", log.holes());
         }
     }
 }
 
 #[test]
-fn a_gap_is_no_damage() {
+fn an_offset_gap_is_not_corruption() {
     let (disk, mut log) = recovered(batches([4, 7, 50, 60]));
     assert_eq!(read_all(&mut log, &disk, Offset(0), 1), [(4, 6), (7, 9), (50, 52), (60, 62)]);
     assert_eq!(log.holes(), []);
@@ -105,9 +105,9 @@ fn batches_in_the_value_of_a_torn_record_are_no_part_of_the_log() {
 }
 
 #[test]
-fn a_wrong_length_hides_nothing_though_the_records_or_the_tail_are_damaged_too() {
-    for (other, end) in [(70, 90), (sound().len() - 1, 87)] {
-        let mut bytes = sound();
+fn a_corrupt_length_hides_no_valid_batch_despite_further_corruption() {
+    for (other, end) in [(70, 90), (valid().len() - 1, 87)] {
+        let mut bytes = valid();
         bytes[9] ^= 1;
         bytes[other] ^= 1;
         let (_, log) = recovered(bytes);
@@ -116,7 +116,7 @@ fn a_wrong_length_hides_nothing_though_the_records_or_the_tail_are_damaged_too()
 }
 
 #[test]
-fn what_is_appended_behind_a_hole_at_the_end_is_found() {
+fn appends_after_a_trailing_hole_are_readable() {
     let (disk, mut log) = recovered(batches([0, 3]));
     let size = batches([0]).len() as u32;
     log.mark_hole(Hole {

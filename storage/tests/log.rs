@@ -38,7 +38,7 @@ fn reopen(disk: &MemDisk, config: &LogConfig, clean: bool, recovery_point: Offse
 }
 
 #[test]
-fn what_is_appended_is_read_back_before_and_after_a_clean_stop_and_a_kill() {
+fn appended_batches_survive_a_clean_shutdown_and_a_kill() {
     for clean in [true, false] {
         let disk = MemDisk::default();
         let config = small();
@@ -87,7 +87,7 @@ fn hot_reads_need_no_look_up() {
 }
 
 #[test]
-fn a_failed_write_leaves_nothing_behind() {
+fn a_failed_write_is_rolled_back_completely() {
     let disk = MemDisk::default();
     let config = small();
     let mut log = fresh(&disk, &config);
@@ -166,7 +166,7 @@ fn a_look_up_in_a_large_index_reads_pages_of_its_file() {
 }
 
 #[test]
-fn a_reader_of_cold_bytes_teaches_the_log_where_it_goes_on() {
+fn sequential_cold_reads_need_no_index_look_up() {
     let disk = MemDisk::default();
     let config = LogConfig { recent_batches_max: 1, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -302,7 +302,7 @@ fn all_segments_can_be_deleted_on_a_full_disk() {
 }
 
 #[test]
-fn a_renaming_that_failed_is_done_with_the_next_one_so_that_no_gap_is_left() {
+fn a_failed_segment_deletion_is_retried_with_the_next_one() {
     let disk = MemDisk::default();
     let config = LogConfig { segment_bytes: 1000, retention_ms: 10, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -351,7 +351,7 @@ fn a_superseded_deletion_is_no_longer_pending() {
 }
 
 #[test]
-fn a_segment_dated_in_the_future_stops_retention_and_is_named() {
+fn a_segment_with_a_future_timestamp_blocks_retention_and_is_reported() {
     let disk = MemDisk::default();
     let config = LogConfig { segment_bytes: 1000, retention_ms: 10, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -367,7 +367,7 @@ fn a_segment_dated_in_the_future_stops_retention_and_is_named() {
 }
 
 #[test]
-fn deleted_records_are_out_of_range_and_their_segments_go_with_retention() {
+fn delete_records_advances_the_log_start_and_frees_segments() {
     let disk = MemDisk::default();
     let config = LogConfig { segment_bytes: 1000, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -405,7 +405,7 @@ fn a_log_keeps_its_end_when_only_a_segment_without_records_is_left() {
 }
 
 #[test]
-fn a_follower_truncates_to_a_batch_and_goes_on() {
+fn a_follower_truncates_to_a_batch_boundary_and_appends_again() {
     let disk = MemDisk::default();
     let config = small();
     let mut log = fresh(&disk, &config);
@@ -429,9 +429,9 @@ fn a_follower_truncates_to_a_batch_and_goes_on() {
 }
 
 #[test]
-fn a_follower_truncates_behind_damage_too() {
+fn a_follower_truncates_a_segment_with_corruption() {
     let config = LogConfig::default();
-    for (damaged, end) in [(2, 18), (8, 18), (9, 18)] {
+    for (corrupted, end) in [(2, 18), (8, 18), (9, 18)] {
         let disk = MemDisk::default();
         let mut log = fresh(&disk, &config);
         for n in 0..10 {
@@ -440,16 +440,16 @@ fn a_follower_truncates_behind_damage_too() {
         let size = log.size_bytes() / 10;
         log.segments().next().expect("a log has a segment");
         let path = Path::new("/data/t-0/00000000000000000000.log");
-        disk.open(path, OpenMode::Write).unwrap().write_at(&[0xff; 30], damaged * size).unwrap();
+        disk.open(path, OpenMode::Write).unwrap().write_at(&[0xff; 30], corrupted * size).unwrap();
         let rules = options(&config, true, log.end());
         let (loaded, _) = truncate_log(&disk, Path::new("/data/t-0"), Offset(18), &rules).unwrap();
-        assert_eq!(loaded.end, Offset(end), "corruption in batch {damaged}");
+        assert_eq!(loaded.end, Offset(end), "corruption in batch {corrupted}");
     }
 }
 
 #[test]
-fn only_a_log_with_preallocate_keeps_space_and_asks_once_a_segment() {
-    let asked = |preallocate: bool, bytes_max: u64| {
+fn preallocate_allocates_each_segment_within_its_share_of_free_space() {
+    let allocations = |preallocate: bool, bytes_max: u64| {
         let config = LogConfig { preallocate, segment_bytes: 4 << 20, ..LogConfig::default() };
         let mut log = fresh(&MemDisk::default(), &config);
         let mut bytes = batch(1, 60_000, 1000);
@@ -464,14 +464,14 @@ fn only_a_log_with_preallocate_keeps_space_and_asks_once_a_segment() {
         });
         ends.collect::<Vec<u64>>()
     };
-    assert_eq!(asked(false, u64::MAX), [0; 0]);
-    assert_eq!(asked(true, u64::MAX), [4, 4]);
-    assert_eq!(asked(true, 3 << 20), [3, 4, 3]);
-    assert_eq!(asked(true, 0), [0; 0]);
+    assert_eq!(allocations(false, u64::MAX), [0; 0]);
+    assert_eq!(allocations(true, u64::MAX), [4, 4]);
+    assert_eq!(allocations(true, 3 << 20), [3, 4, 3]);
+    assert_eq!(allocations(true, 0), [0; 0]);
 }
 
 #[test]
-fn files_keep_no_descriptor_for_good() {
+fn close_files_releases_all_synced_segments() {
     let disk = MemDisk::default();
     let mut log = fresh(&disk, &small());
     for n in 0..100 {
@@ -538,7 +538,7 @@ fn a_flush_is_due_by_count_and_by_time() {
 
 /// With the default configs, which force no flush.
 #[test]
-fn a_start_after_a_kill_reads_no_segment_that_was_finished() {
+fn recovery_after_a_kill_skips_finished_segments() {
     let disk = MemDisk::default();
     let config = small();
     let mut log = fresh(&disk, &config);
@@ -554,7 +554,7 @@ fn a_start_after_a_kill_reads_no_segment_that_was_finished() {
 }
 
 #[test]
-fn a_stop_writes_nothing_for_a_log_that_was_not_written_to() {
+fn shutdown_writes_nothing_for_an_unchanged_log() {
     let disk = MemDisk::default();
     let config = small();
     let mut log = fresh(&disk, &config);
@@ -584,7 +584,7 @@ fn a_stop_writes_nothing_for_a_log_that_was_not_written_to() {
 }
 
 #[test]
-fn a_full_disk_opens_what_it_holds_without_indexes_and_makes_them_later() {
+fn a_log_on_a_full_disk_opens_without_indexes_and_rebuilds_them_later() {
     let disk = MemDisk::default();
     let config = small();
     let mut log = fresh(&disk, &config);
@@ -629,7 +629,7 @@ fn a_full_disk_opens_what_it_holds_without_indexes_and_makes_them_later() {
 }
 
 #[test]
-fn what_was_appended_before_the_last_two_ages_is_not_taken_for_resident() {
+fn only_recent_appends_count_as_resident_in_the_page_cache() {
     let disk = MemDisk::default();
     let config = LogConfig { resident_bytes: 250, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -660,7 +660,7 @@ fn what_was_appended_before_the_last_two_ages_is_not_taken_for_resident() {
 
 /// A power loss may lose the end of one segment and the start of the next, but keep later batches.
 #[test]
-fn sound_batches_behind_a_hole_that_spans_two_segments_are_kept() {
+fn valid_batches_after_a_hole_that_spans_two_segments_are_kept() {
     let disk = MemDisk::default();
     let config = small();
     let mut log = fresh(&disk, &config);

@@ -155,7 +155,7 @@ fn look_ups_agree_with_a_scan_under_random_overlaps_and_deletions() {
 }
 
 #[test]
-fn segments_that_an_unclean_election_has_cut_off_are_not_counted() {
+fn segments_that_diverge_after_an_unclean_election_are_not_counted() {
     let log = copied(&[(99, &[(0, 0)]), (199, &[(0, 100), (1, 150)]), (299, &[(1, 200)])]);
     let highest = |entries| log.highest_copied(&epochs(entries)).map(|offset| offset.0);
     assert_eq!(highest(&[(0, 0), (1, 150)]), Some(299));
@@ -180,7 +180,7 @@ fn segments_that_an_unclean_election_has_cut_off_are_not_counted() {
 }
 
 #[test]
-fn an_epoch_without_records_does_not_disown_a_segment() {
+fn an_empty_epoch_does_not_exclude_a_segment_from_the_lineage() {
     let log = copied(&[(99, &[(0, 0), (1, 50), (2, 50), (3, 100)])]);
     assert_eq!(log.highest_copied(&epochs(&[(0, 0), (2, 50), (4, 100)])), Some(Offset(99)));
 }
@@ -234,7 +234,7 @@ fn retention_stops_at_the_high_watermark() {
 }
 
 #[test]
-fn a_dead_copy_is_deleted_only_when_another_has_its_offsets() {
+fn an_abandoned_copy_is_deleted_only_when_another_covers_its_offsets() {
     let (mut log, known) = (RemoteLog::default(), epochs(&[(0, 0)]));
     log.apply(Change::Add(segment(0, 99, &[(0, 0)])));
     log.apply(Change::Add(segment(1, 119, &[(0, 0)])));
@@ -244,7 +244,7 @@ fn a_dead_copy_is_deleted_only_when_another_has_its_offsets() {
 }
 
 #[test]
-fn a_dead_copy_stays_if_the_finished_ones_are_later_partial_or_of_another_epoch() {
+fn an_abandoned_copy_is_kept_unless_fully_covered_in_the_same_epoch() {
     let mut log = copied(&[(199, &[(0, 100)]), (99, &[(0, 50)]), (99, &[(1, 0)])]);
     log.apply(Change::Add(segment(7, 99, &[(0, 0)])));
     let known = epochs(&[(0, 0)]);

@@ -56,8 +56,8 @@ fn aborted(log: &Log) -> Vec<(i64, i64, i64)> {
     log.aborted(Offset(0), log.end()).map(|txn| (txn.producer_id.0, txn.first.0, txn.last.0)).collect()
 }
 
-/// A closed log of one-record transactions, with a corrupt magic byte in the batch at index `damaged`.
-fn damaged_transactions(commits: &[bool], damaged: usize) -> MemDisk {
+/// A closed log of one-record transactions, with a corrupt magic byte in the batch at index `corrupted`.
+fn corrupt_transactions(commits: &[bool], corrupted: usize) -> MemDisk {
     let disk = MemDisk::default();
     let mut log = fresh(&disk, &LogConfig::default());
     let mut starts = Vec::new();
@@ -70,14 +70,14 @@ fn damaged_transactions(commits: &[bool], damaged: usize) -> MemDisk {
     close(&mut log, &disk).unwrap();
     let path = storage::names::segment_path(Path::new(DIR), Offset(0), storage::names::LOG);
     let mut bytes = disk.files()[&path].clone();
-    bytes[starts[damaged] + 16] ^= 64;
+    bytes[starts[corrupted] + 16] ^= 64;
     disk.put(&path, bytes);
     disk
 }
 
 #[test]
 fn a_hole_below_the_log_start_hides_no_abort() {
-    let (disk, config) = (damaged_transactions(&[true, false, true], 0), LogConfig::default());
+    let (disk, config) = (corrupt_transactions(&[true, false, true], 0), LogConfig::default());
     let mut rules = options(&config, false, Offset(6));
     rules.log_start = Some(Offset(2));
     let mut log = log_of(open_log(&disk, Path::new(DIR), &rules).unwrap().0, &config);
@@ -87,16 +87,20 @@ fn a_hole_below_the_log_start_hides_no_abort() {
 }
 
 #[test]
-fn a_damaged_marker_changes_no_outcome_that_the_index_knows() {
+fn a_corrupt_marker_changes_no_outcome_in_the_txn_index() {
     let (dir, config) = (Path::new(DIR), LogConfig::default());
-    for damaged in [1, 3, 5] {
-        let disk = damaged_transactions(&[false, true, false, true, false], damaged);
+    for corrupted in [1, 3, 5] {
+        let disk = corrupt_transactions(&[false, true, false, true, false], corrupted);
         let rules = options(&config, false, Offset(10));
         let log = log_of(open_log(&disk, dir, &rules).unwrap().0, &config);
-        assert_eq!(aborted(&log), [(1, 0, 1), (1, 4, 5), (1, 8, 9)], "{damaged}");
-        let (cut, _) = storage::jobs::truncate::truncate_log(&disk, dir, Offset(7), &rules).unwrap();
-        assert_eq!(cut.producers.ongoing().map(|txn| txn.first.0).collect::<Vec<_>>(), [6], "{damaged}");
-        assert_eq!(aborted(&log_of(cut, &config)), [(1, 0, 1), (1, 4, 5)], "{damaged}");
+        assert_eq!(aborted(&log), [(1, 0, 1), (1, 4, 5), (1, 8, 9)], "{corrupted}");
+        let (truncated, _) = storage::jobs::truncate::truncate_log(&disk, dir, Offset(7), &rules).unwrap();
+        assert_eq!(
+            truncated.producers.ongoing().map(|txn| txn.first.0).collect::<Vec<_>>(),
+            [6],
+            "{corrupted}"
+        );
+        assert_eq!(aborted(&log_of(truncated, &config)), [(1, 0, 1), (1, 4, 5)], "{corrupted}");
     }
 }
 
@@ -167,7 +171,7 @@ fn an_abort_is_known_after_a_kill_in_the_middle_of_a_roll() {
 }
 
 #[test]
-fn a_retry_is_answered_with_the_first_offset_also_after_a_restart() {
+fn a_retry_returns_the_original_offset_also_after_a_restart() {
     let disk = MemDisk::default();
     let config = LogConfig::default();
     let mut log = fresh(&disk, &config);
@@ -184,14 +188,14 @@ fn a_retry_is_answered_with_the_first_offset_also_after_a_restart() {
         Err(AppendError::OutOfOrderSequence) => None,
         other => panic!("{other:?}"),
     };
-    let answers: Vec<_> = (0..7).map(|n| first_of(&mut log, n * 5)).collect();
-    assert_eq!(answers, [None, None, Some(10), Some(15), Some(20), Some(25), Some(30)]);
+    let results: Vec<_> = (0..7).map(|n| first_of(&mut log, n * 5)).collect();
+    assert_eq!(results, [None, None, Some(10), Some(15), Some(20), Some(25), Some(30)]);
     close(&mut log, &disk).unwrap();
     let (loaded, _) = open_log(&disk, Path::new(DIR), &options(&config, true, log.end())).unwrap();
     let mut log = log_of(loaded, &config);
     // A snapshot holds the last batch only, as in Kafka; the others are found in the log.
-    let answers: Vec<_> = (0..7).map(|n| first_of(&mut log, n * 5)).collect();
-    assert_eq!(answers, [None, None, Some(10), Some(15), Some(20), Some(25), Some(30)]);
+    let results: Vec<_> = (0..7).map(|n| first_of(&mut log, n * 5)).collect();
+    assert_eq!(results, [None, None, Some(10), Some(15), Some(20), Some(25), Some(30)]);
     assert_eq!(append(&mut log, &disk, Origin::Client, data(1, 0, 35, 5, false)), Ok(Offset(35)));
     assert_eq!(
         append(&mut log, &disk, Origin::Client, data(1, -1, 0, 1, false)),
@@ -200,7 +204,7 @@ fn a_retry_is_answered_with_the_first_offset_also_after_a_restart() {
 }
 
 #[test]
-fn partitions_are_made_renamed_and_removed_as_kafka_names_them() {
+fn partition_directories_are_created_renamed_and_removed_with_kafkas_names() {
     let disk = MemDisk::default();
     let id = protocol::Uuid::parse("20UgDPnRQnG8vAZ9rw42ow");
     create_partition(&disk, Path::new(DIR), id, Offset(0)).unwrap();
@@ -255,7 +259,7 @@ fn a_full_disk_opens_a_log_with_aborted_transactions() {
 
 /// A coordinator that stops before it has recorded a transaction's completion resends the markers.
 #[test]
-fn a_segment_whose_abort_marker_ends_nothing_lacks_no_index() {
+fn a_duplicate_abort_marker_needs_no_txn_index() {
     let (disk, config) = (MemDisk::default(), LogConfig::default());
     let mut log = fresh(&disk, &config);
     append(&mut log, &disk, Origin::Client, data(1, 0, 0, 3, true)).unwrap();

@@ -44,7 +44,7 @@ fuzz_target!(|bytes: &[u8]| {
         rest = &tail[size..];
         let name = NAMES[usize::from(name) % NAMES.len()];
         if flags & 0x80 == 0 {
-            put_right(name, &mut content);
+            fix_checksums(name, &mut content);
         }
         disk.put(&dir.join(name), content);
     }
@@ -100,7 +100,7 @@ fuzz_target!(|bytes: &[u8]| {
 });
 
 /// Recomputes the CRCs, which the fuzzer cannot guess.
-fn put_right(name: &str, content: &mut [u8]) {
+fn fix_checksums(name: &str, content: &mut [u8]) {
     if name.ends_with(".snapshot") && content.len() > 6 {
         let crc = crc32c::crc32c(&content[6..]);
         content[2..6].copy_from_slice(&crc.to_be_bytes());

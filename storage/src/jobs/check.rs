@@ -44,7 +44,7 @@ pub(super) fn segment(
             index.as_ref().is_none_or(|i| i.count == 0) && times.as_ref().is_none_or(|t| t.count == 0);
         let tip = Tip::empty(base);
         let segment = LoadedSegment::new(base, tip, modified, Vec::new());
-        return Ok(nothing.then_some(Opened { segment, end: base, rebuilt: false, noted: None }));
+        return Ok(nothing.then_some(Opened { segment, end: base, rebuilt: false, replay_batches: None }));
     }
     let (Some(index), Some(times)) = (index, times) else { return Ok(None) };
     let mut tip =
@@ -85,11 +85,11 @@ pub(super) fn segment(
         segment: LoadedSegment::new(base, tip, modified, aborted),
         end,
         rebuilt: false,
-        noted: None,
+        replay_batches: None,
     }))
 }
 
-struct Seen<E> {
+struct IndexSummary<E> {
     count: u32,
     last: Option<E>,
 }
@@ -101,7 +101,7 @@ fn read_index<E: Entry>(
     files: &Files,
     base: Offset,
     suffix: &str,
-) -> io::Result<Option<Seen<E>>> {
+) -> io::Result<Option<IndexSummary<E>>> {
     let Some(entry) = files.entry(base, suffix) else { return Ok(None) };
     let bytes = E::BYTES as u64;
     if entry.len % bytes != 0 {
@@ -109,7 +109,7 @@ fn read_index<E: Entry>(
     }
     let Ok(count) = u32::try_from(entry.len / bytes) else { return Ok(None) };
     if count == 0 {
-        return Ok(Some(Seen { count, last: None }));
+        return Ok(Some(IndexSummary { count, last: None }));
     }
     let file = disk.open(&names::segment_path(&files.dir, base, suffix), OpenMode::Read)?;
     let whole = entry.len <= WHOLE_BYTES_MAX;
@@ -132,7 +132,7 @@ fn read_index<E: Entry>(
         last = E::decode(&raw, base);
         in_order = last.key() > first.key();
     }
-    Ok(in_order.then_some(Seen { count, last: Some(last) }))
+    Ok(in_order.then_some(IndexSummary { count, last: Some(last) }))
 }
 
 /// Scans the batches after the last index entry, and returns the segment's end offset. Their offsets must
@@ -140,7 +140,7 @@ fn read_index<E: Entry>(
 fn walk_tail(
     walk: &mut Walk<'_>,
     base: Offset,
-    index: &Seen<OffsetEntry>,
+    index: &IndexSummary<OffsetEntry>,
     tip: &Tip,
 ) -> io::Result<Option<Offset>> {
     let mut end = base;
@@ -175,12 +175,12 @@ fn walk_tail(
         }
     }
     walk.seek(last_at);
-    let sound = match walk.next_whole()? {
+    let is_valid = match walk.next_whole()? {
         Step::Batch { header, bytes, .. } => header.crc_matches(bytes),
         Step::End | Step::Bad => false,
     };
     let known = largest_seen && tip.max_offset < end;
-    Ok((sound && known).then_some(end))
+    Ok((is_valid && known).then_some(end))
 }
 
 /// Whether the bytes after the last index entry are mostly a single batch, which may have any size.

@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind};
 use protocol::{Offset, Timestamp};
 
 use super::open::Files;
-use super::recover::{Noted, walk_headers};
+use super::recover::{ReplayBatch, walk_headers};
 use crate::checker::{Checker, CorruptBatch};
 use crate::file::{Disk, FileRef, read_full};
 use crate::log::{ClosedSegment, Hole, LoadedSegment};
@@ -61,8 +61,8 @@ impl SegmentCheck {
         while self.position < end {
             let piece = &mut buffer[..READ_BYTES.min(end - self.position) as usize];
             let len = read_full(self.log.get(disk)?, piece, self.position.into())?;
-            if let Err(unsound) = self.checker.take(&piece[..len]) {
-                return Ok(CheckResult::Corrupt(unsound));
+            if let Err(corrupt) = self.checker.take(&piece[..len]) {
+                return Ok(CheckResult::Corrupt(corrupt));
             }
             if len < piece.len() {
                 return Ok(CheckResult::Corrupt(self.checker.here()));
@@ -118,7 +118,7 @@ fn snapshot_at_end(disk: &dyn Disk, closed: &ClosedSegment) -> io::Result<Vec<u8
         let size = files.entry(base, names::LOG).map_or(0, |entry| entry.len as u32);
         let segment = LoadedSegment::new(base, Tip { size, ..Tip::empty(base) }, Timestamp::NONE, Vec::new());
         walk_headers(disk, &closed.dir, &segment, &[], |position, header, bytes| {
-            if let Some(batch) = Noted::of(position, header, bytes).filter(|batch| batch.last >= from) {
+            if let Some(batch) = ReplayBatch::of(position, header, bytes).filter(|batch| batch.last >= from) {
                 producers.apply(&batch.info, batch.base, None, false);
             }
         })?;

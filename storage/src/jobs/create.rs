@@ -28,20 +28,21 @@ pub struct NewPartition {
 /// Creates partitions in the existing log dir `root`, with a result for each. An existing directory is left
 /// unchanged (`AlreadyExists`), and a failed creation leaves no files.
 pub fn create_partitions(disk: &dyn Disk, root: &Path, partitions: &[NewPartition]) -> Vec<io::Result<()>> {
-    let mut twin: Option<&NewPartition> = None;
-    let mut made = Vec::with_capacity(partitions.len());
+    let mut template: Option<&NewPartition> = None;
+    let mut created = Vec::with_capacity(partitions.len());
     for partition in partitions {
-        let like = twin.filter(|twin| (twin.topic_id, twin.epoch) == (partition.topic_id, partition.epoch));
-        let result = make(disk, partition, like);
+        let like = template
+            .filter(|template| (template.topic_id, template.epoch) == (partition.topic_id, partition.epoch));
+        let result = create_one(disk, partition, like);
         if result.is_ok() && like.is_none() {
-            twin = Some(partition);
+            template = Some(partition);
         }
-        made.push(result);
+        created.push(result);
     }
-    if made.iter().any(Result::is_ok)
+    if created.iter().any(Result::is_ok)
         && let Err(error) = disk.sync_dir(root)
     {
-        for (partition, result) in partitions.iter().zip(&mut made).filter(|(_, result)| result.is_ok()) {
+        for (partition, result) in partitions.iter().zip(&mut created).filter(|(_, result)| result.is_ok()) {
             remove_partial_dir(disk, &partition.path);
             *result = Err(match error.raw_os_error() {
                 Some(errno) => io::Error::from_raw_os_error(errno),
@@ -49,14 +50,14 @@ pub fn create_partitions(disk: &dyn Disk, root: &Path, partitions: &[NewPartitio
             });
         }
     }
-    made
+    created
 }
 
-fn make(disk: &dyn Disk, partition: &NewPartition, twin: Option<&NewPartition>) -> io::Result<()> {
+fn create_one(disk: &dyn Disk, partition: &NewPartition, template: Option<&NewPartition>) -> io::Result<()> {
     disk.create_dir(&partition.path)?;
     let put = |name: &str, text: &[u8]| {
         let path = partition.path.join(name);
-        let linked = twin.map(|twin| disk.link(&twin.path.join(name), &path));
+        let linked = template.map(|template| disk.link(&template.path.join(name), &path));
         // Some filesystems have no hard links, and all limit their number.
         if matches!(linked, Some(Ok(()))) { Ok(()) } else { disk.write_whole(&path, text) }
     };

@@ -169,7 +169,7 @@ impl FutureReplica {
             self.last_syncs += u32::from(is_last);
             self.segments.values_mut().for_each(|copied| copied.is_durable = copied.is_whole);
         }
-        if disk.space(&self.dir).is_ok_and(|room| room.free_bytes < missing + SPARE_BYTES) {
+        if disk.space(&self.dir).is_ok_and(|disk_space| disk_space.free_bytes < missing + SPARE_BYTES) {
             return Err(io::Error::from(ErrorKind::StorageFull).into());
         }
         let upto = self.moved + STEP_BYTES;
@@ -359,8 +359,8 @@ impl Copied {
                 // The header crosses the end of the buffer.
                 None => drop(read_full(source, &mut begin, at)?),
             }
-            let place = Place::parse(&begin).ok();
-            self.next = place.map(|place| (at + u64::from(place.size), place.last.plus(1)));
+            let extent = Place::parse(&begin).ok();
+            self.next = extent.map(|extent| (at + u64::from(extent.size), extent.last.plus(1)));
         }
         Ok(())
     }
@@ -385,7 +385,7 @@ pub fn promote(
     }
     let dir = root.join(name);
     rename_with_reserve(disk, old, removed).map_err(of_source)?;
-    let take_its_place = || -> Result<(), CopyError> {
+    let rename_future = || -> Result<(), CopyError> {
         disk.sync_dir(old_root).map_err(of_source)?;
         disk.rename(future, &dir)?;
         disk.sync_dir(root).map_err(|error| {
@@ -394,7 +394,7 @@ pub fn promote(
             error.into()
         })
     };
-    if let Err(error) = take_its_place() {
+    if let Err(error) = rename_future() {
         // If this fails too, the next startup restores the directory. Kafka would delete it.
         let undone = disk.rename(removed, old).and_then(|()| disk.sync_dir(old_root));
         undone.map_err(|error| match error.raw_os_error() {

@@ -29,7 +29,7 @@ pub fn add(disk: &dyn Disk, dir: &Path, hole: &Hole) -> io::Result<()> {
     match disk.open(&names::segment_path(dir, hole.from, names::HOLE), OpenMode::Create) {
         // A full disk must not prevent reads.
         Err(error) if is_full(&error) => Ok(()),
-        made => ignore_missing(made.and_then(|_| disk.sync_dir(dir))),
+        created => ignore_missing(created.and_then(|_| disk.sync_dir(dir))),
     }
 }
 

@@ -86,40 +86,41 @@ impl OpenReport {
 
 impl fmt::Display for OpenReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut said = Vec::new();
+        let mut findings = Vec::new();
         let list =
             |bases: &[Offset]| bases.iter().map(|base| base.0.to_string()).collect::<Vec<_>>().join(" ");
         if !self.recovered.is_empty() {
-            said.push(format!("recovered segments: {}", list(&self.recovered)));
+            findings.push(format!("recovered segments: {}", list(&self.recovered)));
         }
         if !self.distrusted.is_empty() {
-            said.push(format!("rebuilt corrupt indexes of segments: {}", list(&self.distrusted)));
+            findings.push(format!("rebuilt corrupt indexes of segments: {}", list(&self.distrusted)));
         }
         if let Some((from, bytes)) = self.cut {
-            said.push(format!("{bytes} bytes of a torn or corrupt tail truncated at offset {}", from.0));
+            findings.push(format!("{bytes} bytes of a torn or corrupt tail truncated at offset {}", from.0));
         }
         if !self.dropped.is_empty() {
-            said.push(format!("deleted segments after a corrupt one: {}", list(&self.dropped)));
+            findings.push(format!("deleted segments after a corrupt one: {}", list(&self.dropped)));
         }
         if self.lost_below_recovery_point {
-            said.push("RECORDS BELOW THE RECOVERY POINT WERE LOST".to_owned());
+            findings.push("RECORDS BELOW THE RECOVERY POINT WERE LOST".to_owned());
         }
         if self.restarted {
-            said.push("restarted at the log start offset, which was beyond the log end".to_owned());
+            findings.push("restarted at the log start offset, which was beyond the log end".to_owned());
         }
         if let Some((from, end)) = self.unconfirmed_start {
-            said.push(format!("log start raised from {} to {} by its checkpoint alone", from.0, end.0));
+            findings.push(format!("log start raised from {} to {} by its checkpoint alone", from.0, end.0));
         }
         if let Some(start) = self.ignored_start {
-            said.push(format!("corrupt log start offset {} replaced by that of the leader epochs", start.0));
+            findings
+                .push(format!("corrupt log start offset {} replaced by that of the leader epochs", start.0));
         }
         if self.epochs_rebuilt {
-            said.push("rebuilt leader epochs from the batches".to_owned());
+            findings.push("rebuilt leader epochs from the batches".to_owned());
         }
         if let Some(from) = self.producers_from {
-            said.push(format!("rebuilt producer state from offset {}", from.0));
+            findings.push(format!("rebuilt producer state from offset {}", from.0));
         }
-        f.write_str(&said.join("; "))
+        f.write_str(&findings.join("; "))
     }
 }
 
@@ -192,7 +193,7 @@ impl Files {
 
 /// Opens the log in `dir`.
 pub fn open_log(disk: &dyn Disk, dir: &Path, options: &OpenRules) -> io::Result<(Loaded, OpenReport)> {
-    let opened = open(disk, dir, options, Effort::Whatever)?;
+    let opened = open(disk, dir, options, Effort::Full)?;
     Ok(opened.expect("only a quick open defers a log"))
 }
 
@@ -202,15 +203,15 @@ pub fn try_open_log_quickly(
     dir: &Path,
     options: &OpenRules,
 ) -> io::Result<Option<(Loaded, OpenReport)>> {
-    open(disk, dir, options, Effort::Look)
+    open(disk, dir, options, Effort::Quick)
 }
 
 /// How much work an open may do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Effort {
     /// No segment is recovered, and no producer state is replayed.
-    Look,
-    Whatever,
+    Quick,
+    Full,
 }
 
 fn open(
@@ -264,7 +265,7 @@ fn open(
             end: segment.base,
             segment,
             rebuilt: false,
-            noted: None,
+            replay_batches: None,
         }));
         end = log_start;
         report.restarted = true;
@@ -283,7 +284,7 @@ fn open(
             }
             (epochs, true)
         }
-        None if effort == Effort::Look && end > local_start => return Ok(None),
+        None if effort == Effort::Quick && end > local_start => return Ok(None),
         None => {
             report.epochs_rebuilt = end > local_start;
             (walk_epochs(disk, &segments, dir, end)?, false)
@@ -379,7 +380,7 @@ pub(super) struct Opened {
     /// The indexes were rebuilt, and `aborted` has yet to be computed.
     pub rebuilt: bool,
     /// All batches of the segment, if its recovery has cached them.
-    pub noted: Option<Vec<recover::Noted>>,
+    pub replay_batches: Option<Vec<recover::ReplayBatch>>,
 }
 
 /// A log's segments and the holes in and between them.
@@ -423,7 +424,7 @@ fn load_segments(
         };
         let opened = match checked {
             Some(opened) => opened,
-            None if effort == Effort::Look => return Ok(None),
+            None if effort == Effort::Quick => return Ok(None),
             None => {
                 let task = recover::Task {
                     base,
@@ -435,8 +436,8 @@ fn load_segments(
                 };
                 let recovered = recover::segment(disk, files, &task, epochs.as_deref_mut())?;
                 report.recovered.push(base);
-                if recovered.cut_bytes > 0 {
-                    report.cut = Some((recovered.opened.end, recovered.cut_bytes));
+                if recovered.truncated_bytes > 0 {
+                    report.cut = Some((recovered.opened.end, recovered.truncated_bytes));
                 }
                 torn = recovered.torn;
                 segments.holes.extend(recovered.holes);
@@ -464,8 +465,8 @@ fn load_segments(
                     continue;
                 }
             } else if !was_synced && !options.holes_above_recovery_point {
-                let behind = bases[at + 1..].iter().filter_map(|&base| files.entry(base, names::LOG));
-                report.cut = Some((end, behind.map(|entry| entry.len).sum()));
+                let later_files = bases[at + 1..].iter().filter_map(|&base| files.entry(base, names::LOG));
+                report.cut = Some((end, later_files.map(|entry| entry.len).sum()));
                 torn = true;
                 continue;
             }

@@ -26,12 +26,12 @@ pub fn finish(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
         return Ok(());
     }
     let log = work.log.get(disk)?;
-    let is_cut = log.len()? != work.log_len;
-    if is_cut {
+    let needs_truncation = log.len()? != work.log_len;
+    if needs_truncation {
         log.set_len(work.log_len)?;
     }
     log.sync_all().map_err(never_retried)?;
-    if !is_cut {
+    if !needs_truncation {
         // This only frees preallocated space. Before the sync, XFS would write all dirty pages here and lock
         // out readers meanwhile.
         log.set_len(work.log_len)?;

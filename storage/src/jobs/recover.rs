@@ -38,21 +38,21 @@ pub(super) struct Task<'a> {
 /// The result of recovering a segment.
 pub(super) struct Recovered {
     pub opened: Opened,
-    pub cut_bytes: u64,
+    pub truncated_bytes: u64,
     /// Whether the later segments must be deleted.
     pub torn: bool,
     pub holes: Vec<Hole>,
 }
 
 /// The fields of a batch that the producer state replay needs.
-pub(super) struct Noted {
+pub(super) struct ReplayBatch {
     pub position: u32,
     pub base: Offset,
     pub last: Offset,
     pub info: BatchInfo,
 }
 
-impl Noted {
+impl ReplayBatch {
     /// `None` for formats 0 and 1, which have no producer ids.
     pub fn of(position: u64, header: &Header, bytes: &[u8]) -> Option<Self> {
         let (position, base, last) = (position as u32, header.base, header.last);
@@ -62,8 +62,8 @@ impl Noted {
 
 /// Limits on caching batch headers for the replay: the number of trailing segments, and the batches in each
 /// (about 10 MB). A kill seldom leaves more segments to recover; any others are read twice.
-const NOTED_SEGMENTS_MAX: usize = 2;
-const NOTED_COUNT_MAX: usize = 1 << 17;
+const CACHED_SEGMENTS_MAX: usize = 2;
+const CACHED_BATCHES_MAX: usize = 1 << 17;
 
 /// Recovers one segment, and writes its `.index` and `.timeindex`. `.txnindex` needs the producer state and
 /// is written later.
@@ -87,7 +87,7 @@ pub(super) fn segment(
     let mut holes = Vec::new();
     let mut torn = false;
     let mut valid = 0;
-    let mut noted = (task.later.len() < NOTED_SEGMENTS_MAX).then(Vec::new);
+    let mut replay_batches = (task.later.len() < CACHED_SEGMENTS_MAX).then(Vec::new);
     loop {
         let at = walk.position();
         let good = match walk.next_whole_from(end)? {
@@ -104,9 +104,9 @@ pub(super) fn segment(
                         epochs.drop_overtaken(header.epoch, end);
                     }
                     restore_batches(&mut rebuilt, &header, at, options, epochs.as_deref_mut());
-                    noted.take_if(|noted| noted.len() == NOTED_COUNT_MAX);
-                    if let Some(noted) = &mut noted {
-                        noted.extend(Noted::of(at, &header, bytes));
+                    replay_batches.take_if(|replay_batches| replay_batches.len() == CACHED_BATCHES_MAX);
+                    if let Some(replay_batches) = &mut replay_batches {
+                        replay_batches.extend(ReplayBatch::of(at, &header, bytes));
                     }
                     end = Offset(header.last.0 + 1);
                     valid = at + u64::from(header.size);
@@ -152,7 +152,7 @@ pub(super) fn segment(
     }
     // Marks the holes first, because the new indexes hide them from the next startup's check.
     holes.iter().try_for_each(|hole| hole_marks::maybe_add(disk, files, options, hole))?;
-    let cut_bytes = len - valid;
+    let truncated_bytes = len - valid;
     // Also frees preallocated space.
     file.set_len(valid)?;
     file.sync_all().map_err(never_retried)?;
@@ -165,8 +165,9 @@ pub(super) fn segment(
         written => written?,
     }
     let segment = LoadedSegment::new(base, rebuilt.tip, modified, Vec::new());
-    let opened = Opened { segment, end, rebuilt: true, noted: noted.filter(|_| holes.is_empty()) };
-    Ok(Recovered { opened, cut_bytes, torn: torn && cut_bytes > 0, holes })
+    let opened =
+        Opened { segment, end, rebuilt: true, replay_batches: replay_batches.filter(|_| holes.is_empty()) };
+    Ok(Recovered { opened, truncated_bytes, torn: torn && truncated_bytes > 0, holes })
 }
 
 /// Writes a rebuilt segment's `.txnindex`, or removes one that should not be there.
@@ -210,13 +211,13 @@ pub(super) fn end_of_batches(disk: &dyn Disk, path: &Path, base: Offset) -> io::
     Ok(end)
 }
 
-/// Calls `see` with the position, header and first bytes of each batch in a segment. Skips holes.
+/// Calls `visit` with the position, header and first bytes of each batch in a segment. Skips holes.
 pub(super) fn walk_headers(
     disk: &dyn Disk,
     dir: &Path,
     segment: &LoadedSegment,
     holes: &[Hole],
-    mut see: impl FnMut(u64, &Header, &[u8]),
+    mut visit: impl FnMut(u64, &Header, &[u8]),
 ) -> io::Result<()> {
     let file = disk.open(&names::segment_path(dir, segment.base, names::LOG), OpenMode::Read)?;
     let mut walk = Walk::new(&*file, 0, u64::from(segment.tip.size));
@@ -228,7 +229,7 @@ pub(super) fn walk_headers(
         match walk.next_header_after(size)? {
             Step::Batch { position, header, bytes } => {
                 size = header.size;
-                see(position, &header, bytes);
+                visit(position, &header, bytes);
             }
             Step::End | Step::Bad => return Ok(()),
         }
@@ -271,12 +272,12 @@ fn has_valid_batch_later(disk: &dyn Disk, files: &Files, later: &[Offset], gaps:
     for (at, &base) in later.iter().enumerate() {
         let file = disk.open(&names::segment_path(&files.dir, base, names::LOG), OpenMode::Read)?;
         let mut walk = Walk::new(&*file, 0, file.len()?);
-        let first_is_sound = matches!(
+        let first_is_valid = matches!(
             walk.next_whole()?,
             Step::Batch { header, bytes, .. } if header.crc_matches(bytes) && header.last >= base
         );
         let end = later.get(at + 1).copied().unwrap_or(Offset(i64::MAX));
-        if first_is_sound || walk.find_next(1, base, end, gaps)?.is_some() {
+        if first_is_valid || walk.find_next(1, base, end, gaps)?.is_some() {
             return Ok(true);
         }
     }

@@ -17,7 +17,7 @@ use protocol::Offset;
 use super::check::read_txnindex;
 use super::open::{Effort, Files, OpenRules, Segments};
 use super::perform::ignore_missing;
-use super::recover::{Noted, walk_headers};
+use super::recover::{ReplayBatch, walk_headers};
 use super::refill::{Edge, refill};
 use crate::file::Disk;
 use crate::names;
@@ -48,7 +48,7 @@ pub(super) fn bring_producers_to_end(
     remove_strays(disk, files, log_start, end)?;
     let rebuilt_from = segments.loaded.iter().find(|opened| opened.rebuilt).map(|opened| opened.segment.base);
     let rebuilt_from = rebuilt_from.filter(|&base| base < end);
-    if rebuilt_from.is_some() && effort == Effort::Look {
+    if rebuilt_from.is_some() && effort == Effort::Quick {
         return Ok(None);
     }
     // The newest snapshot also knows producers whose batches are all below the log start.
@@ -61,7 +61,7 @@ pub(super) fn bring_producers_to_end(
     }
     let from = (start < end).then_some(start);
     let edge = match from {
-        Some(_) if effort == Effort::Look => return Ok(None),
+        Some(_) if effort == Effort::Quick => return Ok(None),
         Some(start) => replay(disk, files, segments, &mut producers, start, earlier.is_none())?,
         None => None,
     };
@@ -128,7 +128,7 @@ fn replay(
         let is_lost = |marker| own_holes().any(|hole| (hole.from..hole.end).contains(&marker));
         let mut lost = old.iter().filter(|txn| is_lost(txn.last)).peekable();
         let mut aborted = Vec::new();
-        let mut apply = |batch: &Noted| {
+        let mut apply = |batch: &ReplayBatch| {
             while let Some(txn) = lost.next_if(|txn| txn.last < batch.base) {
                 producers.apply_lost_abort(txn);
                 aborted.push(*txn);
@@ -138,10 +138,10 @@ fn replay(
                 aborted.extend(producers.apply(&batch.info, batch.base, Some((base, batch.position)), false));
             }
         };
-        match &opened.noted {
-            Some(noted) => noted.iter().for_each(apply),
+        match &opened.replay_batches {
+            Some(replay_batches) => replay_batches.iter().for_each(apply),
             None => walk_headers(disk, &files.dir, &opened.segment, holes, |position, header, bytes| {
-                Noted::of(position, header, bytes).iter().for_each(&mut apply);
+                ReplayBatch::of(position, header, bytes).iter().for_each(&mut apply);
             })?,
         }
         for txn in lost {

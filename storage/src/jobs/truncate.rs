@@ -37,7 +37,7 @@ pub fn truncate_log(
     options: &OpenRules,
 ) -> io::Result<(Loaded, OpenReport)> {
     match remove_from(disk, dir, to)? {
-        Some(base) => cut_segment(disk, dir, base, to)?,
+        Some(base) => truncate_segment(disk, dir, base, to)?,
         None => {
             disk.open(&names::segment_path(dir, to, names::LOG), OpenMode::Create)?;
         }
@@ -108,34 +108,36 @@ fn remove_from(disk: &dyn Disk, dir: &Path, from: Offset) -> io::Result<Option<O
     Ok(bases.pop())
 }
 
-fn cut_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io::Result<()> {
+fn truncate_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io::Result<()> {
     let file = disk.open(&names::segment_path(dir, base, names::LOG), OpenMode::Write)?;
     let len = file.len()?;
     let mut walk = Walk::new(&*file, 0, len);
     let mut end = base;
     // Validates whole batches, because a corrupt header would move the truncation point.
-    let cut = loop {
+    let new_len = loop {
         let at = walk.position();
         if at == len {
             return Ok(());
         }
-        let sound = match walk.next_valid(end)? {
+        let valid = match walk.next_valid(end)? {
             Some(header) => Some((at, header)),
             None => walk.find_after(at, end, Offset(i64::MAX), true)?,
         };
-        let Some((position, kept)) = sound.filter(|(_, header)| header.last < to) else { break at };
+        let Some((position, kept)) = valid.filter(|(_, header)| header.last < to) else { break at };
         walk.seek(position + u64::from(kept.size));
         end = kept.last.plus(1);
     };
     // The open job rebuilds `.txnindex`, and needs the old one for markers in holes.
-    for suffix in [names::INDEX, names::TIMEINDEX].into_iter().chain((cut == 0).then_some(names::TXNINDEX)) {
+    for suffix in
+        [names::INDEX, names::TIMEINDEX].into_iter().chain((new_len == 0).then_some(names::TXNINDEX))
+    {
         ignore_missing(disk.remove_file(&names::segment_path(dir, base, suffix)))?;
     }
     disk.sync_dir(dir)?;
-    if cut == 0 {
+    if new_len == 0 {
         // An empty segment is appended to, and a reader may still hold a range of this file.
         return disk.write_whole(&names::segment_path(dir, base, names::LOG), &[]);
     }
-    file.set_len(cut)?;
+    file.set_len(new_len)?;
     file.sync_all().map_err(never_retried)
 }

@@ -115,13 +115,13 @@ impl<'f> Walk<'f> {
         if have < wanted {
             return Ok(Step::Bad);
         }
-        let behind = position + u64::from(header.size);
+        let batch_end = position + u64::from(header.size);
         if let Some(expected) = expected.filter(|expected| header.base > *expected)
-            && self.header_at(behind)?.is_some_and(|next| header.is_raised(expected, &next))
+            && self.header_at(batch_end)?.is_some_and(|next| header.is_raised(expected, &next))
         {
             return Ok(Step::Bad);
         }
-        self.position = behind;
+        self.position = batch_end;
         Ok(Step::Batch { position, header, bytes: &self.bytes_at(position)[..wanted] })
     }
 

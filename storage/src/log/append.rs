@@ -250,7 +250,7 @@ impl Log {
             if snapshot.is_some() {
                 self.snapshot_at = next;
             }
-            self.owe_finish(done, snapshot.map(|(_, bytes)| bytes));
+            self.enqueue_finish(done, snapshot.map(|(_, bytes)| bytes));
         }
     }
 }

@@ -153,9 +153,9 @@ impl Log {
         let due = now.wall.0.saturating_sub(rules.lag_ms_max.max(0));
         let active = self.active();
         // Records from before the log was opened arrived earlier than `created`.
-        let came = if active.origin < 0 { Timestamp::NONE } else { active.created };
+        let arrived = if active.origin < 0 { Timestamp::NONE } else { active.created };
         let first = active.tip.first_timestamp;
-        first.is_some_and(|first| first.0 > 0 && first.max(came).0 < due) && self.roll(now)
+        first.is_some_and(|first| first.0 > 0 && first.max(arrived).0 < due) && self.roll(now)
     }
 
     /// Plans a compaction, if there is anything to clean.
@@ -203,8 +203,8 @@ impl Log {
         if present == 0 {
             return Replaceable::Gone;
         }
-        let is_damaged = self.holes.iter().any(|hole| old.iter().any(|file| file.base == hole.segment));
-        if present < old.len() || is_damaged || self.is_replacing || self.is_held {
+        let has_hole = self.holes.iter().any(|hole| old.iter().any(|file| file.base == hole.segment));
+        if present < old.len() || has_hole || self.is_replacing || self.is_held {
             return Replaceable::Changed;
         }
         self.is_replacing = true;
@@ -236,7 +236,7 @@ impl Log {
         // Earlier entries are dropped too, because `recent` must be contiguous.
         let kept_from = self.recent.partition_point(|batch| batch.base < end);
         self.recent.drain(..kept_from);
-        self.spots.retain(|spot| !old.contains(&spot.segment));
+        self.cached_locations.retain(|location| !old.contains(&location.segment));
         // The cleaner checkpoint shows the next startup that gaps between segments are legitimate.
         self.cleaned.get_or_insert(self.log_start);
     }
@@ -253,11 +253,11 @@ impl Log {
         let (stable, dirty_from) = (self.last_stable_offset(), self.dirty_from());
         let aged = now.0.saturating_sub(rules.lag_ms_min);
         let nexts = self.segments.iter().skip(1).map(|next| next.base);
-        let may_be = self.segments.iter().zip(nexts).take_while(|(segment, next)| {
+        let cleanable = self.segments.iter().zip(nexts).take_while(|(segment, next)| {
             let is_young = rules.lag_ms_min > 0 && *next > dirty_from && segment.largest_timestamp().0 > aged;
             segment.stage == Stage::Finished && *next <= stable && !is_young
         });
-        may_be.count()
+        cleanable.count()
     }
 }
 

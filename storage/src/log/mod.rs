@@ -170,7 +170,7 @@ pub struct Log {
     /// The points to which the log can be rewound; `None` if it is not replicated.
     ends: Option<rewind::Ends>,
     recent: VecDeque<Recent>,
-    spots: VecDeque<BatchLocation>,
+    cached_locations: VecDeque<BatchLocation>,
     producers: Producers,
     snapshot_at: Offset,
     /// Deleted segments whose files may not have been renamed yet.
@@ -178,7 +178,7 @@ pub struct Log {
     /// Producer snapshots of planned rolls, by the new segment's base.
     snapshots: VecDeque<(Offset, Vec<u8>)>,
     epochs: Epochs,
-    epochs_owed: u64,
+    epochs_enqueued: u64,
     /// The checkpoint file may still list an empty epoch that was dropped when the log was opened.
     may_have_stale_epoch: bool,
     holes: Vec<Hole>,
@@ -201,7 +201,7 @@ pub struct Log {
     written_segment: Offset,
     last_sync: protocol::Mono,
     files_new: bool,
-    sidecars_under_way: bool,
+    sidecars_in_flight: bool,
     resident: Resident,
     work: VecDeque<Work>,
 }
@@ -212,7 +212,7 @@ impl Log {
     pub fn new(loaded: Loaded, config: LogConfig, now: Now, rng: Rng) -> Self {
         let Loaded { dir, producers, snapshot_at, epochs, log_start, end, recovery_point, holes, .. } =
             loaded;
-        let epochs_owed = if loaded.epochs_written { epochs.changes() } else { u64::MAX };
+        let epochs_enqueued = if loaded.epochs_written { epochs.changes() } else { u64::MAX };
         let mut log = Self {
             dir,
             config,
@@ -221,13 +221,13 @@ impl Log {
             planned: VecDeque::new(),
             ends: None,
             recent: VecDeque::new(),
-            spots: VecDeque::new(),
+            cached_locations: VecDeque::new(),
             producers,
             snapshot_at,
             pending_deletes: Vec::new(),
             snapshots: VecDeque::new(),
             epochs,
-            epochs_owed,
+            epochs_enqueued,
             may_have_stale_epoch: true,
             holes,
             cleared_holes: Vec::new(),
@@ -243,7 +243,7 @@ impl Log {
             written_segment: end,
             last_sync: now.mono,
             files_new: loaded.names_new,
-            sidecars_under_way: false,
+            sidecars_in_flight: false,
             resident: Resident::default(),
             work: VecDeque::new(),
         };
@@ -425,7 +425,7 @@ impl Log {
             self.epochs.truncate_from_end(self.planned_end);
         }
         if std::mem::take(&mut self.may_have_stale_epoch) {
-            self.epochs_owed = u64::MAX;
+            self.epochs_enqueued = u64::MAX;
         }
     }
 
@@ -447,14 +447,14 @@ impl Log {
         if hole.end <= self.log_start {
             let cleared = self.segment_index(hole.segment).map(|at| (self.segments[at].id(), hole));
             self.cleared_holes.extend(cleared.filter(|cleared| !self.cleared_holes.contains(cleared)));
-            return self.spots.clear();
+            return self.cached_locations.clear();
         }
         if self.holes.iter().any(|known| known.from <= hole.from && hole.end <= known.end) {
             return;
         }
         let at = self.holes.partition_point(|known| known.from < hole.from);
         self.holes.insert(at, hole);
-        self.spots.clear();
+        self.cached_locations.clear();
     }
 
     /// Releases all files except for in-flight I/O; the next read or write reopens them. Call it

@@ -65,7 +65,7 @@ impl Log {
         let mut work = std::mem::take(&mut self.work);
         work.iter_mut().for_each(|work| self.redirect(work));
         self.work = work;
-        self.spots.clear();
+        self.cached_locations.clear();
         // Reads must not assume that the copy is in the page cache.
         let end = segment_origin_end(self.active());
         (self.resident.begin, self.resident.floor) = (end, end);

@@ -26,15 +26,15 @@ impl Log {
         if let Some(work) = self.work.pop_front() {
             return Some(work);
         }
-        if self.epochs.changes() != self.epochs_owed {
-            self.epochs_owed = self.epochs.changes();
+        if self.epochs.changes() != self.epochs_enqueued {
+            self.epochs_enqueued = self.epochs.changes();
             return Some(Work::Epochs {
                 path: self.dir.join(names::LEADER_EPOCHS),
                 text: self.epochs.encode(),
-                changes: self.epochs_owed,
+                changes: self.epochs_enqueued,
             });
         }
-        if self.sidecars_under_way {
+        if self.sidecars_in_flight {
             return None;
         }
         let at = self.segments.binary_search_by_key(&self.written_segment, |segment| segment.base).ok()?;
@@ -62,8 +62,8 @@ impl Log {
     #[must_use]
     pub fn has_pending_work(&self) -> bool {
         !self.work.is_empty()
-            || self.epochs.changes() != self.epochs_owed
-            || (!self.sidecars_under_way && {
+            || self.epochs.changes() != self.epochs_enqueued
+            || (!self.sidecars_in_flight && {
                 let active = self.active();
                 active.index.count() - active.index.persisted() >= TAIL_ENTRIES_MAX / 2
                     || active.aborted.len() - active.aborted_persisted >= TAIL_ENTRIES_MAX as usize / 2
@@ -83,19 +83,19 @@ impl Log {
         {
             return None;
         }
-        self.sidecars_under_way = true;
+        self.sidecars_in_flight = true;
         Some(write)
     }
 
     /// A [`SidecarWrite`] is done; those within a [`Finish`] are reported with [`Log::finished`].
     pub fn on_sidecars_written(&mut self, done: &SidecarsDone) {
-        self.sidecars_under_way = false;
+        self.sidecars_in_flight = false;
         self.set_persisted(done);
     }
 
     /// A [`SidecarWrite`] has failed; its entries stay in memory.
     pub fn on_sidecars_failed(&mut self) {
-        self.sidecars_under_way = false;
+        self.sidecars_in_flight = false;
     }
 
     /// Marks a segment as finished and durable, and advances the synced offset to the first unfinished
@@ -212,7 +212,7 @@ impl Log {
         active.allocated.saturating_sub(u64::from(active.tip.size))
     }
 
-    pub(super) fn owe_finish(&mut self, base: Offset, snapshot: Option<Vec<u8>>) {
+    pub(super) fn enqueue_finish(&mut self, base: Offset, snapshot: Option<Vec<u8>>) {
         let Ok(at) = self.segments.binary_search_by_key(&base, |segment| segment.base) else { return };
         let next = self.segments.get(at + 1).map_or(self.end, |segment| segment.base);
         let snapshot = snapshot.map(|bytes| self.snapshot_piece(next, bytes));

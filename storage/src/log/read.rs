@@ -1,7 +1,7 @@
 //! Locates the file range for a fetch, from memory where possible.
 //!
 //! The log caches the positions of the last appended batches (`recent`) and the results of look-ups
-//! (`spots`), which is where sequential readers stopped. Any other offset needs a [`Lookup`].
+//! (`cached_locations`), which is where sequential readers stopped. Any other offset needs a [`Lookup`].
 
 use protocol::{Offset, Timestamp};
 
@@ -14,7 +14,7 @@ use crate::txn_index::AbortedTxn;
 use crate::work::CorruptionScan;
 
 /// The most cached look-up results per log.
-const SPOTS_MAX: usize = 32;
+const CACHED_LOCATIONS_MAX: usize = 32;
 /// The end of a range up to this size is found by a scan from its start, in no more reads than an index
 /// search takes.
 const WALK_BYTES_MAX: u32 = 16 << 10;
@@ -211,8 +211,8 @@ impl Log {
 
     /// Caches the result of a look-up or a cold read.
     pub fn learn(&mut self, outcome: &Outcome) {
-        let spot = match *outcome {
-            Outcome::Found(spot) => spot,
+        let location = match *outcome {
+            Outcome::Found(location) => location,
             Outcome::Past { segment, target, upto } => {
                 BatchLocation { segment, from: target, last: Offset(i64::MAX), position: PAST, size: upto }
             }
@@ -222,15 +222,19 @@ impl Log {
         };
         // A read that stops at a hole has parsed the corrupt header there.
         let is_at = |hole: &Hole| {
-            hole.segment == spot.segment.base && (hole.position..hole.position_end).contains(&spot.position)
+            hole.segment == location.segment.base
+                && (hole.position..hole.position_end).contains(&location.position)
         };
-        if self.holes.iter().any(is_at) || !self.has_file(spot.segment) || self.spots.contains(&spot) {
+        if self.holes.iter().any(is_at)
+            || !self.has_file(location.segment)
+            || self.cached_locations.contains(&location)
+        {
             return;
         }
-        if self.spots.len() >= SPOTS_MAX {
-            self.spots.pop_front();
+        if self.cached_locations.len() >= CACHED_LOCATIONS_MAX {
+            self.cached_locations.pop_front();
         }
-        self.spots.push_back(spot);
+        self.cached_locations.push_back(location);
     }
 
     /// A cold read has found the batches at these positions valid. A segment remembers one range: the longest
@@ -344,10 +348,11 @@ impl Log {
 
     /// The bytes of a batch a look-up has found.
     #[must_use]
-    pub fn range_of(&self, spot: &BatchLocation) -> Option<ReadRange> {
-        let at = self.index_of(spot.segment)?;
+    pub fn range_of(&self, location: &BatchLocation) -> Option<ReadRange> {
+        let at = self.index_of(location.segment)?;
         let segment = &self.segments[at];
-        if spot.size == 0 || u64::from(spot.position) + u64::from(spot.size) > u64::from(segment.written.size)
+        if location.size == 0
+            || u64::from(location.position) + u64::from(location.size) > u64::from(segment.written.size)
         {
             return None;
         }
@@ -355,11 +360,11 @@ impl Log {
         Some(ReadRange {
             file: segment.log.clone(),
             segment: segment.id(),
-            position: u64::from(spot.position),
-            len: spot.size,
-            first_len: spot.size,
+            position: u64::from(location.position),
+            len: location.size,
+            first_len: location.size,
             segment_span: self.span_of(at),
-            resident: segment.origin + i64::from(spot.position) >= floor,
+            resident: segment.origin + i64::from(location.position) >= floor,
             is_checked: false,
             on_older_segment: at + 1 < self.segments.len(),
         })
@@ -397,16 +402,22 @@ impl Log {
         let is_before = |batch: &Recent| {
             batch.base < range.segment.base || batch.base < segment_end && u64::from(batch.position) < end
         };
-        let behind = self.recent.partition_point(is_before);
-        let bound = self.recent.get(behind).map_or(segment_end, |batch| batch.base.min(segment_end));
-        if behind > 0 {
+        let following = self.recent.partition_point(is_before);
+        let bound = self.recent.get(following).map_or(segment_end, |batch| batch.base.min(segment_end));
+        if following > 0 {
             return UpperBound::Tight(bound);
         }
-        let spots = self.spots.iter().filter(|spot| spot.segment == range.segment && spot.position < DAMAGED);
-        let later = spots.filter(|spot| u64::from(spot.position) + u64::from(spot.size) > end);
-        match later.min_by_key(|spot| spot.position) {
-            Some(spot) if u64::from(spot.position) <= end => UpperBound::Tight(bound.min(spot.last.plus(1))),
-            Some(spot) => UpperBound::Loose(bound.min(spot.last.plus(1))),
+        let cached_locations = self
+            .cached_locations
+            .iter()
+            .filter(|location| location.segment == range.segment && location.position < DAMAGED);
+        let later =
+            cached_locations.filter(|location| u64::from(location.position) + u64::from(location.size) > end);
+        match later.min_by_key(|location| location.position) {
+            Some(location) if u64::from(location.position) <= end => {
+                UpperBound::Tight(bound.min(location.last.plus(1)))
+            }
+            Some(location) => UpperBound::Loose(bound.min(location.last.plus(1))),
             None => UpperBound::Loose(bound),
         }
     }
@@ -451,14 +462,14 @@ impl Log {
         if let Some(known) = self.recent_position(offset, segment.base, end) {
             return known;
         }
-        for spot in self.spots.iter().rev() {
-            if spot.segment == segment.id() && spot.from <= offset && offset <= spot.last {
-                return match spot.position {
+        for location in self.cached_locations.iter().rev() {
+            if location.segment == segment.id() && location.from <= offset && offset <= location.last {
+                return match location.position {
                     // The segment has grown since.
-                    PAST if spot.size != segment.written.size => continue,
+                    PAST if location.size != segment.written.size => continue,
                     PAST => Position::NextSegment,
                     DAMAGED => Position::Damaged,
-                    at => Position::Known { at, size: Some(spot.size) },
+                    at => Position::Known { at, size: Some(location.size) },
                 };
             }
         }
@@ -491,12 +502,12 @@ impl Log {
         if batch.base < base {
             return None;
         }
-        let behind = self.recent.get(at + 1).filter(|next| next.base < end);
+        let following = self.recent.get(at + 1).filter(|next| next.base < end);
         let segment_size = || {
             let at = self.segment_index(batch.base)?;
             Some(self.segments[at].tip.size)
         };
-        let next = match behind {
+        let next = match following {
             Some(next) => next.position,
             None => segment_size()?,
         };

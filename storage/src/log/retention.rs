@@ -149,7 +149,7 @@ impl Log {
         self.written_segment = start;
         self.recent.clear();
         self.ends = None;
-        self.spots.clear();
+        self.cached_locations.clear();
         self.holes.clear();
         self.cleared_holes.clear();
         self.cleaned = None;
@@ -255,7 +255,7 @@ impl Log {
         }
         let kept_from = self.recent.partition_point(|batch| batch.base < first);
         self.recent.drain(..kept_from);
-        self.spots.retain(|spot| spot.segment.base >= first);
+        self.cached_locations.retain(|location| location.segment.base >= first);
         self.cleared_holes.retain(|(file, _)| file.base >= first);
         count
     }

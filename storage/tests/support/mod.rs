@@ -127,8 +127,8 @@ pub fn read_range(
                 let outcome = perform::run_lookup(disk, &mut lookup).unwrap();
                 log.learn(&outcome);
                 if let Outcome::Damaged { segment, position, from, .. } = outcome
-                    && let Some(survey) = log.scan_corruption(segment, position, from)
-                    && let Some(hole) = perform::scan_corruption(disk, &survey).unwrap()
+                    && let Some(scan) = log.scan_corruption(segment, position, from)
+                    && let Some(hole) = perform::scan_corruption(disk, &scan).unwrap()
                 {
                     log.mark_hole(hole);
                 }

@@ -62,7 +62,7 @@ pub(super) struct BatchRetention {
 
 /// The result of filtering a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Left {
+pub(super) enum Retained {
     /// The batch is unchanged.
     All,
     /// The filtered batch was appended to the output.
@@ -106,7 +106,7 @@ impl RecordRetention<'_> {
         key: Option<&[u8]>,
         has_value: bool,
         horizon: Option<Timestamp>,
-        was_put: bool,
+        is_mapped: bool,
     ) -> Decision {
         if offset > self.last_read {
             return Decision::Stays(true);
@@ -115,7 +115,7 @@ impl RecordRetention<'_> {
             !has_value && !self.keeps_tombstones && horizon.is_some_and(|horizon| self.now >= horizon);
         // Records without a key come from before the topic was compacted. Kafka drops them too.
         let Some(key) = key.filter(|_| !has_expired) else { return Decision::Stays(false) };
-        match self.keys.is_superseded(offset).filter(|_| was_put) {
+        match self.keys.is_superseded(offset).filter(|_| is_mapped) {
             Some(is_superseded) => Decision::Stays(!is_superseded),
             None => Decision::IfNewest(self.keys.hash(key)),
         }
@@ -144,11 +144,11 @@ impl Filter {
         last_read: &mut Offset,
     ) -> Result<bool, Fault> {
         let mut put = |keys: &mut Keys, offset: Offset, hash: KeyHash| {
-            let has_room = offset < from || keys.put(hash, offset);
-            if has_room {
+            let has_capacity = offset < from || keys.put(hash, offset);
+            if has_capacity {
                 *last_read = offset.max(*last_read);
             }
-            has_room
+            has_capacity
         };
         match MixedBatch::parse(bytes).map_err(|_| Fault::Unreadable)? {
             MixedBatch::V2(batch) => {
@@ -170,9 +170,9 @@ impl Filter {
                         }
                     }
                     keys.prefetch(group[..count].iter().map(|(_, hash)| *hash));
-                    let has_room = group[..count].iter().all(|&(offset, hash)| put(keys, offset, hash));
-                    if !has_room || count < GROUP_COUNT {
-                        return Ok(has_room);
+                    let has_capacity = group[..count].iter().all(|&(offset, hash)| put(keys, offset, hash));
+                    if !has_capacity || count < GROUP_COUNT {
+                        return Ok(has_capacity);
                     }
                 }
             }
@@ -187,16 +187,16 @@ impl Filter {
     }
 
     /// Appends the filtered batch to `out`, unless the batch is unchanged.
-    pub fn thin(
+    pub fn filter_batch(
         &mut self,
         bytes: &[u8],
-        orders: BatchRetention,
-        judge: &RecordRetention<'_>,
+        batch_retention: BatchRetention,
+        retention: &RecordRetention<'_>,
         out: &mut Vec<u8>,
-    ) -> Result<Left, Fault> {
+    ) -> Result<Retained, Fault> {
         match MixedBatch::parse(bytes).map_err(|_| Fault::Unreadable)? {
-            MixedBatch::V2(batch) => self.thin_batch(&batch, orders, judge, out),
-            MixedBatch::Old(message) => self.thin_message(&message, orders, judge, out),
+            MixedBatch::V2(batch) => self.filter_v2(&batch, batch_retention, retention, out),
+            MixedBatch::Old(message) => self.filter_legacy(&message, batch_retention, retention, out),
         }
     }
 
@@ -211,42 +211,43 @@ impl Filter {
         Ok(Records::new(&self.unpacked, batch.record_count()))
     }
 
-    fn thin_batch(
+    fn filter_v2(
         &mut self,
         batch: &BatchView<'_>,
-        orders: BatchRetention,
-        judge: &RecordRetention<'_>,
+        batch_retention: BatchRetention,
+        retention: &RecordRetention<'_>,
         out: &mut Vec<u8>,
-    ) -> Result<Left, Fault> {
+    ) -> Result<Retained, Fault> {
         let horizon = batch.delete_horizon();
         let mut stays = std::mem::take(&mut self.stays);
         stays.clear();
         let mut has_tombstone = false;
-        let records = if orders.drops_records { Records::new(&[], 0) } else { self.records(batch)? };
-        let was_put = batch.base_offset() >= judge.dirty_from && batch.last_offset() < judge.last_read;
+        let records = if batch_retention.drops_records { Records::new(&[], 0) } else { self.records(batch)? };
+        let is_mapped =
+            batch.base_offset() >= retention.dirty_from && batch.last_offset() < retention.last_read;
         let mut walk = records.clone();
         let mut group = [(Offset::ZERO, false, Decision::Stays(false)); GROUP_COUNT];
         loop {
             let mut count = 0;
-            for (place, record) in group.iter_mut().zip(&mut walk) {
+            for (slot, record) in group.iter_mut().zip(&mut walk) {
                 let record = record.map_err(|_| Fault::Unreadable)?;
                 let offset = batch.base_offset().plus(i64::from(record.offset_delta));
                 let has_value = record.value.is_some();
                 let decision = match batch.is_control() {
                     true => Decision::Stays(true),
-                    false => judge.decide(offset, record.key, has_value, horizon, was_put),
+                    false => retention.decide(offset, record.key, has_value, horizon, is_mapped),
                 };
-                (*place, count) = ((offset, has_value, decision), count + 1);
+                (*slot, count) = ((offset, has_value, decision), count + 1);
             }
-            judge.keys.prefetch(group[..count].iter().filter_map(|(.., decision)| match decision {
+            retention.keys.prefetch(group[..count].iter().filter_map(|(.., decision)| match decision {
                 Decision::IfNewest(hash) => Some(*hash),
                 Decision::Stays(_) => None,
             }));
             for &(offset, has_value, decision) in &group[..count] {
-                let is_kept = judge.stays(offset, decision);
+                let is_kept = retention.stays(offset, decision);
                 // The delete horizon is set once no older value is left, which is known only within the
                 // mapped range.
-                has_tombstone |= is_kept && !has_value && offset <= judge.last_read;
+                has_tombstone |= is_kept && !has_value && offset <= retention.last_read;
                 stays.push(is_kept);
             }
             if count < GROUP_COUNT {
@@ -254,18 +255,18 @@ impl Filter {
             }
         }
         let kept_count = stays.iter().filter(|stays| **stays).count();
-        let sets_horizon = horizon.is_none() && (has_tombstone || orders.is_idle_marker);
-        let left = if kept_count == 0 && !orders.keeps_batch {
-            Left::Nothing
+        let sets_horizon = horizon.is_none() && (has_tombstone || batch_retention.is_idle_marker);
+        let left = if kept_count == 0 && !batch_retention.keeps_batch {
+            Retained::Nothing
         } else if kept_count == 0 && batch.record_count() > 0 {
             out.extend_from_slice(&emptied(batch));
-            Left::Some
+            Retained::Some
         } else if kept_count == stays.len() && !sets_horizon {
-            Left::All
+            Retained::All
         } else {
             let codec = batch.codec().map_err(|_| Fault::Unreadable)?;
             let mut builder = copy_of(batch).compression(Compression::new(codec));
-            if let Some(horizon) = horizon.or(sets_horizon.then(|| judge.horizon())) {
+            if let Some(horizon) = horizon.or(sets_horizon.then(|| retention.horizon())) {
                 builder = builder.delete_horizon(horizon);
             }
             let kept = records.zip(&stays).filter(|(_, stays)| **stays);
@@ -274,19 +275,19 @@ impl Filter {
                 builder.append_at(record.offset_delta, timestamp, record.key, record.value, record.headers());
             }
             out.extend_from_slice(&builder.finish());
-            Left::Some
+            Retained::Some
         };
         self.stays = stays;
         Ok(left)
     }
 
-    fn thin_message(
+    fn filter_legacy(
         &mut self,
         message: &OldMessage<'_>,
-        orders: BatchRetention,
-        judge: &RecordRetention<'_>,
+        batch_retention: BatchRetention,
+        retention: &RecordRetention<'_>,
         out: &mut Vec<u8>,
-    ) -> Result<Left, Fault> {
+    ) -> Result<Retained, Fault> {
         let last = message.last_offset();
         let records = message.records(UNPACKED_BYTES_MAX, &mut self.scratch, &mut self.unpacked)?;
         let Some(first) = records.clone().next().map(|record| record.offset) else {
@@ -295,34 +296,35 @@ impl Filter {
         let delta = |offset: Offset| i32::try_from(offset.0 - first.0).map_err(|_| Fault::Unreadable);
         let mut builder = BatchBuilder::new(first).last_offset_delta(delta(last.max(first))?);
         let (mut has_tombstone, mut is_whole) = (false, true);
-        let kept =
-            |offset, key, has_value| judge.stays(offset, judge.decide(offset, key, has_value, None, false));
+        let kept = |offset, key, has_value| {
+            retention.stays(offset, retention.decide(offset, key, has_value, None, false))
+        };
         for record in records.clone() {
             let stays = kept(record.offset, record.key, record.value.is_some());
             is_whole &= stays;
             has_tombstone |= stays && record.value.is_none();
         }
         if is_whole && !has_tombstone {
-            return Ok(Left::All);
+            return Ok(Retained::All);
         }
         if message.timestamp_type() == Some(TimestampType::LogAppendTime) {
             builder = builder.log_append_time(message.timestamp());
         }
         if has_tombstone {
-            builder = builder.delete_horizon(judge.horizon());
+            builder = builder.delete_horizon(retention.horizon());
         }
         builder = builder.compression(Compression::new(message.codec().map_err(|_| Fault::Unreadable)?));
         for record in records.filter(|record| kept(record.offset, record.key, record.value.is_some())) {
             builder.append_at(delta(record.offset)?, record.timestamp, record.key, record.value, []);
         }
-        if builder.is_empty() && !orders.keeps_batch {
-            return Ok(Left::Nothing);
+        if builder.is_empty() && !batch_retention.keeps_batch {
+            return Ok(Retained::Nothing);
         }
         if builder.is_empty() {
             builder = builder.compression(Compression::NONE).max_timestamp_at_least(message.timestamp());
         }
         out.extend_from_slice(&builder.finish());
-        Ok(Left::Some)
+        Ok(Retained::Some)
     }
 }
 

@@ -131,7 +131,7 @@ impl Keys {
 
     /// Whether a mapped record's key has a newer record; `None` if the caller must use [`Keys::get`].
     pub fn is_superseded(&self, offset: Offset) -> Option<bool> {
-        let (word, bit) = self.superseded.place(offset)?;
+        let (word, bit) = self.superseded.bit_of(offset)?;
         Some(self.superseded.words.get(word).is_some_and(|word| word & bit != 0))
     }
 
@@ -177,7 +177,7 @@ impl Superseded {
         if offset <= std::mem::replace(&mut self.last, offset) {
             self.disable();
         }
-        if let Some((word, bit)) = older.and_then(|older| self.place(older)) {
+        if let Some((word, bit)) = older.and_then(|older| self.bit_of(older)) {
             if word >= self.words.len() {
                 self.words.reserve_exact(self.words_count_max - self.words.len());
                 self.words.resize(word + 1, 0);
@@ -190,7 +190,7 @@ impl Superseded {
         (self.words, self.words_count_max) = (Vec::new(), 0);
     }
 
-    fn place(&self, offset: Offset) -> Option<(usize, u64)> {
+    fn bit_of(&self, offset: Offset) -> Option<(usize, u64)> {
         let index = usize::try_from(offset.0.checked_sub(self.from.0)?).ok()?;
         (index / 64 < self.words_count_max).then_some((index / 64, 1 << (index % 64)))
     }
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_table_takes_no_new_key_and_still_moves_those_it_has() {
+    fn a_full_offset_map_updates_only_existing_keys() {
         let budget = KeyBudget { bytes: 100 * SLOT_BYTES, load_factor: 0.9 };
         let mut keys = Keys::new(budget, Offset(0)..Offset(i64::MAX), &mut Rng::new(1));
         let taken = (0..200).filter(|&n| keys.put(key(n), Offset(n))).count();
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_that_grows_keeps_its_keys_and_the_bits_agree_with_it() {
+    fn offset_map_and_bitmap_agree_after_growth() {
         let budget = KeyBudget { bytes: 1 << 20, load_factor: 0.9 };
         let mut keys = Keys::new(budget, Offset(70)..Offset(1 << 40), &mut Rng::new(1));
         let mut rng = Rng::new(2);
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bits_say_nothing_once_two_records_share_an_offset() {
+    fn a_duplicate_offset_disables_the_bitmap() {
         let budget = KeyBudget { bytes: 1 << 20, load_factor: 0.9 };
         let mut keys = Keys::new(budget, Offset(0)..Offset(10), &mut Rng::new(1));
         for (n, offset) in [(1, 0), (2, 0), (1, 2)] {

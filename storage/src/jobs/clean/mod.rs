@@ -30,7 +30,7 @@ use crate::names;
 use crate::segment::SegmentId;
 
 use copy::Copy;
-use filter::{BatchRetention, Fault, Filter, Left, RecordRetention};
+use filter::{BatchRetention, Fault, Filter, RecordRetention, Retained};
 pub use keys::KeyBudget;
 use keys::Keys;
 use transactions::{Transactions, TxnStatus};
@@ -64,7 +64,7 @@ pub struct Cleaning {
     /// A finished copy that has not been swapped in.
     unclaimed: Option<Offset>,
     /// The buffer for a filtered batch.
-    thinned: Vec<u8>,
+    filtered: Vec<u8>,
     /// Bytes read and written since the last `take_moved`.
     moved: u64,
     totals: Totals,
@@ -141,7 +141,7 @@ impl Cleaning {
             dry_run: None,
             has_skipped_batch: false,
             unclaimed: None,
-            thinned: Vec::new(),
+            filtered: Vec::new(),
             moved: 0,
             totals: Totals::default(),
             plan,
@@ -203,7 +203,7 @@ impl Cleaning {
                 if header.last >= plan.dirty_from {
                     if txn_status == TxnStatus::Counts {
                         is_full = match filter.put_keys(bytes, plan.dirty_from, keys, last_read) {
-                            Ok(has_room) => !has_room,
+                            Ok(has_capacity) => !has_capacity,
                             Err(Fault::TooLarge) => false,
                             Err(Fault::Unreadable) => return Err(unreadable(source, position)),
                         };
@@ -243,7 +243,10 @@ impl Cleaning {
                 Some(copy) => copy,
                 None => {
                     let size: u64 = sources.iter().map(|source| u64::from(source.size)).sum();
-                    if disk.space(&self.plan.dir).is_ok_and(|room| room.free_bytes < size + SPARE_BYTES) {
+                    if disk
+                        .space(&self.plan.dir)
+                        .is_ok_and(|disk_space| disk_space.free_bytes < size + SPARE_BYTES)
+                    {
                         self.dry_run = Some((self.transactions.clone(), self.has_skipped_batch));
                         Copy::dry_run(&self.plan.dir, base, self.plan.index_interval_bytes)
                     } else {
@@ -324,8 +327,8 @@ impl Cleaning {
         end: usize,
         upto: u64,
     ) -> Result<bool, CleanError> {
-        let Self { plan, keys, filter, transactions, thinned, has_skipped_batch, .. } = self;
-        let mut judge = RecordRetention {
+        let Self { plan, keys, filter, transactions, filtered, has_skipped_batch, .. } = self;
+        let mut retention = RecordRetention {
             keys,
             dirty_from: plan.dirty_from,
             last_read: self.last_read,
@@ -343,26 +346,30 @@ impl Cleaning {
                 if let TxnStatus::Ends(Some(txn)) = txn_status {
                     copy.put_aborted(txn);
                 }
-                thinned.clear();
-                let left = match filter.thin(bytes, orders(plan, &header, bytes, txn_status), &judge, thinned)
-                {
+                filtered.clear();
+                let left = match filter.filter_batch(
+                    bytes,
+                    batch_retention(plan, &header, bytes, txn_status),
+                    &retention,
+                    filtered,
+                ) {
                     Ok(left) => left,
                     Err(Fault::TooLarge) => {
-                        (*has_skipped_batch, judge.keeps_tombstones) = (true, true);
-                        Left::All
+                        (*has_skipped_batch, retention.keeps_tombstones) = (true, true);
+                        Retained::All
                     }
                     Err(Fault::Unreadable) => return Err(unreadable(source, position)),
                 };
-                copy.is_changed |= left != Left::All;
-                let has_room = match left {
-                    Left::All => copy.put(&header, bytes)?,
-                    Left::Some => {
-                        let header = Header::parse(thinned).expect("the filter writes valid headers");
-                        copy.put(&header, thinned)?
+                copy.is_changed |= left != Retained::All;
+                let has_capacity = match left {
+                    Retained::All => copy.put(&header, bytes)?,
+                    Retained::Some => {
+                        let header = Header::parse(filtered).expect("the filter writes valid headers");
+                        copy.put(&header, filtered)?
                     }
-                    Left::Nothing => true,
+                    Retained::Nothing => true,
                 };
-                if !has_room {
+                if !has_capacity {
                     return Err(unreadable(source, position));
                 }
                 self.moved = begun + walk.read_bytes() + (copy.size() - size);
@@ -409,9 +416,9 @@ fn unreadable(source: &Source, position: u32) -> CleanError {
 }
 
 /// Decides a batch's retention from its transaction's outcome and the producer state.
-fn orders(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: TxnStatus) -> BatchRetention {
+fn batch_retention(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: TxnStatus) -> BatchRetention {
     let is_idle_marker = txn_status == TxnStatus::EndsNothing;
-    let has_outlived = || {
+    let is_past_horizon = || {
         let horizon = BatchView::parse(bytes).ok().and_then(|batch| batch.delete_horizon());
         horizon.is_some_and(|horizon| horizon <= plan.now)
     };
@@ -422,7 +429,7 @@ fn orders(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: TxnStatus
         None => false,
     };
     BatchRetention {
-        drops_records: txn_status == TxnStatus::Aborted || (is_idle_marker && has_outlived()),
+        drops_records: txn_status == TxnStatus::Aborted || (is_idle_marker && is_past_horizon()),
         // The last batch preserves the log end offset in case all later ones are lost.
         keeps_batch: is_last_of_producer || header.last.plus(1) == plan.end,
         is_idle_marker,

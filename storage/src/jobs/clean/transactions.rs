@@ -65,8 +65,8 @@ impl Transactions {
             return TxnStatus::Counts;
         }
         match self.open_aborted.get_mut(&id) {
-            Some((_, is_met)) => {
-                *is_met = true;
+            Some((_, is_seen)) => {
+                *is_seen = true;
                 TxnStatus::Aborted
             }
             None => {

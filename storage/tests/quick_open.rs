@@ -28,13 +28,13 @@ fn closed() -> (MemDisk, LogConfig) {
 
 /// Startup pays this cost for every partition.
 #[test]
-fn a_look_lists_the_directory_once_and_opens_each_file_once() {
+fn a_quick_open_lists_the_directory_once_and_opens_each_file_once() {
     let (disk, config) = closed();
     let before = disk.operations();
-    let looked = try_open_log_quickly(&disk, Path::new(DIR), &options(&config, true, Offset(1))).unwrap();
+    let opened = try_open_log_quickly(&disk, Path::new(DIR), &options(&config, true, Offset(1))).unwrap();
     // One listing, and four opens: epochs, time index, log, producer snapshot. The offset index is empty.
     assert_eq!(disk.operations() - before, 5);
-    let (loaded, report) = looked.expect("the log needs no recovery");
+    let (loaded, report) = opened.expect("the log needs no recovery");
     assert_eq!((loaded.end, report.to_string()), (Offset(1), String::new()));
 }
 
@@ -66,7 +66,7 @@ fn an_empty_log_opens_without_pending_work() {
     disk.create_dir(Path::new("/data")).unwrap();
     let new = NewPartition { path, topic_id: Uuid::ZERO, epoch: Some(LeaderEpoch(3)) };
     create_partitions(&disk, Path::new("/data"), &[new]).pop().unwrap().unwrap();
-    let looked = try_open_log_quickly(&disk, Path::new(DIR), &options(&config, true, Offset(0))).unwrap();
-    let mut log = log_of(looked.expect("the log needs no recovery").0, &config);
+    let opened = try_open_log_quickly(&disk, Path::new(DIR), &options(&config, true, Offset(0))).unwrap();
+    let mut log = log_of(opened.expect("the log needs no recovery").0, &config);
     assert!(log.next_work().is_none());
 }

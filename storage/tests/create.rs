@@ -32,20 +32,20 @@ fn disk() -> MemDisk {
 }
 
 #[test]
-fn partitions_of_a_topic_share_the_files_that_say_the_same() {
+fn partitions_of_a_topic_share_identical_files() {
     let (disk, new) = (disk(), partitions(100));
     let taken = Path::new("/data/t1-7/something");
     disk.put(taken, b"of another topic".to_vec());
     let before = disk.operations();
-    let made = create_partitions(&disk, Path::new(ROOT), &new);
+    let created = create_partitions(&disk, Path::new(ROOT), &new);
     assert!(disk.operations() - before < 5 * 200, "no partition costs a sync");
-    for (partition, made) in new.iter().zip(made) {
+    for (partition, created) in new.iter().zip(created) {
         if taken.starts_with(&partition.path) {
-            assert!(create::is_there(&made.unwrap_err()));
+            assert!(create::is_there(&created.unwrap_err()));
             assert_eq!(list(&disk, &partition.path).len(), 1);
             continue;
         }
-        made.unwrap();
+        created.unwrap();
         let files =
             [("00000000000000000000.log", 0), ("leader-epoch-checkpoint", 8), ("partition.metadata", 43)];
         assert_eq!(list(&disk, &partition.path), files.map(|(name, len)| (name.to_owned(), len)));
@@ -54,26 +54,26 @@ fn partitions_of_a_topic_share_the_files_that_say_the_same() {
 }
 
 #[test]
-fn a_stop_anywhere_leaves_whole_files_or_none() {
+fn a_crash_during_creation_leaves_no_partial_file() {
     let mut rng = Rng::new(1);
     for stop in 0..60 {
         let (disk, new) = (disk(), partitions(3));
         disk.sync_dir(Path::new(ROOT)).unwrap();
         disk.stop_after(stop);
-        let made = create_partitions(&disk, Path::new(ROOT), &new);
+        let created = create_partitions(&disk, Path::new(ROOT), &new);
         if rng.one_in(2) {
             disk.crash(&mut rng);
         } else {
             disk.kill();
         }
-        for (partition, made) in new.iter().zip(made) {
+        for (partition, created) in new.iter().zip(created) {
             let name = partition.path.join("partition.metadata");
-            let says =
+            let stored =
                 disk.open(&name, OpenMode::Read).is_ok().then(|| dir::topic_of(&disk, &partition.path));
-            if let Some(says) = says {
-                assert_eq!(says.unwrap(), Some(partition.topic_id), "stop {stop}");
+            if let Some(stored) = stored {
+                assert_eq!(stored.unwrap(), Some(partition.topic_id), "stop {stop}");
             }
-            if made.is_ok() {
+            if created.is_ok() {
                 assert!(
                     disk.open(&name, OpenMode::Read).is_ok(),
                     "stop {stop}: a created partition is durable"
@@ -135,10 +135,10 @@ impl Disk for Starved<'_> {
 fn creation_without_descriptors_leaves_no_directory() {
     for opened in 0..8 {
         let (disk, new) = (disk(), partitions(2));
-        for made in create_partitions(&Starved(&disk, opened.into()), Path::new(ROOT), &new) {
-            assert_eq!(made.unwrap_err().raw_os_error(), Some(EMFILE), "{opened} files opened");
+        for created in create_partitions(&Starved(&disk, opened.into()), Path::new(ROOT), &new) {
+            assert_eq!(created.unwrap_err().raw_os_error(), Some(EMFILE), "{opened} files opened");
         }
-        let made = create_partitions(&disk, Path::new(ROOT), &new);
-        assert!(made.iter().all(Result::is_ok), "{opened} files opened: {made:?}");
+        let created = create_partitions(&disk, Path::new(ROOT), &new);
+        assert!(created.iter().all(Result::is_ok), "{opened} files opened: {created:?}");
     }
 }
