@@ -1,10 +1,10 @@
 //! The bootstrap checkpoint: the snapshot at offset 0 that a formatted directory begins its metadata log
 //! with.
 //!
-//! Byte for byte what Kafka 4.4's `format` writes, timestamps aside: a control batch with the snapshot's
-//! header, then `kraft.version` and the voters where the quorum is dynamic; a batch with one feature level
-//! record per feature and one record per SCRAM credential; a control batch with the footer. It decides
-//! nothing: levels and voters are given.
+//! Except for timestamps, it is byte-identical to the output of Kafka 4.4's `format`: a control batch with
+//! the snapshot's header, then `kraft.version` and the voters where the quorum is dynamic; a batch with one
+//! feature level record per feature and one record per SCRAM credential; a control batch with the footer. The
+//! caller chooses the levels and voters.
 
 use protocol::client::k_raft_version_record::KRaftVersionRecord;
 use protocol::client::snapshot_footer_record::SnapshotFooterRecord;
@@ -143,7 +143,7 @@ mod tests {
         let now = Timestamp(1);
         let checkpoint =
             Checkpoint { levels, users: &[], kraft_version, voters: &[], listener: "CONTROLLER", now };
-        checkpoint.encode().expect("small")
+        checkpoint.encode().expect("the records encode")
     }
 
     /// Zeroes timestamps and checksums, so that files can be compared.
@@ -176,7 +176,7 @@ mod tests {
             listener: "CONTROLLER",
             now,
         };
-        let ours = ours.encode().expect("small");
+        let ours = ours.encode().expect("the records encode");
         assert_eq!(timeless(ours), timeless(DYNAMIC.to_vec()));
     }
 

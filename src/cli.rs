@@ -1,6 +1,7 @@
-//! The command line: arguments to a command. The help texts are in `help.rs`.
+//! Parses the command line. The help texts are in `help.rs`.
 //!
-//! Invariant: nothing is read or written here; a wrong command line is a text to print, with exit code 1.
+//! Invariant: nothing is read or written here; an invalid command line yields an error message, with exit
+//! code 1.
 
 use crate::inspect::remote::RemoteOptions;
 use crate::log::{Format, Level};
@@ -41,16 +42,16 @@ pub enum Command {
         name: &'static str,
         args: Vec<String>,
     },
-    /// Make links with the names of Kafka's scripts in this directory.
+    /// Create links with the names of Kafka's scripts in this directory.
     LinkTools(String),
     Doctor(crate::doctor::Options),
     Generate(crate::generate::Output),
 }
 
-/// Options of both ways to start.
+/// Options for `start` and for development mode.
 #[derive(Debug, Default, PartialEq)]
 pub struct StartOptions {
-    /// Settings that win over the file's, in order.
+    /// Settings that override the file's, in order.
     pub overrides: Vec<(String, String)>,
     pub log_level: Option<Level>,
     pub log_format: Option<Format>,
@@ -89,7 +90,7 @@ pub struct FormatArgs {
     pub voters: InitialVoters,
 }
 
-/// The three options that exclude each other, or none of them.
+/// The mutually exclusive quorum options of `storage format`.
 #[derive(Debug, Default, PartialEq)]
 pub enum InitialVoters {
     #[default]
@@ -137,7 +138,7 @@ const STORAGE_OPTIONS: [(&[&str], &str, char, bool); 9] = [
 /// The Kafka scripts that this binary replaces, besides the tools.
 pub const SCRIPTS: [&str; 3] = ["kafka-server-start.sh", "kafka-server-stop.sh", "kafka-storage.sh"];
 
-/// Reads the command line. `name` is how the program was called, path and all.
+/// Parses the command line. `name` is `argv[0]`, which may include a path.
 pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, String> {
     let mut args = args.collect::<Vec<_>>().into_iter();
     let name = name.rsplit('/').next().unwrap_or_default();
@@ -209,7 +210,7 @@ pub fn is_help(arg: &str) -> bool {
     matches!(arg, "--help" | "-h")
 }
 
-/// What `corelog help WORDS` prints: the help of the longest command that the words start with.
+/// The output of `corelog help WORDS`: the help of the longest command that the words start with.
 fn help_of(words: &[String]) -> Result<String, String> {
     let Some(first) = words.first().filter(|word| *word != "help" && !is_help(word)) else {
         return Ok(help::overview());
@@ -373,7 +374,7 @@ fn stop(mut args: Args) -> Result<Command, String> {
         *slot = Some(value);
     }
     if wanted.node_id.is_some() && wanted.process_role.is_some() {
-        wanted.process_role = None; // Kafka's script: the node id wins
+        wanted.process_role = None; // As in Kafka's script, the node id takes precedence.
     }
     Ok(Command::Stop(wanted))
 }

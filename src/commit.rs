@@ -12,8 +12,8 @@ pub fn abbreviate(id: &str) -> Option<String> {
     (id.len() >= 7 && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then(|| id.chars().take(12).collect())
 }
 
-/// The commit that `top` has checked out. Adds to `watched` the paths of which one changes when that commit
-/// does. They all exist, because Cargo reruns a build script on every build while a watched path is missing.
+/// The commit that `top` has checked out. Adds to `watched` the paths that signal a change of commit. They
+/// all exist, because Cargo reruns a build script on every build while a watched path is missing.
 pub fn of_checkout(top: &Path, watched: &mut Vec<PathBuf>) -> Option<String> {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     // In a linked worktree or a submodule, `.git` is a file that names the directory.

@@ -1,17 +1,15 @@
-//! `corelog config check FILE`: what a node would do with a config file, without starting one or reading a
-//! log directory.
+//! `corelog config check FILE`: validates a config file without starting a node or reading a log directory.
 //!
 //! Lists, each with its line, the keys that are rejected, unknown, probably mistaken or without effect.
 //!
-//! Exit code: 0 where a node would start and every key is known, 1 where it would not start, 2 where a key is
-//! not known.
+//! Exit code: 0 if a node would start and every key is known, 1 if it would not start, 2 if a key is unknown.
 
 use crate::settings::{self, Settings};
 use crate::{config_warnings, output};
 use metadata::config::keys;
 use std::fmt::Write as _;
 
-/// Keys that Kafka had before its release 4.
+/// Keys that Kafka 4.0 removed.
 const REMOVED_KEYS: [&str; 20] = [
     "auto.include.jmx.reporter",
     "broker.id.generation.enable",

@@ -1,5 +1,5 @@
-//! Likely mistakes in a configuration that Kafka would accept without a word: quotes, a trailing comment, a
-//! key set twice.
+//! Likely mistakes in a configuration that Kafka would accept silently: quotes, a trailing comment, a key set
+//! twice.
 //!
 //! A node logs them at startup, and `corelog config check` lists them.
 //!
@@ -46,7 +46,7 @@ pub fn find(settings: &Settings) -> Vec<Warning> {
     warnings
 }
 
-/// Syntax of shells and other config formats that a properties file takes literally.
+/// Detects syntax of shells and other config formats that a properties file takes literally.
 fn misread(key: &str, value: &str) -> Option<&'static str> {
     let any_item = |holds: fn(&str) -> bool| value.split(',').map(str::trim).any(holds);
     let latin1: Option<Vec<u8>> = value.chars().map(|c| u8::try_from(c).ok()).collect();
@@ -72,8 +72,8 @@ fn misread(key: &str, value: &str) -> Option<&'static str> {
     }
 }
 
-/// A console that other hosts reach without a password, or send passwords to in the clear; metrics that
-/// need a password on only one listener.
+/// Warns if remote hosts can use the console without a password or send passwords unencrypted, or if only one
+/// listener protects the metrics.
 fn exposed(settings: &Settings, key: &str) -> Option<&'static str> {
     let admin = settings.admin.as_ref()?;
     if let Some(metrics) = settings.metrics.as_ref().filter(|it| key == it.keys.address) {
@@ -99,7 +99,7 @@ fn exposed(settings: &Settings, key: &str) -> Option<&'static str> {
     }
 }
 
-/// Settings that are valid, but that nothing acts on in this configuration.
+/// Warns about a valid setting that has no effect in this configuration.
 fn inactive(settings: &Settings, key: &str, value: &str) -> Option<&'static str> {
     let originals = settings.config.originals();
     let names_policy = ["create.topic.policy.class.name", "alter.config.policy.class.name"]

@@ -1,5 +1,5 @@
-//! Environment variables that Kafka's scripts and container image act on and Corelog does not. A node names
-//! them at startup. With `--from-env`, `container` decides which have an effect.
+//! Environment variables that Kafka's scripts and container image act on and Corelog does not. A node logs
+//! their names at startup. With `--from-env`, `container` decides which have an effect.
 //!
 //! Invariant: values are never logged, because they may hold secrets.
 

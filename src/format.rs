@@ -2,7 +2,7 @@
 //!
 //! `Plan::new` only validates; `run` writes. The error messages are Kafka's, because scripts match them.
 //!
-//! Invariant: a directory counts as formatted when its `meta.properties` is there; that file is written last.
+//! Invariant: a directory counts as formatted when its `meta.properties` exists; that file is written last.
 
 use crate::bootstrap::{Checkpoint, FILE, FOLDER, Voter};
 use crate::cli::{FormatArgs, InitialVoters};
@@ -29,7 +29,7 @@ pub struct Plan {
     levels: BTreeMap<String, i16>,
     users: Vec<crate::add_scram::User>,
     kraft_version: i16,
-    /// `None`: the quorum is not formed by this format.
+    /// The initial voters; `None` if this command does not bootstrap a dynamic quorum.
     voters: Option<Vec<Voter>>,
     is_ignoring_formatted: bool,
 }

@@ -244,7 +244,7 @@ pub fn of(command: &str) -> Option<&'static str> {
     COMMANDS.iter().find(|(name, _)| *name == command).map(|(_, text)| *text)
 }
 
-/// What `corelog --help` prints.
+/// The output of `corelog --help`.
 pub fn overview() -> String {
     let mut text = "\
 Corelog, a drop-in replacement for the Apache Kafka 4.4 broker
@@ -273,7 +273,7 @@ Run `corelog help COMMAND` for a command's options and examples.
 "
 }
 
-/// A mistake on the command line of `command`, followed by its usage lines.
+/// Formats a usage error of `command`, followed by its usage lines.
 pub fn usage_error(command: &str, mistake: &str) -> String {
     let text = of(command).expect("only the binary's own commands report usage errors");
     let usage = text.split("\n\n").find(|part| part.starts_with("Usage:")).unwrap_or_default().trim_end();
@@ -288,7 +288,6 @@ pub fn unexpected(command: &str, arg: &str) -> String {
     usage_error(command, &format!("unexpected argument '{arg}'{}", suggestion(name, options)))
 }
 
-/// Rejects a word that is no command.
 pub fn unknown_command(word: &str) -> String {
     let names = COMMANDS.iter().map(|(name, _)| *name).chain(tools::help::all().map(|tool| tool.name));
     let names: Vec<&str> = names.chain(["help", "version"]).collect();

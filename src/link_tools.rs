@@ -9,7 +9,7 @@ use std::io::ErrorKind;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-/// Makes all links in a directory and returns the exit code: 1 where one could not be made.
+/// Creates all links in a directory. Returns the exit code, which is 1 if any link failed.
 pub fn run(dir: &str) -> u8 {
     let target = match std::env::current_exe() {
         Ok(target) => target,
@@ -26,7 +26,7 @@ pub fn run(dir: &str) -> u8 {
     output::print(&made, code)
 }
 
-/// Returns the links that were made, one per line, and the exit code.
+/// Returns the links that were created, one per line, and the exit code.
 fn make_all(target: &Path, dir: &Path) -> (String, u8) {
     let (mut made, mut code) = (String::new(), 0);
     let scripts = cli::SCRIPTS.into_iter().chain(tools::TOOLS.iter().map(|tool| tool.script));

@@ -1,4 +1,4 @@
-//! The log: one line per event, a message and fields, to standard error.
+//! Logging to standard error: one line per event, with a message and fields.
 //!
 //! The format is human-readable on a terminal, otherwise logfmt or JSON. The level and the format come from
 //! flags or from `CORELOG_LOG` and `CORELOG_LOG_FORMAT`. An error is logged once, where it is handled.
@@ -99,7 +99,7 @@ static COPY: OnceLock<Writer> = OnceLock::new();
 /// The [`Level`] set at run time. It applies if it is more verbose than the startup level.
 static RAISED: AtomicU8 = AtomicU8::new(0);
 
-/// How long the end of the process waits for a reader of the log.
+/// How long an exiting process waits for queued messages to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Starts the writer thread. Level and format come from flags, then the environment, then whether standard
@@ -266,7 +266,7 @@ fn json(text: &str) -> String {
     out
 }
 
-/// For the formats that do not quote the message. A fatal message can contain a user's text.
+/// Escapes a message for the formats that do not quote it. A fatal message can contain a user's text.
 fn one_line(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     text.chars().for_each(|c| push_printable(&mut out, c));
@@ -306,7 +306,7 @@ mod tests {
         let text = "1\nINFO forged\r\u{1b}[2J\u{85}\u{2028}\u{202e}\0";
         for format in [Format::Human, Format::Logfmt, Format::Json, Format::Kafka] {
             let line = line(format, 0, Level::Error, text, &[("value", &text)]);
-            let body = line.strip_suffix('\n').expect("it ends the line");
+            let body = line.strip_suffix('\n').expect("the line ends with a newline");
             assert!(body.chars().all(|c| c.is_ascii_graphic() || c == ' '), "{line:?}");
             assert_eq!(body.matches(r"1\nINFO forged\u000d\u001b[2J").count(), 2, "{line:?}");
         }
@@ -325,8 +325,10 @@ mod tests {
             of(Format::Json),
             "{\"time\":\"1970-01-01T00:00:00.000Z\",\"level\":\"warn\",\"msg\":\"odd \\\"name\\\"\",\"dir\":\"a b\",\"n\":\"7\"}\n"
         );
-        let (time, rest) =
-            of(Format::Kafka).split_once("] ").map(|(a, b)| (a.len(), b.to_owned())).expect("it has both");
+        let (time, rest) = of(Format::Kafka)
+            .split_once("] ")
+            .map(|(a, b)| (a.len(), b.to_owned()))
+            .expect("a timestamp and a message");
         assert_eq!((time, &*rest), (24, "WARN odd \"name\" dir=\"a b\" n=7 (corelog)\n"));
     }
 }

@@ -1,4 +1,4 @@
-//! The log directories of a node that starts: locked first, then identified.
+//! Locks a node's log directories at startup, and verifies their identity.
 //!
 //! The lock is Kafka's: an fcntl lock on `.lock` in each directory, held until exit, so Kafka and Corelog
 //! exclude each other. Of the other files, only `meta.properties` is read here. `.lock` also records the boot
@@ -89,8 +89,7 @@ impl LogDirs {
                 ));
             }
             let at = locks.iter().position(|(locked, _)| *locked == path);
-            let (_, lock) =
-                locks.swap_remove(at.expect("a directory with meta.properties was there to be locked"));
+            let (_, lock) = locks.swap_remove(at.expect("a directory with meta.properties has been locked"));
             let note = BootNote::new(path, lock, &boot);
             notes.push(note.clone());
             if note.has_failed_sync(&StdDisk).unwrap_or(false) {

@@ -1,5 +1,5 @@
-//! The few calls of the operating system that the standard library has no safe name for: record locks, signal
-//! masks, sending a signal, host names, settings of the allocator. Everything unsafe of this crate is here.
+//! Safe wrappers for system calls that the standard library lacks: record locks, signal masks, sending a
+//! signal, host names, allocator settings.
 //!
 //! Invariant: every function is safe to call from any thread, with any argument.
 
@@ -15,7 +15,7 @@ use std::time::Duration;
 pub fn return_large_memory() {
     #[cfg(target_env = "gnu")]
     {
-        /// Free bytes at an arena's end that are kept; the crate has no name for it.
+        /// Free bytes at an arena's end that are kept; `libc` does not define this constant.
         const M_TRIM_THRESHOLD: libc::c_int = -1;
         // SAFETY: the calls take two integers each, and reject unknown parameters.
         unsafe {
@@ -27,8 +27,8 @@ pub fn return_large_memory() {
 
 /// Takes a write lock on the whole file by fcntl, as a JVM does; false when another process has it.
 ///
-/// The lock belongs to this process and this file: closing *any* descriptor of the file gives it up, so the
-/// file must not be opened a second time while the lock is wanted.
+/// The lock belongs to this process and this file: closing *any* descriptor of the file releases it, so the
+/// file must not be opened a second time while the lock is needed.
 pub fn try_lock(file: &File) -> io::Result<bool> {
     // SAFETY: `flock` is a plain C struct for which all zeros are valid.
     let mut lock: libc::flock = unsafe { std::mem::zeroed() };
@@ -44,8 +44,8 @@ pub fn try_lock(file: &File) -> io::Result<bool> {
     }
 }
 
-/// Whether another process holds the lock that [`try_lock`] takes. Takes nothing, and needs a file that is
-/// open for reading.
+/// Whether another process holds the lock that [`try_lock`] takes. Does not acquire it, and needs a file that
+/// is open for reading.
 pub fn is_locked(file: &File) -> io::Result<bool> {
     // SAFETY: `flock` is a plain C struct for which all zeros are valid.
     let mut lock: libc::flock = unsafe { std::mem::zeroed() };
@@ -62,7 +62,7 @@ pub fn is_locked(file: &File) -> io::Result<bool> {
 /// (`nohup`) stays ignored.
 pub fn block_end_signals() {
     let set = end_signals();
-    // SAFETY: `set` is initialised and outlives the call; the old mask is not asked for.
+    // SAFETY: `set` is initialised and outlives the call; the old mask is not requested.
     unsafe { libc::pthread_sigmask(libc::SIG_BLOCK, &raw const set, std::ptr::null_mut()) };
 }
 
@@ -156,7 +156,7 @@ pub fn boot_id() -> String {
     id.trim().to_owned()
 }
 
-/// The user this process acts as.
+/// The effective user id.
 pub fn user_id() -> u32 {
     // SAFETY: no memory is involved.
     unsafe { libc::geteuid() }

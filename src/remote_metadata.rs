@@ -1,9 +1,9 @@
 //! Prevents the start of a broker whose remote log metadata is in another cluster.
 //!
-//! Kafka keeps `__remote_log_metadata` wherever the `bootstrap.servers` of its metadata manager lead, and
-//! Corelog always in its own cluster. Most such settings name this cluster, by an address that the file alone
-//! cannot tell from another cluster's. A broker that missed the difference would find no remote segments, and
-//! raise the log start offsets past them.
+//! Kafka keeps `__remote_log_metadata` wherever the `bootstrap.servers` of its metadata manager point, and
+//! Corelog always in its own cluster. Most such settings name this cluster, by an address that the config
+//! alone does not distinguish from another cluster's. A broker that missed the difference would find no
+//! remote segments, and raise the log start offsets past them.
 
 use std::path::Path;
 use std::sync::mpsc::channel;
@@ -15,7 +15,7 @@ use metadata::config::static_config::StaticConfig;
 use storage::jobs::disk::StdDisk;
 use storage::remote::records::METADATA_TOPIC;
 
-/// How long a start waits for the bootstrap servers. They are down when the whole cluster starts.
+/// How long startup waits for the bootstrap servers. They are down when the whole cluster starts.
 const TIMEOUT: Duration = Duration::from_secs(3);
 const SERVERS_COUNT_MAX: usize = 16;
 

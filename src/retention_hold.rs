@@ -1,5 +1,5 @@
-//! Follows the file that `CORELOG_RETENTION_HOLD_FILE` names. While it exists, data expires as if it were no
-//! later than the time in it, in milliseconds since 1970. The appliance writes it after a jump of the clock.
+//! Polls the file that `CORELOG_RETENTION_HOLD_FILE` names. While it exists, the retention clock is capped at
+//! the time in the file, in milliseconds since 1970. The appliance writes it after a clock jump.
 
 use crate::log;
 use protocol::Timestamp;

@@ -1,5 +1,5 @@
-//! Checks and starts a node's OAUTHBEARER and GSSAPI, so that a keytab or a JWKS that cannot be used stops
-//! the start.
+//! Checks and starts a node's OAUTHBEARER and GSSAPI, so that a keytab or a JWKS that cannot be used fails
+//! startup.
 
 use std::sync::Arc;
 

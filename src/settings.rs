@@ -178,13 +178,13 @@ impl Settings {
         });
         unknown.map(|key| {
             let hint = config_check::hint(key);
-            // Text that resembles a real key is no part of a secret.
+            // Text that resembles a real key is not part of a secret.
             let printable = if hint.is_some() { key.clone() } else { self.printable_key(key) };
             UnknownKey { key, printable, hint }
         })
     }
 
-    /// An unknown key as it may be printed. A secret that is wrapped without `\` goes on as keys of its own,
+    /// An unknown key as it may be printed. A secret that is wrapped without `\` is parsed as further keys,
     /// which stay hidden.
     fn printable_key(&self, key: &str) -> String {
         let is_secret = |entry: &Entry| {
@@ -250,7 +250,7 @@ impl Settings {
     }
 
     /// The config with its JAAS file, once its SASL settings, TLS stores and remote store have proved usable.
-    /// Formatting needs none.
+    /// Formatting needs none of these.
     pub fn secured(&self) -> Result<StaticConfig, String> {
         let mut config = self.config.clone();
         // As in Java, the file must be readable only if a listener has no JAAS entry of its own.
@@ -361,7 +361,7 @@ pub fn located(
 ) -> String {
     let mut places: Vec<String> = Vec::new();
     for key in keys_of(&error.message) {
-        // `node.id` and `broker.id` stand for each other, and only one of them is assigned.
+        // `node.id` and `broker.id` are synonyms, and only one of them is assigned.
         let is_meant = |name: &str| name == key || (key == "broker.id" && name == "node.id");
         let place = if let Some((name, _)) = overrides.iter().find(|(name, _)| is_meant(name)) {
             format!("--override {name}")
@@ -437,10 +437,10 @@ pub mod tests {
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let dir = std::env::temp_dir().join(format!("corelog-settings-{}-{number}", std::process::id()));
         std::fs::write(&dir, text).expect("a writable folder");
-        let file = dir.to_str().expect("plain").to_string();
+        let file = dir.to_str().expect("a UTF-8 path").to_string();
         let overrides: Vec<_> = overrides.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect();
-        let said = load(&file, &overrides).expect_err("refused");
-        std::fs::remove_file(&dir).expect("there");
+        let said = load(&file, &overrides).expect_err("invalid settings");
+        std::fs::remove_file(&dir).expect("the file exists");
         said.replace(&file, "FILE")
     }
 

@@ -18,8 +18,7 @@ pub fn block() {
     os::block_end_signals();
 }
 
-/// Starts the thread that waits. The receiver gets the number of the first signal; a later one ends the
-/// process.
+/// Starts the signal thread. The receiver gets the number of the first signal; a later one ends the process.
 pub fn listen() -> std::io::Result<Receiver<i32>> {
     let (first, receiver) = channel();
     std::thread::Builder::new().name("signals".into()).spawn(move || {

@@ -1,5 +1,5 @@
-//! What `kafka-server-start.sh` does around the broker: `-daemon`, the files in `LOG_DIR`, and the log
-//! messages that start scripts and test containers wait for.
+//! Emulates `kafka-server-start.sh`: `-daemon`, the files in `LOG_DIR`, and the log messages that start
+//! scripts and test containers wait for.
 
 use crate::settings::Settings;
 use crate::{log, os, output};
@@ -67,8 +67,8 @@ fn installation(bin: &Path) -> Option<&Path> {
     bin.parent().filter(|home| bin.ends_with("bin") && !is_system(home))
 }
 
-/// Copies the log to `server.log` from now on, if there is a directory for it. The node runs without the file
-/// if it must.
+/// Copies the log to `server.log` from now on, if there is a directory for it. A failure to open the file is
+/// not fatal.
 pub fn open_server_log() {
     let Some(dir) = log_dir(true) else { return };
     let path = dir.join("server.log");

@@ -87,8 +87,8 @@ impl Process {
     }
 }
 
-/// Kafka compares the text of `process.roles`. That is found here too, in either order, and so is each single
-/// role.
+/// Whether the node has all of these roles, in any order. Kafka's script compares the exact text of
+/// `process.roles`, which also matches here.
 fn has_roles(node: &NodeConfig, roles: &str) -> bool {
     roles.split(',').all(|role| match role.trim() {
         "broker" => node.is_broker,
@@ -126,7 +126,7 @@ struct Program {
     is_stop_script: bool,
     /// The executable's path, even if the file has been replaced.
     file: PathBuf,
-    /// The path it was called by, links in it as they are; `None` where it was found through `PATH`.
+    /// The invocation path, with links unresolved; `None` if the program was found through `PATH`.
     called: Option<PathBuf>,
     /// The working directory.
     folder: PathBuf,
@@ -159,7 +159,7 @@ fn read_process(name: &str) -> Option<(Program, Vec<String>)> {
     let line = std::fs::read(proc.join("cmdline")).ok()?;
     let mut words: Vec<String> =
         line.split(|b| *b == 0).map(|w| String::from_utf8_lossy(w).into_owned()).collect();
-    words.pop(); // behind the last zero byte
+    words.pop(); // The command line ends with a zero byte.
     let folder = std::fs::read_link(proc.join("cwd")).unwrap_or_default();
     let called = words.first().filter(|name| name.contains('/')).map(|name| folder.join(name));
     let is_stop_script =
@@ -206,7 +206,7 @@ mod tests {
         let mut cat = std::process::Command::new("cat");
         let mut child =
             cat.env("KAFKA_NODE_ID", "7").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        // Its variables are readable once it runs.
+        // The child's environment is readable once it runs.
         child.stdin.as_mut().unwrap().write_all(b"x").unwrap();
         child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         let command =

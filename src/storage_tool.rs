@@ -1,7 +1,7 @@
 //! Kafka's storage tool: `format`, `info`, `version-mapping`, `feature-dependencies`, `random-uuid`.
 //!
-//! Prints what Kafka's prints, to the same stream, with the same exit code; where Kafka's ends with a stack
-//! trace, only its message is printed.
+//! The output, streams and exit codes match Kafka's. Where Kafka prints a stack trace, only the message is
+//! printed.
 
 use crate::cli::Storage;
 use crate::format::Plan;

@@ -1,8 +1,8 @@
-//! Which requests an HTTP listener serves: HTTP Basic authentication, and what needs TLS.
+//! Access control for the HTTP listeners: Basic authentication and TLS requirements.
 //!
 //! Each route has an [`Access`]. A route that authenticates users itself has its own variant.
 //!
-//! Invariant: health probes need neither TLS nor credentials, and tell nothing but the node's state.
+//! Invariant: health probes need neither TLS nor credentials, and reveal only the node's state.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -35,8 +35,8 @@ impl Access {
         }
     }
 
-    /// `lacks_tls` if the listener has TLS and the connection has not; `authorization` is the request's
-    /// header.
+    /// `lacks_tls` is true if the listener has TLS and the connection does not; `authorization` is the
+    /// request's header.
     pub fn check(self, users: &Users, lacks_tls: bool, authorization: Option<&[u8]>) -> Result<(), Denial> {
         match self {
             Self::Probe => Ok(()),
@@ -52,7 +52,7 @@ impl Access {
 }
 
 impl Users {
-    /// The error quotes nothing of the text.
+    /// Parses the list. The error never quotes it, since it contains passwords.
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         if text.trim().is_empty() {
             return Ok(Self::default());

@@ -1,7 +1,6 @@
 //! JMX object names and patterns: `domain:key=value,...`, where a value may be quoted and may contain
 //! wildcards.
 //!
-//! Knows nothing of Jolokia's requests or of what a bean's attributes are.
 
 use crate::admin::metric::{Metric, parts_of};
 use std::borrow::Cow;

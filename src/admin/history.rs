@@ -187,8 +187,10 @@ mod tests {
         let mut history = History::default();
         history.keep(view(&facts, minute, 1_000));
         let now = view(&facts, 2 * minute, 1_060);
-        let drops =
-            TABLE.iter().find(|metric| metric.bean.contains("name=DropsPerSec")).expect("it is there");
+        let drops = TABLE
+            .iter()
+            .find(|metric| metric.bean.contains("name=DropsPerSec"))
+            .expect("the metric is in the table");
         let rate = history.values_before(drops, &now, minute).rate(&["producer", "no-room"], 1_060, now.at);
         assert!((rate - 1.0).abs() < 1e-9, "{rate}");
     }

@@ -478,7 +478,7 @@ fn split(path: &str) -> Vec<String> {
     let mut parts = vec![String::new()];
     let mut chars = path.trim_start_matches('/').chars();
     while let Some(c) = chars.next() {
-        let last = parts.last_mut().expect("there is one from the beginning");
+        let last = parts.last_mut().expect("the list starts with one part");
         match c {
             '!' => last.extend(chars.next()),
             '/' => parts.push(String::new()),
@@ -501,7 +501,7 @@ fn unsupported(what: &str) -> RequestError {
     (400, "java.lang.IllegalArgumentException", format!("No type with name '{what}' exists"))
 }
 
-/// In seconds, as Jolokia has it.
+/// The Unix time in seconds, Jolokia's unit.
 fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
@@ -523,7 +523,7 @@ mod tests {
         let dir = "kafka.log:type=LogManager,name=LogDirectoryOffline,logDirectory=";
         let value = Attributes::One("Value".to_owned());
         assert_eq!(of_path(&format!("read/{dir}!/tmp!/x/Value")), read(&format!("{dir}/tmp/x"), value, &[]));
-        assert!(of_path("exec/a:b=c/gc").is_err(), "it only reads");
+        assert!(of_path("exec/a:b=c/gc").is_err(), "exec is unsupported");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The settings of the two HTTP listeners. Neither inherits one from the other.
+//! The settings of the two HTTP listeners. Neither inherits settings from the other.
 
 use crate::admin::access::Users;
 use crate::settings::own;
@@ -6,10 +6,10 @@ use metadata::config::Props;
 use metadata::config::error::ConfigError;
 use std::net::SocketAddr;
 
-/// The keys of a listener.
+/// The config keys of a listener.
 #[derive(Debug, PartialEq)]
 pub struct Keys {
-    /// The listener in logs and metrics.
+    /// The listener's name in logs and metrics.
     pub name: &'static str,
     pub address: &'static str,
     pub tls: &'static str,
@@ -40,7 +40,7 @@ pub struct Listener {
     pub keys: &'static Keys,
     /// `HOST:PORT`
     pub address: String,
-    /// The listener name whose stores it uses.
+    /// The listener name whose key store and trust store are used.
     pub tls: Option<String>,
     /// Empty without authentication.
     pub users: Users,

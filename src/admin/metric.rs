@@ -16,7 +16,7 @@ pub struct Metric {
     pub help: &'static str,
     /// The optional parts of the view that this metric needs.
     pub parts: Parts,
-    /// Its names for Prometheus, where they do not follow from the bean's.
+    /// The Prometheus names, if they cannot be derived from the bean's name.
     pub names: &'static [&'static str],
     /// An extra Prometheus label that is not a key of the bean.
     pub label: Option<(&'static str, &'static str)>,
@@ -174,7 +174,7 @@ pub const fn total(bean: &'static str, attribute: &'static str, fill: Fill) -> M
     Metric::new(bean, attribute, Kind::Total, fill)
 }
 
-/// The domain of a bean, and its keys with their values or stars.
+/// The domain of a bean, and its keys with their values or wildcards.
 pub fn parts_of(bean: &str) -> (&str, impl Iterator<Item = (&str, &str)> + Clone) {
     let (domain, keys) = bean.split_once(':').unwrap_or((bean, ""));
     (domain, keys.split(',').map(|key| key.split_once('=').unwrap_or((key, ""))))

@@ -108,8 +108,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
             match open(config) {
                 Ok(endpoint) => endpoints.push(endpoint),
                 Err(error) => {
-                    // Several nodes of one host compete for the default port, which is no fault of their
-                    // configs.
+                    // Several nodes of one host compete for the default port, which is not a config error.
                     let log =
                         if is_admin_configured || *config.keys != ADMIN { log::error } else { log::warn };
                     let lost = if listeners.len() == 1 { "/metrics, /live and /ready" } else { "it" };

@@ -15,7 +15,7 @@ pub fn of(metric: &Metric) -> Vec<String> {
     let key = |wanted: &str| keys.clone().find(|(key, _)| *key == wanted).map(|(_, value)| value);
     let (of_type, name) = (key("type").unwrap_or_default(), key("name"));
     let Some(name) = name else {
-        // These have rules of their own, which leave the dashes out.
+        // The exporter's rules for these types drop the dashes.
         let of_type = match of_type {
             "raft-metrics" => "raftmetrics",
             "broker-metadata-metrics" => "brokermetadatametrics",
@@ -89,7 +89,7 @@ mod tests {
             ),
         ] {
             let metric = TABLE.iter().find(|metric| (metric.bean, metric.attribute) == (bean, attribute));
-            let metric = metric.expect("it is in the table");
+            let metric = metric.expect("the metric is in the table");
             let words: Vec<String> = of(metric).into_iter().chain(labels(metric)).collect();
             assert_eq!(words.join(" "), expected);
         }

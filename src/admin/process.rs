@@ -16,7 +16,7 @@ pub struct Process {
     pub open_files: u64,
     pub open_files_max: u64,
     pub cpu: Duration,
-    /// From `/proc/self/io`, by the names there.
+    /// The counters of `/proc/self/io`, by name.
     io: Vec<(String, u64)>,
     /// Processor time of each thread, by its name.
     threads: Vec<(String, Duration)>,
@@ -40,7 +40,7 @@ impl Process {
         }
     }
 
-    /// Only memory and processor time, which cost the same however many files are open.
+    /// Reads only memory and CPU time, which cost the same however many files are open.
     pub fn read_usage() -> Process {
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
         let bytes_of = |what: &str| {
@@ -67,7 +67,7 @@ impl Process {
         self.threads.len() as u64
     }
 
-    /// A counter of `/proc/self/io`, as `read_bytes`.
+    /// A counter of `/proc/self/io`, such as `read_bytes`.
     pub fn io(&self, name: &str) -> u64 {
         self.io.iter().find(|(other, _)| other == name).map_or(0, |(_, count)| *count)
     }

@@ -3,7 +3,7 @@
 //! A histogram becomes a summary: quantiles over the last minutes, if there is an earlier view, and a total
 //! count. Version 1 of the JMX exporter renamed the count, so it has both names here.
 //!
-//! Invariant: all series of a name stand together, after its `# HELP` and `# TYPE` lines.
+//! Invariant: all series of a name are contiguous, after its `# HELP` and `# TYPE` lines.
 
 use crate::admin::clients;
 use crate::admin::history::{History, QUANTILES};

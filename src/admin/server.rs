@@ -200,7 +200,7 @@ impl Server {
         let mut http = http1::Builder::new();
         // One request per connection, so that earlier requests do not use up a later one's timeout.
         http.timer(TokioTimer::new()).keep_alive(false);
-        // A client that leaves in the middle of a response does not want it.
+        // Errors are ignored, since a client may disconnect in the middle of a response.
         let _ = http.serve_connection(TokioIo::new(socket), service).await;
     }
 
@@ -221,7 +221,7 @@ impl Server {
             },
             _ => {
                 match path.strip_prefix("/jolokia").filter(|rest| rest.is_empty() || rest.starts_with('/')) {
-                    // Telegraf posts to `/jolokia/read`; the path of a POST means nothing.
+                    // Telegraf posts to `/jolokia/read`; the path of a POST is ignored.
                     Some(_) if *request.method() == Method::POST => {
                         self.jolokia_body(endpoint, request).await
                     }

@@ -21,12 +21,12 @@ pub struct Socket {
     session: Option<Box<Session>>,
 }
 
-/// The stream as TLS reads and writes it.
+/// Adapts the stream to the `Read` and `Write` traits that the TLS session uses.
 struct NonBlocking<'a>(&'a TcpStream);
 
 impl Socket {
-    /// Completes the handshake if the listener has TLS and the client starts one. Health probes may use plain
-    /// HTTP all the same.
+    /// Completes the handshake if the listener has TLS and the client starts one. Health probes may still use
+    /// plain HTTP.
     pub async fn accept(stream: TcpStream, tls: Option<&ListenerTls>) -> io::Result<Self> {
         let mut first = [0];
         let Some(tls) = tls else { return Ok(Self { stream, session: None }) };

@@ -1,5 +1,4 @@
-//! The one table of metrics: each with Kafka's name for it among its MBeans, or with one of our own in the
-//! domain `corelog`.
+//! The table of all metrics. Each has Kafka's MBean name, or a name in the domain `corelog`.
 //!
 //! A Kafka metric for an event that cannot happen here is always 0, since dashboards and alerts add it to
 //! others. Metrics whose values would have to be invented are omitted.
@@ -23,7 +22,7 @@ use values::{
     requests, states, sum, throttled, throttles, times, traffic, uncleanable, zeros,
 };
 
-/// The newer and the older name of the JVM's exporter.
+/// The JMX exporter's current and former name for this metric.
 const MEMORY: &[&str] = &["jvm_memory_used_bytes", "jvm_memory_bytes_used"];
 
 /// How far beyond the longest timeout a transaction counts as late (KIP-664).
@@ -189,7 +188,7 @@ pub static TABLE: &[Metric] = table! {
     meter("corelog.server:type=SharePartitions,name=DeadLetterProduceRequestsPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.share.dead_letter_produces)));
     /// Produce requests to dead-letter topics that failed.
     meter("corelog.server:type=SharePartitions,name=DeadLetterFailedProduceRequestsPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.share.dead_letter_failed_produces)));
-    // Connections, and how busy the cores are that serve them.
+    // Connections and shard utilization.
     /// Open connections, by listener and core.
     attribute("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "connection-count", |v, out| traffic(v, out, |t| t.opened + t.moved_in - t.closed - t.moved_out));
     /// Connections accepted, by listener and core.
@@ -335,7 +334,7 @@ pub static TABLE: &[Metric] = table! {
             out(&[dir], v.cores[0].report.cordoned_dirs.contains(&place).into());
         }
     });
-    // The log cleaner. Kafka reports by thread what is reported by shard here.
+    // The log cleaner. Shards correspond to Kafka's cleaner threads.
     /// Always 0: compaction runs as jobs and has no threads of its own.
     gauge("kafka.log:type=LogCleaner,name=DeadThreadCount", |_, out| one(out, 0_u64));
     /// Percentage of bytes that the most recent compactions kept.

@@ -86,13 +86,13 @@ pub struct Core {
     pub busy: Duration,
     /// The idle ratio since the previous view, or since the start.
     pub idle: f64,
-    /// Bytes a second of throttled replicas in the same time: sent, and received.
+    /// Bytes per second sent and received for throttled replicas, over the same interval.
     pub throttled_rates: [f64; 2],
-    /// Authorization checks a minute in the same time: allowed, and denied.
+    /// Allowed and denied authorization checks per minute, over the same interval.
     pub authorization_rates: [f64; 2],
-    /// Rebalances a second in the same time: of consumer, share and streams groups.
+    /// Rebalances per second of consumer, share and streams groups, over the same interval.
     pub rebalance_rates: [f64; 3],
-    /// Writes of share-partition state a second in the same time.
+    /// Share-partition state writes per second, over the same interval.
     pub share_write_rate: f64,
 }
 
@@ -325,7 +325,7 @@ async fn query_all(
     }
     let mut all = Vec::new();
     while let Some(answer) = in_flight.join_next().await {
-        all.push(answer.expect("it does not panic, and is not cancelled")?);
+        all.push(answer.expect("a query task neither panics nor is cancelled")?);
     }
     all.sort_by_key(|(core, _)| *core);
     Ok(all)

@@ -1,4 +1,4 @@
-//! `corelog cluster start`: a cluster on one machine, for trying and for tests.
+//! `corelog cluster start`: a cluster on one machine, for experiments and tests.
 //!
 //! Each node is an ordinary `corelog start` with a file of its own, so that it can be killed and started
 //! again by hand.

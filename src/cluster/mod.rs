@@ -16,7 +16,7 @@ pub enum Command {
     Recover { file: String, is_forced: bool },
 }
 
-/// Reads what follows `cluster`; `None` if it is for Kafka's tool.
+/// Parses the arguments after `cluster`; `None` if they are for `kafka-cluster.sh`.
 pub fn parse(words: &[String]) -> Option<Result<cli::Command, String>> {
     let Some((word, rest)) = words.split_first() else { return Some(Err(help::CLUSTER.trim_end().into())) };
     let args = rest.to_vec();

@@ -1,9 +1,10 @@
-//! `corelog cluster recover`: a quorum that has lost its majority for good goes on with one survivor.
+//! `corelog cluster recover`: rebuilds a quorum from one surviving controller after the permanent loss of its
+//! majority.
 //!
-//! What can be read of the survivor's metadata log becomes one snapshot that names it as the only voter. The
+//! The readable part of the survivor's metadata log becomes one snapshot that names it as the only voter. The
 //! lost controllers may have committed more, and brokers may have acted on that. So every number that must
-//! never go back is set far ahead: the log's offset and epoch, partitions' epochs, producer ids. Other nodes
-//! then find their own copies behind, and fetch the snapshot.
+//! never decrease is set far ahead: the log's offset and epoch, partitions' epochs, producer ids. Other nodes
+//! then lag behind it, and fetch the snapshot.
 //!
 //! Invariants: nothing is deleted, and the snapshot is durable before the old files are moved aside.
 

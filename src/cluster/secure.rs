@@ -76,7 +76,7 @@ impl Secrets {
     }
 }
 
-/// How the admin user connects.
+/// Loads the admin user's client security settings.
 pub fn load_client(file: &Path) -> Result<Security, String> {
     let failed = |cause: &dyn std::fmt::Display| format!("{}: {cause}", file.display());
     let text = std::fs::read(file).map_err(|error| failed(&error))?;

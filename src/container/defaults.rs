@@ -20,8 +20,8 @@ const SINGLE_BROKER_KEYS: [&str; 5] = [
 ];
 const DATA_DIR: &str = "/var/lib/kafka/data";
 const BITNAMI_DATA_DIR: &str = "/bitnami/kafka/data";
-/// Apache's image stores data there unless `log.dirs` is set. Ours has neither, so one that exists is a
-/// volume.
+/// Apache's image stores data there unless `log.dirs` is set. Corelog's image has neither directory, so an
+/// existing one is a mounted volume.
 const APACHE_DATA_DIRS: [&str; 2] = ["/tmp/kraft-combined-logs", "/tmp/kafka-logs"];
 /// A pod without a CPU limit sees all CPUs of a host that it shares.
 const POD_SHARDS_MAX: usize = 4;

@@ -14,7 +14,7 @@ use std::process::Command;
 pub const SUFFIX: &str = "_FILE";
 const SIZE_MAX: u64 = 1 << 20;
 
-/// Replaces each `NAME_FILE` by `NAME`. The variables of the format are left to `storage`.
+/// Replaces each `NAME_FILE` by `NAME`. The variables for formatting are left to `storage`.
 pub fn expand(draft: &mut Draft) -> Result<(), String> {
     for of_file in draft.variables.keys().cloned().collect::<Vec<_>>() {
         let Some(name) = of_file.strip_suffix(SUFFIX) else { continue };
@@ -34,7 +34,8 @@ pub fn expand(draft: &mut Draft) -> Result<(), String> {
     Ok(())
 }
 
-/// Java options are read from the process's own environment, so it executes itself again with those of files.
+/// Java options are read from the process's own environment, so the process re-executes itself with the
+/// options from `_FILE` variables.
 pub fn maybe_exec_with_java_options() -> Result<(), String> {
     for name in ["KAFKA_OPTS", "JAVA_TOOL_OPTIONS"] {
         let of_file = format!("{name}{SUFFIX}");

@@ -29,14 +29,14 @@ use std::path::{Path, PathBuf};
 /// Corelog's own path. A container that mounts it starts as `corelog start FILE` does: without variables or
 /// formatting.
 const OWN_FILE: &str = "/etc/corelog/server.properties";
-/// What a relative path in [`OWN_FILE`] is relative to.
+/// The base directory for relative paths in [`OWN_FILE`].
 const OWN_HOME: &str = "/var/lib/corelog";
 const APACHE_FILE: &str = "/mnt/shared/config/server.properties";
 const BITNAMI_CONFIG_DIRS: [&str; 2] = ["/bitnami/kafka/config", "/opt/bitnami/kafka/config"];
 
 #[derive(Debug, Default, PartialEq)]
 pub struct Args {
-    /// Takes the place of the mounted file.
+    /// A config file to use instead of the mounted one.
     file: Option<String>,
     /// `--save`: write the settings there and start nothing.
     save: Option<String>,
@@ -51,7 +51,7 @@ pub struct Note {
     fields: Vec<(&'static str, String)>,
 }
 
-/// The settings while they are put together.
+/// The settings under construction.
 #[derive(Default)]
 struct Draft {
     /// The root of the images' well-known paths; `/` except in tests.
@@ -127,7 +127,7 @@ pub fn load(args: &Args, dir: &Path, environ: &str) -> Result<Settings, String> 
 
 fn prepare(mut draft: Draft, args: &Args) -> Result<Settings, String> {
     let mut settings = draft.resolve(args)?;
-    // A start that is going to be refused must not fix the cluster id and the SCRAM users.
+    // A startup with rejected settings must not persist the cluster id and the SCRAM users.
     settings.check_supported()?;
     storage::maybe_format(&mut draft, &settings)?;
     settings.container_notes = Some(draft.notes);

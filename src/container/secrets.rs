@@ -30,7 +30,7 @@ const USER_VARIABLES: [&str; 6] = [
 const CERTIFICATE_PASSWORD: &str = "KAFKA_CERTIFICATE_PASSWORD";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 
-/// The variables that this module reads, until the listeners are known.
+/// The variables that this module reads, kept until the listeners are known.
 pub struct Variables {
     values: BTreeMap<String, String>,
     used: BTreeSet<String>,
@@ -148,7 +148,7 @@ impl Variables {
         Ok(())
     }
 
-    /// Writes the JAAS entries of one listener, and lists its SCRAM users for the format.
+    /// Writes the JAAS entries of one listener, and lists its SCRAM users for formatting.
     fn add_users(&mut self, draft: &mut Draft, listener: &str) -> Result<(), String> {
         let has_jaas_file = has_jaas_section(draft, listener);
         let prefix = format!("listener.name.{}", listener.to_lowercase());
@@ -264,8 +264,8 @@ pub fn is_node_password(name: &str) -> bool {
     USER_VARIABLES.contains(&name) && name.ends_with("_PASSWORD")
 }
 
-/// Whether the JAAS file of `KAFKA_OPTS` configures the listener. One that exists and cannot be read counts,
-/// so that the start reports it.
+/// Whether the JAAS file of `KAFKA_OPTS` configures the listener. An existing but unreadable file counts, so
+/// that startup reports it.
 fn has_jaas_section(draft: &Draft, listener: &str) -> bool {
     let properties =
         security::jaas::system_properties(draft.variables.get("KAFKA_OPTS").map_or("", String::as_str));

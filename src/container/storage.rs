@@ -1,4 +1,4 @@
-//! Formatting on a container's first start, and the checks that keep it away from data.
+//! Formatting on a container's first start, and the checks that protect existing data.
 //!
 //! Invariant: a directory that holds partitions is never formatted, and neither is a new metadata log beside
 //! such a directory. The node would treat those partitions as strays.
@@ -28,7 +28,7 @@ pub struct Format {
     cluster_id: Option<(String, String)>,
     initial_controllers: Option<String>,
     is_skipped: bool,
-    /// Why a `NAME_FILE` has no value. It stops only a start that has to format.
+    /// Why a `NAME_FILE` has no value. The error is fatal only if a log dir must be formatted.
     unreadable: Option<String>,
     /// Passwords by mechanism and user name.
     pub scram_users: BTreeMap<(String, String), String>,

@@ -1,5 +1,5 @@
-//! Variables and mounted files to settings and formatted directories. `tests/container` runs the image
-//! itself.
+//! Tests how variables and mounted files become settings and formatted directories. `tests/container` runs
+//! the image itself.
 
 use super::*;
 use ::storage::meta_properties::MetaProperties;

@@ -90,7 +90,8 @@ fn unescape(value: &str) -> Result<String, &'static str> {
             '\n' if !is_escaped => line.push_str("\\n"),
             _ if c.is_ascii() => line.push(c),
             _ => {
-                // A backslash before it has no effect, and must not escape the one that is added here.
+                // A backslash before this character has no effect, and must not escape the one that is added
+                // here.
                 line.truncate(line.len() - usize::from(is_escaped));
                 line.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
             }

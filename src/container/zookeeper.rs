@@ -52,7 +52,7 @@ pub fn maybe_convert(draft: &mut Draft) -> Result<(), String> {
     Ok(())
 }
 
-/// Before Kafka 3.0, four keys could take the place of the listeners.
+/// Before Kafka 3.0, four keys could be used instead of `listeners`.
 fn convert_host_and_port(draft: &mut Draft) {
     let keys = ["host.name", "port", "advertised.host.name", "advertised.port"];
     if draft.get("advertised.listeners").is_some() {

@@ -13,7 +13,7 @@ struct Mount {
     point: PathBuf,
     kind: String,
     source: String,
-    /// Those of the mount, then those of its file system.
+    /// The mount options, followed by the filesystem's options.
     options: Vec<String>,
 }
 

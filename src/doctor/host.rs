@@ -1,11 +1,10 @@
-//! The host under examination: its files, below a root that tests replace, and the two facts that only a
-//! system call gives.
+//! Read access to the host: its files, under a root that tests replace, and two results of system calls.
 
 use shards::RingUnavailable;
 use std::path::{Path, PathBuf};
 
 pub struct Host {
-    /// Without symbolic links.
+    /// A canonical path.
     pub root: PathBuf,
     /// The directory in `/proc` of the process whose limits and CPU set count.
     pub process: String,

@@ -1,5 +1,5 @@
-//! `corelog doctor`: checks a host for what slows a node down or endangers its data, and says what to change
-//! and why.
+//! `corelog doctor`: checks a host for settings that slow a node down or endanger its data, and recommends
+//! changes.
 //!
 //! The recommended values are in `deploy/tuning.tsv`, which the appliance applies.
 //!
@@ -46,10 +46,10 @@ pub struct Options {
     is_json: bool,
 }
 
-/// What the checks need of a node's settings.
+/// The node settings that the checks need.
 #[derive(Default)]
 struct Node {
-    /// Absolute.
+    /// The log dirs, as absolute paths.
     dirs: Vec<PathBuf>,
     shards: Option<u16>,
     cpus: Option<Vec<usize>>,

@@ -1,4 +1,4 @@
-//! The checks on hosts made of ordinary files.
+//! Tests the checks against fake `/proc` and `/sys` trees.
 
 use super::*;
 use expect_test::expect;

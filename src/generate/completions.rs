@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use tools::options::{Argument, Opt};
 
-/// What may follow a command. The maps go from a word to its description.
+/// The completions after a command. The maps go from a word to its description.
 #[derive(Default)]
 struct Choices {
     commands: BTreeMap<String, String>,
@@ -234,7 +234,7 @@ mod tests {
     use super::*;
     use crate::cli;
 
-    /// What bash offers for the last word of a line.
+    /// The completions that bash offers for the last word of a line.
     fn complete(line: &str) -> String {
         let words: Vec<String> = line.split(' ').map(quote).collect();
         let [.., previous, current] = &words[..] else { panic!("{line}") };

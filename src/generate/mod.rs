@@ -1,4 +1,4 @@
-//! `corelog generate`: man pages and shell completions, made from the help texts and the tools' option
+//! `corelog generate`: man pages and shell completions, generated from the help texts and the tools' option
 //! tables.
 //!
 //! Invariant: no command or option is listed here, so the output cannot drift from the help.

@@ -96,7 +96,7 @@ impl LogScan {
             holes_above_recovery_point: true,
             is_replicated: false,
         };
-        // Kafka leaves the indexes of these at full size.
+        // Kafka does not trim the preallocated indexes of these logs.
         let is_padded =
             partition.name.kind != DirKind::Current || partition.name.topic == names::METADATA_TOPIC;
         let sidecars = match is_padded || found.clean_shutdown.is_none() {

@@ -221,7 +221,7 @@ impl File for Opened {
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
         let (from, mut content) = (position as usize, lock(&self.0));
-        // After a kill a start writes the end of the metadata log over itself, and its segments may be large.
+        // After a kill startup rewrites the tail of the metadata log in place, and its segments may be large.
         if content.is_same_below(bytes, position)? {
             return Ok(());
         }

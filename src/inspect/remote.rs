@@ -1,7 +1,7 @@
 //! `corelog inspect --remote`: compares the remote store with `__remote_log_metadata`, which it reads from
 //! the cluster as a client.
 //!
-//! Works on a cluster of Kafka's as well, and changes nothing.
+//! It also works on an Apache Kafka cluster, and changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

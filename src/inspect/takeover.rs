@@ -1,5 +1,5 @@
-//! `corelog inspect --takeover DIR...`: whether a node may start on log dirs, what that would change, and
-//! what it would not serve.
+//! `corelog inspect --takeover DIR...`: reports whether a node can start on these log dirs, which changes
+//! startup would make, and which records would be unavailable.
 //!
 //! It runs the same checks as a start (`shards::examine`), with the settings that the directories imply.
 //! `corelog config check` covers the other settings.
@@ -321,8 +321,8 @@ fn metadata_truncations(partition: &PartitionDir) -> Vec<String> {
     truncations(partition, &loaded, &OpenReport { cut: report.cut, ..OpenReport::default() }, None)
 }
 
-/// The offset from which a start takes a hole for a torn write and truncates there: only after an unclean
-/// stop, and only if the topic syncs every record.
+/// The offset from which startup treats a hole as a torn write and truncates there: only after an unclean
+/// shutdown, and only if the topic syncs every record.
 fn torn_from(name: &DirName, found: &LogDir, image: &Image) -> Option<Offset> {
     let is_synced = image.topic_config(&name.topic)?.get("flush.messages").is_some_and(|it| it.trim() == "1");
     let hw = of(&found.high_watermarks, name).filter(|_| is_synced && found.clean_shutdown.is_none())?;

@@ -72,7 +72,7 @@ impl Writer {
         self.counts.dropped_ever.load(Ordering::Relaxed)
     }
 
-    /// Waits until everything put before has been written, but not longer than `limit`.
+    /// Waits until all queued messages have been written, but not longer than `limit`.
     pub fn flush(&self, limit: Duration) {
         let (done, waited) = channel();
         if self.entries.send(Entry::Flush(done)).is_ok() {
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
     use std::sync::{Mutex, OnceLock};
 
-    /// A reader that takes nothing until the gate is open.
+    /// A reader that blocks until `open` is set.
     #[derive(Clone, Default)]
     struct Stalled {
         open: Arc<OnceLock<()>>,
@@ -140,7 +140,7 @@ mod tests {
     impl Write for Stalled {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
             self.open.wait();
-            self.read.lock().expect("sound").push_str(std::str::from_utf8(bytes).expect("text"));
+            self.read.lock().expect("not poisoned").push_str(std::str::from_utf8(bytes).expect("text"));
             Ok(bytes.len())
         }
 
@@ -161,7 +161,7 @@ mod tests {
         writer.flush(Duration::MAX);
         writer.put("behind\n".into());
         writer.flush(Duration::MAX);
-        let read = reader.read.lock().expect("sound").clone();
+        let read = reader.read.lock().expect("not poisoned").clone();
         let expected: String = (0..fits).map(line).collect();
         assert_eq!(read, expected + "5 missing\nbehind\n");
     }

@@ -1,9 +1,9 @@
-//! The fixed limits that a client or an operator can meet. The constants are private to their modules, so
+//! The fixed limits that a client or an operator can hit. The constants are private to their modules, so
 //! their values are read from the source.
 
 use std::path::Path;
 
-/// What is limited, the file, and the constant in it. A constant with `SIZE` or `BYTES` in its name counts
+/// A description, the file, and the constant in it. A constant with `SIZE` or `BYTES` in its name counts
 /// bytes.
 type Limit = (&'static str, &'static str, &'static str);
 

@@ -1,8 +1,8 @@
-//! The problems that only this node's metrics show: the alerts of `deploy/monitoring/alerts.yaml` that
-//! Kafka's admin APIs cannot answer. A problem is shown at once, without the alert's `for`.
+//! Evaluates the alerts of `deploy/monitoring/alerts.yaml` that need this node's metrics, because Kafka's
+//! admin APIs do not expose them. A problem is shown at once, without the alert's `for`.
 //!
 //! Samples are taken only while a console is open. A counter that may have risen before the alert's window
-//! makes only a warning, which says how far back it looks.
+//! causes only a warning, which states the period that it covers.
 
 use crate::admin::metric::{Metric, Value};
 use crate::admin::names;
@@ -16,12 +16,12 @@ struct Rule {
     /// The alert's name in snake case.
     kind: &'static str,
     is_critical: bool,
-    /// Its name for Prometheus.
+    /// The metric's Prometheus name.
     metric: &'static str,
     condition: Condition,
-    /// Follows "Node 1".
+    /// The rest of a headline that starts with "Node 1".
     title: &'static str,
-    /// With the placeholders `{value}`, `{label}` for the series' first label, and `{span}`.
+    /// A template with the placeholders `{value}`, `{label}` for the series' first label, and `{span}`.
     cause: &'static str,
     manual: &'static str,
 }
@@ -30,7 +30,7 @@ struct Rule {
 enum Condition {
     Above(f64),
     Below(f64),
-    /// Above this share of another gauge.
+    /// A gauge exceeds this fraction of another gauge.
     ShareAbove(f64, &'static str),
     /// A counter has risen within these minutes, in a series with one of these label values if any are given.
     Rose(u32, &'static [&'static str]),
@@ -134,7 +134,7 @@ const RULES: &[Rule] = &[
 ];
 
 const WINDOW_MINUTES_DEFAULT: u32 = 5;
-/// A shorter burst of load is no problem.
+/// Shorter bursts of load are not reported.
 const MEAN_SPAN_S_MIN: f64 = 60.0;
 const SAMPLE_SPACING_S: f64 = 30.0;
 /// Covers the longest window.
@@ -146,7 +146,7 @@ static METRICS: LazyLock<Vec<(String, &Metric)>> = LazyLock::new(|| {
     all.filter(|(name, _)| RULES.iter().flat_map(Rule::metrics).any(|used| used == name)).collect()
 });
 
-/// The default is the node's start, when all counters are zero.
+/// Metric values at one time. The default represents the node's start, when all counters are zero.
 #[derive(Default)]
 pub struct Sample {
     uptime_s: f64,
@@ -159,7 +159,7 @@ pub struct Sample {
 pub struct Alerts(VecDeque<Sample>);
 
 impl Sample {
-    /// `view` has the partitions, and was taken without an earlier view.
+    /// `view` must include the partitions, and must have been taken without a baseline view.
     pub fn of(view: &View) -> Self {
         let mut series = BTreeMap::new();
         for (name, metric) in &*METRICS {
@@ -182,7 +182,7 @@ impl Sample {
 }
 
 impl Alerts {
-    /// Each is a `Problem` of `tools/console/web/types/cluster.d.ts`.
+    /// Returns the current problems, each as a `Problem` of `tools/console/web/types/cluster.d.ts`.
     pub fn problems(&mut self, node_id: i32, now: Sample) -> Vec<serde_json::Value> {
         let start = Sample::default();
         let problems = RULES.iter().filter_map(|rule| {

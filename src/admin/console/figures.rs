@@ -1,7 +1,7 @@
-//! The console's routes under `node/`: what only this node can show. `tools/console/web/types/node.d.ts` has
-//! their shapes.
+//! The console's routes under `node/`, which report this node's own metrics.
+//! `tools/console/web/types/node.d.ts` defines the responses.
 //!
-//! Invariant: a topic or group is named only to a user who may describe it.
+//! Invariant: a topic or group is shown only to a user who is authorized to describe it.
 
 use super::alerts::{Alerts, Sample};
 use super::readings::{Counters, Interval, Replica, Replicas, ShardCounters, image, query, round, silent};
@@ -45,7 +45,7 @@ struct Problems {
 struct Readings {
     counters: Option<Interval<Counters>>,
     replicas: Option<Interval<Replicas>>,
-    /// With their times, oldest first.
+    /// Samples with their timestamps, oldest first.
     samples: VecDeque<(i64, Value)>,
 }
 
@@ -165,7 +165,7 @@ impl Figures {
 
     fn topics(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
         let (only, visible) = (call.param("topic"), permissions.topics()?);
-        // As in DescribeLogDirs.
+        // Sizes need Describe on the cluster, as in DescribeLogDirs.
         let shows_sizes = match permissions.check_cluster() {
             Err(failure) if failure.kind != Kind::Denied => return Err(failure),
             checked => checked.is_ok(),
@@ -198,7 +198,7 @@ impl Figures {
             }
         }
         let mut reply = json!({"nodeId": self.facts.node_id, "time": counters.time_ms});
-        // `json!` would copy them.
+        // `json!` would copy the lists.
         (reply["topics"], reply["partitions"]) = (topics.into(), partitions.into());
         Ok(reply)
     }
@@ -307,7 +307,7 @@ fn group_event(event: &GroupEvent, hides_topics: bool) -> Value {
     let mut reason = fields.remove("reason");
     if hides_topics {
         fields.remove("topics");
-        // It names the topics that are missing.
+        // The reason names the topics that are missing.
         reason.take_if(|_| event.message.starts_with("streams group is not ready"));
     }
     json!({"time": event.at.0, "kind": kind, "message": event.message, "reason": reason, "fields": fields})

@@ -1,5 +1,5 @@
-//! Serves the web console on the admin listener. The crate `console` decides; this module bounds what that
-//! may cost.
+//! Serves the web console on the admin listener. The crate `console` handles the requests; this module limits
+//! their resource use.
 //!
 //! Invariants:
 //! - the admin thread never waits for the console, and half of its connections stay free for probes and
@@ -29,13 +29,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{spawn_blocking, spawn_local};
 use tokio::time::{sleep, timeout};
 
-/// From the request's head until the response is sent. More are rejected.
+/// The most requests in flight, each counted from its headers until its response is sent. More are rejected.
 const REQUESTS_COUNT_MAX: usize = super::server::CONNECTIONS_MAX / 2;
 /// Threads that wait for brokers. They inherit the admin thread's background priority.
 const CLUSTER_THREADS_COUNT_MAX: usize = 8;
 const NODE_THREADS_COUNT_MAX: usize = 2;
 const BODY_SIZE_MAX: usize = 2 << 20;
-/// For the body, and again for a free thread.
+/// The timeout for reading the body, and separately for getting a thread.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -47,7 +47,7 @@ pub struct Service {
     is_expiry_scheduled: Rc<Cell<bool>>,
 }
 
-/// A body that counts as a request until it is sent.
+/// A response body that holds its request's permit until it is sent.
 struct Counted {
     body: Bytes,
     _permit: OwnedSemaphorePermit,

@@ -18,9 +18,9 @@ use std::time::{Duration, Instant};
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Just below the page's shortest polling interval.
 const INTERVAL_MIN: Duration = Duration::from_millis(900);
-/// An older reading is no base for current rates.
+/// An older reading is not used as the baseline for rates.
 const INTERVAL_MAX: Duration = Duration::from_secs(10);
-/// Between the two readings that a request takes when there is no base.
+/// The delay between the two readings that a request takes if there is no baseline.
 const FIRST_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The last two readings.
@@ -71,7 +71,7 @@ pub struct Replica {
 }
 
 impl<T> Interval<T> {
-    /// Makes the interval end now, unless it has ended within `INTERVAL_MIN`.
+    /// Takes a new reading, unless the last one is less than `INTERVAL_MIN` old.
     pub fn refresh(slot: &mut Option<Self>, read: impl Fn() -> Result<T, Failure>) -> Result<&Self, Failure> {
         let (before, began_at) = match slot.take() {
             Some(last) if last.ended_at.elapsed() < INTERVAL_MIN => return Ok(slot.insert(last)),
@@ -90,7 +90,7 @@ impl<T> Interval<T> {
         round(count as f64 / self.length.as_secs_f64(), 1)
     }
 
-    /// The part of the interval that a thread was on a CPU.
+    /// The fraction of the interval that a thread was on a CPU.
     pub fn load(&self, before: Duration, after: Duration) -> f64 {
         round(after.saturating_sub(before).div_duration_f64(self.length).min(1.0), 3)
     }
@@ -154,7 +154,7 @@ impl Counters {
 }
 
 impl TopicCounters {
-    /// Zero where a topic was deleted and created again in between.
+    /// The increase since `before`; zero if a topic was recreated and its counters are lower.
     pub fn since(self, before: Self) -> Self {
         Self {
             bytes_in: self.bytes_in.saturating_sub(before.bytes_in),
@@ -218,8 +218,8 @@ pub fn round(value: f64, decimals: i32) -> f64 {
     (value * 10_f64.powi(decimals)).round() / 10_f64.powi(decimals)
 }
 
-/// Where retention or compaction has shrunk the log meanwhile, the new records count with the log's mean
-/// record size.
+/// The records and bytes appended between two reports. If retention or compaction has shrunk the log, the
+/// bytes are estimated from its mean record size.
 fn growth(before: &PartitionReport, after: &PartitionReport) -> (u64, u64) {
     let count = |from: i64, to: i64| u64::try_from(to.saturating_sub(from)).unwrap_or(0);
     let records = if before.is_offline { 0 } else { count(before.log_end.0, after.log_end.0) };

@@ -1,6 +1,6 @@
 //! The Kafka requests of a lag measurement, sent to the inter-broker listener with this broker's credentials.
 //!
-//! Invariant: a broker that fails costs only the results for its own partitions.
+//! Invariant: a broker's failure loses only the results for its own partitions.
 
 use super::Series;
 use crate::log;
@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 const CLIENT_ID: &str = "corelog-group-lag";
 const TIMEOUT: Duration = Duration::from_secs(5);
 const THREADS_COUNT_MAX: usize = 8;
-/// Keeps the turn short in which the leader handles a request.
+/// Bounds the leader's event loop turn for one request.
 const REQUEST_PARTITIONS_COUNT_MAX: usize = 500;
 const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(300);
 
@@ -174,7 +174,7 @@ impl Results {
         Ok(denied)
     }
 
-    /// The end of the current leader epoch is the log end offset, which ClusterAction is enough to read.
+    /// Reads log end offsets with OffsetForLeaderEpoch for the current epoch, which needs only ClusterAction.
     fn read_log_ends(
         &mut self,
         connection: &mut Connection,

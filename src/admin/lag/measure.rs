@@ -1,7 +1,7 @@
 //! One measurement of the lag. It blocks, so it runs on a worker thread.
 //!
-//! A partition's lag is its high watermark less the committed offset. Without a commit it counts from the log
-//! start offset, while the group subscribes to the topic. Commits of a deleted topic do not count.
+//! A partition's lag is its high watermark minus the committed offset. Without a commit it counts from the
+//! log start offset, while the group subscribes to the topic. Commits of a deleted topic do not count.
 
 use super::brokers::{Bounds, Brokers, PartitionId, Queries};
 use super::{Lags, Series};

@@ -22,7 +22,7 @@ use tokio::sync::Mutex;
 use tokio::task::{spawn_blocking, spawn_local};
 
 const SCRAPE_WAIT_MAX: Duration = Duration::from_secs(1);
-/// A result is reused for so long.
+/// How long a result is reused.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// An older result is not reported.
 const AGE_MAX: Duration = Duration::from_secs(300);
@@ -92,7 +92,7 @@ impl Lags {
         }
     }
 
-    /// Keeps the largest lags, which alerts are about.
+    /// Keeps the largest lags, which matter most for alerts.
     fn limited(mut self, series_max: usize) -> Self {
         self.series.sort_by_key(|series| Reverse((series.lag.unwrap_or(0), series.unavailable)));
         self.omitted += self.series.len().saturating_sub(series_max);

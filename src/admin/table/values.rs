@@ -53,7 +53,7 @@ pub fn of_shards(view: &View, of: fn(&ShardReport) -> u64) -> u64 {
     view.cores.iter().filter_map(|core| core.report.shard.as_ref()).map(of).sum()
 }
 
-/// The greatest of all shards.
+/// The maximum over all shards.
 pub fn most(view: &View, of: fn(&ShardReport) -> u64) -> u64 {
     view.cores.iter().filter_map(|core| core.report.shard.as_ref()).map(of).max().unwrap_or(0)
 }
@@ -169,7 +169,7 @@ pub fn states(view: &View, out: &mut Out<'_>, kind: &str, states: &[&str]) {
     states.iter().for_each(|state| out(&[state], groups(view, kind, state).into()));
 }
 
-/// Every API by its name. Kafka counts a Fetch also as that of a consumer or a follower.
+/// Visits each API's counters. As in Kafka, a Fetch also counts as FetchConsumer or FetchFollower.
 fn apis(view: &View, mut see: impl FnMut(&str, &ApiCounts)) {
     for (name, api) in &view.apis {
         see(name, api);
