@@ -547,7 +547,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tool_is_called_by_its_name_or_its_scripts() {
+    fn a_tool_is_found_by_its_name_or_its_script_name() {
         let tool = read("corelog topics --list");
         assert_eq!(tool, Ok(Command::Tool { name: "topics", args: vec!["--list".to_string()] }));
         for script in ["bin/kafka-topics.sh", "kafka-topics", "corelog kafka-topics.sh"] {
@@ -558,7 +558,7 @@ mod tests {
     }
 
     #[test]
-    fn options_of_format_take_their_value_in_every_way_kafkas_do() {
+    fn storage_format_accepts_all_of_kafkas_option_syntaxes() {
         let long = read(
             "kafka-storage.sh format --cluster-id=abc --config f --standalone --feature a=1 --feature b=2",
         );
@@ -672,8 +672,8 @@ mod tests {
             ("corelog cluster recover f --froce", "unexpected argument '--froce'"),
             ("corelog start f g", "unexpected argument 'g'"),
         ] {
-            let refused = read(line).expect_err(line);
-            assert!(refused.contains(words), "{line}: {refused}");
+            let rejection = read(line).expect_err(line);
+            assert!(rejection.contains(words), "{line}: {rejection}");
         }
     }
 }

@@ -58,9 +58,9 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         }
         for (line, key, remark) in rows {
             let origin = if key.starts_with("-D") { "environment:" } else { "--override" };
-            let place = line.map_or(origin.to_owned(), |line| format!("line {line}:"));
+            let location = line.map_or(origin.to_owned(), |line| format!("line {line}:"));
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
-            let _ = writeln!(report, "  {place} {}{remark}", output::visible(&key));
+            let _ = writeln!(report, "  {location} {}{remark}", output::visible(&key));
         }
     };
     let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
@@ -175,9 +175,9 @@ mod tests {
     fn config_check_lists_each_ignored_key_with_its_line() {
         let more = "num.io.threads=9\nlog.retention.hour=1\nzookeeper.connect=a\nretention.ms=5\nsomething.else=1\n\
                     corelog.shard=2\nKAFKA_NUM_PARTITIONS=2\nclear\\u001b[2J=1\nbroker.rack='a'\nsuper.users=User:a\n";
-        let (said, code) = check(more, &[("create.topic.policy.class.name", "x")]);
+        let (printed, code) = check(more, &[("create.topic.policy.class.name", "x")]);
         assert_eq!(
-            said,
+            printed,
             "\
 Rejected:
   --override create.topic.policy.class.name (policies written in Java cannot be loaded; built in is what fr.syalioune.kafka.policy.TopicPolicyEvaluator does)

@@ -162,7 +162,7 @@ pub fn welcome(
         .collect::<Vec<_>>()
     };
     // Clients cannot connect to a wildcard address, so the examples use loopback.
-    let near = addresses(false, "127.0.0.1").into_iter().next().unwrap_or_default();
+    let bootstrap_server = addresses(false, "127.0.0.1").into_iter().next().unwrap_or_default();
     let corelog = output::program();
     let web = console_url().map(|url| format!("console      {url}\n  ")).unwrap_or_default();
     Some(format!(
@@ -171,9 +171,9 @@ pub fn welcome(
          {web}data         {}\n  \
          uses         {uses}\n\n\
          Try:\n  \
-         {corelog} topics --bootstrap-server {near} --create --if-not-exists --topic greetings\n  \
-         echo hello | {corelog} console-producer --bootstrap-server {near} --topic greetings\n  \
-         {corelog} console-consumer --bootstrap-server {near} --topic greetings --from-beginning --max-messages 1\n\n\
+         {corelog} topics --bootstrap-server {bootstrap_server} --create --if-not-exists --topic greetings\n  \
+         echo hello | {corelog} console-producer --bootstrap-server {bootstrap_server} --topic greetings\n  \
+         {corelog} console-consumer --bootstrap-server {bootstrap_server} --topic greetings --from-beginning --max-messages 1\n\n\
          Ctrl-C stops it.\n",
         env!("CARGO_PKG_VERSION"),
         settings::KAFKA_VERSION,

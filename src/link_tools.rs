@@ -22,18 +22,18 @@ pub fn run(dir: &str) -> u8 {
         output::print_error(&format!("corelog: {dir}: {e}"));
         return 1;
     }
-    let (made, code) = make_all(&target, Path::new(dir));
-    output::print(&made, code)
+    let (created, code) = create_links(&target, Path::new(dir));
+    output::print(&created, code)
 }
 
 /// Returns the links that were created, one per line, and the exit code.
-fn make_all(target: &Path, dir: &Path) -> (String, u8) {
-    let (mut made, mut code) = (String::new(), 0);
+fn create_links(target: &Path, dir: &Path) -> (String, u8) {
+    let (mut created, mut code) = (String::new(), 0);
     let scripts = cli::SCRIPTS.into_iter().chain(tools::TOOLS.iter().map(|tool| tool.script));
     for script in scripts.flat_map(|script| [script, script.trim_end_matches(".sh")]) {
         let link = dir.join(script);
-        match make(target, &link) {
-            Ok(()) => drop(writeln!(made, "{}", link.display())),
+        match create_link(target, &link) {
+            Ok(()) => drop(writeln!(created, "{}", link.display())),
             Err(e) => {
                 let is_file = e.kind() == ErrorKind::AlreadyExists;
                 let hint =
@@ -43,16 +43,16 @@ fn make_all(target: &Path, dir: &Path) -> (String, u8) {
             }
         }
     }
-    (made, code)
+    (created, code)
 }
 
-fn make(target: &Path, link: &Path) -> std::io::Result<()> {
+fn create_link(target: &Path, link: &Path) -> std::io::Result<()> {
     match symlink(target, link) {
         Err(e) if e.kind() == ErrorKind::AlreadyExists && link.is_symlink() => {
             std::fs::remove_file(link)?;
             symlink(target, link)
         }
-        made => made,
+        created => created,
     }
 }
 
@@ -64,7 +64,7 @@ mod tests {
     fn every_script_is_linked_with_and_without_sh_and_both_names_act_alike() {
         let dir = std::env::temp_dir().join(format!("corelog-link-tools-{}", std::process::id()));
         std::fs::create_dir_all(&dir).unwrap();
-        let (_, code) = make_all(Path::new("corelog"), &dir);
+        let (_, code) = create_links(Path::new("corelog"), &dir);
         let entries = std::fs::read_dir(&dir).unwrap();
         let names: Vec<String> =
             entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();

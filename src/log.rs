@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn each_format_quotes_what_it_must() {
+    fn each_log_format_quotes_spaces_and_quotation_marks() {
         let fields: &[Field] = &[("dir", &"a b"), ("n", &7)];
         let of = |format| line(format, 0, Level::Warn, "odd \"name\"", fields);
         assert_eq!(of(Format::Human), "00:00:00.000 WARN  odd \"name\"  dir=\"a b\"  n=7\n");

@@ -104,9 +104,9 @@ impl LogDirs {
                 Err(error) => return Err(format!("{}: {error}", path.display())),
             }
         }
-        for (place, path) in all.iter().enumerate() {
-            if dirs.get(place).is_none_or(|dir| dir.path != *path) {
-                dirs.insert(place, LockedDir { path: path.clone(), id: LOST, restarted: None });
+        for (dir_index, path) in all.iter().enumerate() {
+            if dirs.get(dir_index).is_none_or(|dir| dir.path != *path) {
+                dirs.insert(dir_index, LockedDir { path: path.clone(), id: LOST, restarted: None });
             }
         }
         Ok(LogDirs { cluster_id, dirs, locks: notes })

@@ -51,8 +51,8 @@ fn main() -> ExitCode {
     let name = args.next().unwrap_or_default();
     let command = match cli::parse(&name, args) {
         Ok(command) => command,
-        Err(refused) => {
-            output::print_error(&refused);
+        Err(rejection) => {
+            output::print_error(&rejection);
             return ExitCode::from(1);
         }
     };

@@ -359,11 +359,11 @@ pub fn located(
     overrides: &[(String, String)],
     error: &ConfigError,
 ) -> String {
-    let mut places: Vec<String> = Vec::new();
+    let mut locations: Vec<String> = Vec::new();
     for key in keys_of(&error.message) {
         // `node.id` and `broker.id` are synonyms, and only one of them is assigned.
         let is_meant = |name: &str| name == key || (key == "broker.id" && name == "node.id");
-        let place = if let Some((name, _)) = overrides.iter().find(|(name, _)| is_meant(name)) {
+        let location = if let Some((name, _)) = overrides.iter().find(|(name, _)| is_meant(name)) {
             format!("--override {name}")
         } else if let Some(entry) = entries.iter().rev().find(|e| is_meant(&e.key)) {
             let physical = text.split(|b| *b == b'\n').nth(entry.line as usize - 1).unwrap_or_default();
@@ -372,19 +372,19 @@ pub fn located(
         } else {
             continue;
         };
-        if !places.contains(&place) {
-            places.push(place);
+        if !locations.contains(&location) {
+            locations.push(location);
         }
     }
     // An override may cause the conflict even if the message does not name it.
-    let is_of_one_value = error.message.contains(" for configuration ") && !places.is_empty();
-    let is_of_an_override = places.iter().any(|place| place.starts_with("--override "));
-    let mut place = if places.is_empty() { file.to_string() } else { places.join("; ") };
+    let is_of_one_value = error.message.contains(" for configuration ") && !locations.is_empty();
+    let is_of_an_override = locations.iter().any(|location| location.starts_with("--override "));
+    let mut location = if locations.is_empty() { file.to_string() } else { locations.join("; ") };
     if !is_of_one_value && !is_of_an_override && !overrides.is_empty() {
         let keys: Vec<&str> = overrides.iter().map(|(key, _)| key.as_str()).collect();
-        place = format!("{place}, with --override {}", keys.join(", "));
+        location = format!("{location}, with --override {}", keys.join(", "));
     }
-    format!("{place}: {error}")
+    format!("{location}: {error}")
 }
 
 /// The keys that an error message names. A message about a value may quote any text, and has the form `...
@@ -432,16 +432,16 @@ pub mod tests {
     use super::*;
     use std::sync::atomic::{AtomicU32, Ordering};
 
-    fn refused(text: &str, overrides: &[(&str, &str)]) -> String {
+    fn load_error(text: &str, overrides: &[(&str, &str)]) -> String {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let dir = std::env::temp_dir().join(format!("corelog-settings-{}-{number}", std::process::id()));
         std::fs::write(&dir, text).expect("a writable folder");
         let file = dir.to_str().expect("a UTF-8 path").to_string();
         let overrides: Vec<_> = overrides.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect();
-        let said = load(&file, &overrides).expect_err("invalid settings");
+        let printed = load(&file, &overrides).expect_err("invalid settings");
         std::fs::remove_file(&dir).expect("the file exists");
-        said.replace(&file, "FILE")
+        printed.replace(&file, "FILE")
     }
 
     const GOOD: &str = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@localhost:9093\n\
@@ -453,7 +453,7 @@ pub mod tests {
     }
 
     #[test]
-    fn own_keys_take_words_in_any_case() {
+    fn corelog_config_values_are_case_insensitive() {
         let settings = with("corelog.client.telemetry=TRUE \ncorelog.runtime=Epoll", &[]);
         assert_eq!(settings.config.originals()[TELEMETRY], "true");
         assert_eq!(settings.runtime.map(Runtime::name), Some("epoll"));
@@ -465,14 +465,14 @@ pub mod tests {
             assert_eq!(with(&format!("{}={value}", ADMIN.address), &[]).admin.unwrap().address, "[::1]:9404");
         }
         for value in ["https://localhost:9404", "PLAINTEXT://localhost:9404", "localhost:1,localhost:2"] {
-            assert!(refused(GOOD, &[(ADMIN.address, value)]).contains("Must be HOST:PORT"), "{value}");
+            assert!(load_error(GOOD, &[(ADMIN.address, value)]).contains("Must be HOST:PORT"), "{value}");
         }
     }
 
     #[test]
     fn the_metrics_listener_cannot_share_the_port_of_the_admin_listener() {
         for value in ["0.0.0.0:9404", "127.0.0.1:9404"] {
-            assert!(refused(GOOD, &[(METRICS.address, value)]).contains("choose another port"), "{value}");
+            assert!(load_error(GOOD, &[(METRICS.address, value)]).contains("choose another port"), "{value}");
         }
         assert!(
             with("corelog.admin.listener=\ncorelog.metrics.listener=0.0.0.0:9404", &[]).metrics.is_some()
@@ -483,23 +483,23 @@ pub mod tests {
     fn config_error_names_its_location() {
         let wrong = format!("{GOOD}  num.partitions = many\n");
         assert_eq!(
-            refused(&wrong, &[]),
+            load_error(&wrong, &[]),
             "FILE: line 6, column 3: Invalid value many for configuration num.partitions: Not a number of type INT"
         );
-        assert!(refused("a=\\u12\n", &[]).starts_with("FILE: line 1, column "));
-        let said = refused(GOOD, &[("num.partitions", "x")]);
-        assert!(said.starts_with("--override num.partitions: Invalid value x"), "{said}");
+        assert!(load_error("a=\\u12\n", &[]).starts_with("FILE: line 1, column "));
+        let printed = load_error(GOOD, &[("num.partitions", "x")]);
+        assert!(printed.starts_with("--override num.partitions: Invalid value x"), "{printed}");
     }
 
     #[test]
     fn invalid_corelog_key_names_its_location_and_valid_values() {
         assert_eq!(
-            refused(&format!("{GOOD}corelog.runtime=foo\n"), &[]),
+            load_error(&format!("{GOOD}corelog.runtime=foo\n"), &[]),
             "FILE: line 6, column 1: Invalid value foo for configuration corelog.runtime: Must be ring, epoll or glommio"
         );
         for wrong in ["many", "0", "-1", "1025", ""] {
             assert_eq!(
-                refused(GOOD, &[("corelog.shards", wrong)]),
+                load_error(GOOD, &[("corelog.shards", wrong)]),
                 format!(
                     "--override corelog.shards: Invalid value {wrong} for configuration corelog.shards: Must be a number \
                      from 1 to 1024"
@@ -507,12 +507,12 @@ pub mod tests {
             );
         }
         assert_eq!(
-            refused(GOOD, &[("corelog.producers.max", "0")]),
+            load_error(GOOD, &[("corelog.producers.max", "0")]),
             "--override corelog.producers.max: Invalid value 0 for configuration corelog.producers.max: Must be a number from \
              1 to 2147483647"
         );
         assert_eq!(
-            refused(GOOD, &[("corelog.cpus", "3-1")]),
+            load_error(GOOD, &[("corelog.cpus", "3-1")]),
             "--override corelog.cpus: Invalid value 3-1 for configuration corelog.cpus: Must be a list of CPUs such as 0-3,8"
         );
     }
@@ -520,12 +520,12 @@ pub mod tests {
     #[test]
     fn config_conflict_names_every_location() {
         let wrong = format!("{GOOD}replica.lag.time.max.ms=1\n");
-        let said = refused(&wrong, &[("replica.fetch.wait.max.ms", "2")]);
-        let places = "--override replica.fetch.wait.max.ms; FILE: line 6, column 1: requirement failed: replica.fetch.wait";
-        assert!(said.starts_with(places), "{said}");
-        let said = refused(GOOD, &[("controller.listener.names", "OTHER")]);
-        let places = "FILE: line 4, column 1, with --override controller.listener.names: Error creating broker listeners";
-        assert!(said.starts_with(places), "{said}");
-        assert!(refused("node.id=1", &[]).starts_with("FILE: "));
+        let printed = load_error(&wrong, &[("replica.fetch.wait.max.ms", "2")]);
+        let locations = "--override replica.fetch.wait.max.ms; FILE: line 6, column 1: requirement failed: replica.fetch.wait";
+        assert!(printed.starts_with(locations), "{printed}");
+        let printed = load_error(GOOD, &[("controller.listener.names", "OTHER")]);
+        let locations = "FILE: line 4, column 1, with --override controller.listener.names: Error creating broker listeners";
+        assert!(printed.starts_with(locations), "{printed}");
+        assert!(load_error("node.id=1", &[]).starts_with("FILE: "));
     }
 }

@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pattern_means_what_it_means_in_java() {
+    fn object_name_patterns_match_as_in_jmx() {
         let keys = [("type", "BrokerTopicMetrics"), ("name", "BytesInPerSec"), ("topic", "t")];
         for (pattern, is_meant) in [
             ("kafka.server:topic=t,name=BytesInPerSec,type=BrokerTopicMetrics", true),

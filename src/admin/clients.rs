@@ -35,13 +35,13 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
     let mut clients: Vec<&ClientReport> = clients.iter().collect();
     clients.sort_by_key(|client| Reverse(client.pushed_at));
     for client in clients {
-        let mut who = String::new();
+        let mut client_labels = String::new();
         // The source port would create a new series on every reconnect.
         let traits = client.traits.iter().filter(|(name, _)| *name != "client_source_port");
         for (name, value) in traits.filter(|(_, value)| !value.is_empty()) {
-            label(&mut who, name, &value[..value.floor_char_boundary(LABEL_SIZE_MAX)]);
+            label(&mut client_labels, name, &value[..value.floor_char_boundary(LABEL_SIZE_MAX)]);
         }
-        if !seen.insert(hasher.hash_one(&who)) {
+        if !seen.insert(hasher.hash_one(&client_labels)) {
             continue;
         }
         for row in client.series.rows() {
@@ -57,7 +57,7 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
                 row.labels().map(|(key, value)| (sanitize(key), value)).collect();
             labels.sort_by(|(a, _), (b, _)| a.cmp(b));
             labels.dedup_by(|(a, _), (b, _)| a == b);
-            let mut label_text = who.clone();
+            let mut label_text = client_labels.clone();
             for (key, value) in labels {
                 let is_taken = client.traits.iter().any(|(name, _)| *name == key);
                 // Prometheus reserves labels that start with two underscores.

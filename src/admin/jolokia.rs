@@ -227,7 +227,7 @@ impl Call {
                 self.repeat_in(&mut response);
                 response
             }
-            Err(refusal) => error_response(Some(self), &refusal),
+            Err(rejection) => error_response(Some(self), &rejection),
         }
     }
 

@@ -53,7 +53,7 @@ mod tests {
     use crate::admin::table::TABLE;
 
     #[test]
-    fn beans_are_spelled_as_the_exporter_spells_them() {
+    fn prometheus_names_match_the_jmx_exporter() {
         for (bean, attribute, expected) in [
             (
                 "kafka.server:type=BrokerTopicMetrics,name=BytesInPerSec,topic=*",

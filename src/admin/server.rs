@@ -73,7 +73,7 @@ pub struct Endpoint {
 /// A large response, which holds its permit until it is sent.
 struct Large {
     text: String,
-    _room: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl AsRef<[u8]> for Large {
@@ -295,7 +295,7 @@ impl Server {
         match jolokia::of_body(&body.to_bytes(), &query) {
             Ok((calls, true)) => json(&Value::Array(self.jolokia(calls).await), capacity),
             Ok((calls, false)) => json(&self.jolokia(calls).await[0], capacity),
-            Err(refusal) => json(&jolokia::error_response(None, &refusal), capacity),
+            Err(rejection) => json(&jolokia::error_response(None, &rejection), capacity),
         }
     }
 
@@ -309,10 +309,10 @@ impl Server {
         let view = self.take_view(&history, parts).await.map(|view| View { lag, ..view });
         let (mut responses, mut size) = (Vec::new(), 0);
         for operation in calls {
-            let refuse = |operation, class, why| jolokia::error_response(operation, &(500, class, why));
+            let reject = |operation, class, why| jolokia::error_response(operation, &(500, class, why));
             let response = match (&view, operation) {
-                (_, Err(refusal)) => jolokia::error_response(None, &refusal),
-                (Ok(_), Ok(operation)) if size > BULK_VALUES_MAX => refuse(
+                (_, Err(rejection)) => jolokia::error_response(None, &rejection),
+                (Ok(_), Ok(operation)) if size > BULK_VALUES_MAX => reject(
                     Some(&operation),
                     "java.lang.IllegalStateException",
                     "too much asked for at once".to_owned(),
@@ -320,7 +320,7 @@ impl Server {
                 (Ok(view), Ok(operation)) => operation.response(view, &history),
                 (Err(Unresponsive(core)), Ok(operation)) => {
                     let why = format!("core {core} does not answer");
-                    refuse(Some(&operation), "java.util.concurrent.TimeoutException", why)
+                    reject(Some(&operation), "java.util.concurrent.TimeoutException", why)
                 }
             };
             size += jolokia::size_of(&response);
@@ -341,7 +341,7 @@ fn respond(
     text: String,
     capacity: Option<OwnedSemaphorePermit>,
 ) -> HttpResponse {
-    let mut response = Response::new(Full::new(Bytes::from_owner(Large { text, _room: capacity })));
+    let mut response = Response::new(Full::new(Bytes::from_owner(Large { text, _permit: capacity })));
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     response

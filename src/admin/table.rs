@@ -322,16 +322,16 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.log:type=LogManager,name=OfflineLogDirectoryCount", |v, out| one(out, v.cores[0].report.failed_dirs.len()));
     /// 1 if the log directory has failed, else 0.
     gauge("kafka.log:type=LogManager,name=LogDirectoryOffline,logDirectory=*", |v, out| {
-        for (place, dir) in (0..).zip(&v.facts.log_dirs) {
-            out(&[dir], v.cores[0].report.failed_dirs.contains(&place).into());
+        for (dir_index, dir) in (0..).zip(&v.facts.log_dirs) {
+            out(&[dir], v.cores[0].report.failed_dirs.contains(&dir_index).into());
         }
     });
     /// Log directories that are cordoned and take no new replicas.
     gauge("kafka.log:type=LogManager,name=CordonedLogDirectoryCount", |v, out| one(out, v.cores[0].report.cordoned_dirs.len()));
     /// 1 if the log directory is cordoned, else 0.
     gauge("kafka.log:type=LogManager,name=LogDirectoryCordoned,logDirectory=*", |v, out| {
-        for (place, dir) in (0..).zip(&v.facts.log_dirs) {
-            out(&[dir], v.cores[0].report.cordoned_dirs.contains(&place).into());
+        for (dir_index, dir) in (0..).zip(&v.facts.log_dirs) {
+            out(&[dir], v.cores[0].report.cordoned_dirs.contains(&dir_index).into());
         }
     });
     // The log cleaner. Shards correspond to Kafka's cleaner threads.

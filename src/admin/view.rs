@@ -181,8 +181,8 @@ impl View {
         }
         let newest = cores.iter().max_by_key(|core| core.report.image.provenance.last);
         let image = Arc::clone(&newest.expect("a node has cores").report.image);
-        let away = observer.rejected_connections().map(|(reason, count)| ("connection", reason, count));
-        let drops = away.into_iter().chain([("log-line", "slow-reader", log::dropped_count())]).collect();
+        let rejected = observer.rejected_connections().map(|(reason, count)| ("connection", reason, count));
+        let drops = rejected.into_iter().chain([("log-line", "slow-reader", log::dropped_count())]).collect();
         let mut view = View {
             facts: Arc::clone(facts),
             listeners: observer.listeners(),
@@ -238,10 +238,10 @@ impl View {
     ) -> Result<(), Unresponsive> {
         while !open.is_empty() {
             let mut round: Vec<(usize, ReportRequest)> = Vec::new();
-            open.retain(|(core, question)| {
+            open.retain(|(core, request)| {
                 let is_free = round.iter().all(|(other, _)| other != core);
                 if is_free {
-                    round.push((*core, question.clone()));
+                    round.push((*core, request.clone()));
                 }
                 !is_free
             });
@@ -309,23 +309,23 @@ impl View {
 /// Queries several loops concurrently. The results are ordered by loop.
 async fn query_all(
     observer: &Observer,
-    questions: impl Iterator<Item = (usize, ReportRequest)>,
+    requests: impl Iterator<Item = (usize, ReportRequest)>,
 ) -> Result<Vec<(usize, Observation)>, Unresponsive> {
     let mut in_flight = JoinSet::new();
-    for (core, question) in questions {
-        let (sender, told) = oneshot::channel();
+    for (core, request) in requests {
+        let (sender, receiver) = oneshot::channel();
         // The requester may have timed out.
-        observer.ask(core, question, move |seen| drop(sender.send(seen)));
+        observer.ask(core, request, move |seen| drop(sender.send(seen)));
         in_flight.spawn(async move {
-            match tokio::time::timeout(QUERY_TIMEOUT, told).await {
+            match tokio::time::timeout(QUERY_TIMEOUT, receiver).await {
                 Ok(Ok(seen)) => Ok((core, seen)),
                 _ => Err(Unresponsive(core)),
             }
         });
     }
     let mut all = Vec::new();
-    while let Some(answer) = in_flight.join_next().await {
-        all.push(answer.expect("a query task neither panics nor is cancelled")?);
+    while let Some(result) = in_flight.join_next().await {
+        all.push(result.expect("a query task neither panics nor is cancelled")?);
     }
     all.sort_by_key(|(core, _)| *core);
     Ok(all)

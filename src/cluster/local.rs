@@ -46,19 +46,19 @@ struct Node {
 }
 
 /// Runs until a signal arrives or all nodes have exited. Returns the exit code.
-pub fn run(shape: &ClusterOptions) -> Result<u8, String> {
+pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
     signal::block();
     let (signal, signals) = channel();
     std::thread::spawn(move || signal.send(os::wait_for_end_signal()));
-    let folders = prepare(shape)?.into_iter();
-    let client_file = Some(Path::new(&shape.dir).join(CLIENT_FILE)).filter(|file| file.exists());
+    let folders = prepare(spec)?.into_iter();
+    let client_file = Some(Path::new(&spec.dir).join(CLIENT_FILE)).filter(|file| file.exists());
     let security = client_file.as_deref().map(secure::load_client).transpose()?.unwrap_or_default();
-    let mut nodes = folders.map(|folder| Node::start(folder, shape)).collect::<Result<Vec<_>, _>>()?;
-    let (count, mut is_ready, mut is_well) = (nodes.len(), false, true);
-    while is_well && signals.recv_timeout(Duration::from_millis(100)).is_err() {
+    let mut nodes = folders.map(|folder| Node::start(folder, spec)).collect::<Result<Vec<_>, _>>()?;
+    let (count, mut is_ready, mut is_healthy) = (nodes.len(), false, true);
+    while is_healthy && signals.recv_timeout(Duration::from_millis(100)).is_err() {
         nodes.retain_mut(Node::is_running);
-        is_well = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
-        if !is_ready && is_well && nodes.iter().all(|node| node.brokers_count(&security) == Some(count)) {
+        is_healthy = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
+        if !is_ready && is_healthy && nodes.iter().all(|node| node.brokers_count(&security) == Some(count)) {
             is_ready = true;
             let _ = output::print(&welcome(&nodes, client_file.as_deref()), 0);
         }
@@ -69,48 +69,48 @@ pub fn run(shape: &ClusterOptions) -> Result<u8, String> {
             let _ = os::terminate(node.process.id() as i32);
         }
         for node in together {
-            is_well &= node.process.wait().is_ok_and(|status| status.success());
+            is_healthy &= node.process.wait().is_ok_and(|status| status.success());
         }
     }
-    Ok(u8::from(!is_well))
+    Ok(u8::from(!is_healthy))
 }
 
 /// Returns the nodes' folders, which are created and formatted if missing.
-fn prepare(shape: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
-    let failed = |error: std::io::Error| format!("{}: {error}", shape.dir);
-    let dir = std::path::absolute(&shape.dir).map_err(failed)?;
+fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
+    let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
+    let dir = std::path::absolute(&spec.dir).map_err(failed)?;
     let folders = |count: u16| (1..=count).map(|id| dir.join(format!("node-{id}")));
     let found: Vec<PathBuf> = folders(NODES_MAX).take_while(|folder| folder.join(FILE).exists()).collect();
-    if !found.is_empty() && shape.count.is_none_or(|count| usize::from(count) == found.len()) {
-        if shape.is_secure && !dir.join(CLIENT_FILE).exists() {
+    if !found.is_empty() && spec.count.is_none_or(|count| usize::from(count) == found.len()) {
+        if spec.is_secure && !dir.join(CLIENT_FILE).exists() {
             return Err(format!(
                 "the cluster in {} was created without --secure; nothing was touched. Pass another --dir",
-                shape.dir
+                spec.dir
             ));
         }
         let first = settings::load(&found[0].join(FILE).to_string_lossy(), &[])?;
         let has =
             |port: u16| first.config.node.listeners.iter().any(|at| i32::from(at.port) == i32::from(port));
-        if let Some(port) = shape.port.filter(|port| !has(*port)) {
+        if let Some(port) = spec.port.filter(|port| !has(*port)) {
             output::print_error(&format!(
                 "corelog: --port {port} has no effect: the cluster in {} keeps its ports. Remove it, or pass another --dir",
-                shape.dir
+                spec.dir
             ));
         }
         return Ok(found);
     }
     settings::check_list_item(&dir.join(""))
         .map_err(|why| format!("{why}; nothing was touched. Pass another --dir"))?;
-    let count = shape.count.unwrap_or(3);
+    let count = spec.count.unwrap_or(3);
     if std::fs::read_dir(&dir).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(format!(
             "{} is not empty and holds no cluster of {count} nodes; nothing was touched. Pass another --dir",
-            shape.dir
+            spec.dir
         ));
     }
-    let port = shape.port.unwrap_or(PORT_DEFAULT);
+    let port = spec.port.unwrap_or(PORT_DEFAULT);
     // Checked before the files are written, because the directory keeps its ports from then on.
-    if !shape.overrides.iter().any(|(key, _)| key == "listeners") {
+    if !spec.overrides.iter().any(|(key, _)| key == "listeners") {
         let of_controllers = (0..count.min(CONTROLLERS_MAX)).map(|node| port + 10 * node + 1);
         for port in (0..count).map(|node| port + 10 * node).chain(of_controllers) {
             TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
@@ -120,7 +120,7 @@ fn prepare(shape: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
     }
     let mut rng = settings::rng();
     std::fs::create_dir_all(&dir).map_err(failed)?;
-    let secrets = shape.is_secure.then(|| Secrets::create(&dir)).transpose()?;
+    let secrets = spec.is_secure.then(|| Secrets::create(&dir)).transpose()?;
     let (cluster_id, add_scram) =
         (Uuid::random(&mut rng).to_string(), secrets.iter().flat_map(Secrets::users).collect());
     let args = FormatArgs { cluster_id, add_scram, ..FormatArgs::default() };
@@ -142,7 +142,8 @@ fn prepare(shape: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
 }
 
 fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &str) -> String {
-    let address = |id: u16, place: u16| format!("127.0.0.1:{}", first_port + 10 * (id - 1) + place);
+    let address =
+        |id: u16, port_offset: u16| format!("127.0.0.1:{}", first_port + 10 * (id - 1) + port_offset);
     let voters: Vec<String> =
         (1..=count.min(CONTROLLERS_MAX)).map(|id| format!("{id}@{}", address(id, 1))).collect();
     let (role, listener) = match id <= CONTROLLERS_MAX {
@@ -185,8 +186,8 @@ pub(super) fn escaped(path: &Path) -> String {
 }
 
 impl Node {
-    fn start(folder: PathBuf, shape: &ClusterOptions) -> Result<Self, String> {
-        let settings = settings::load(&folder.join(FILE).to_string_lossy(), &shape.overrides)?;
+    fn start(folder: PathBuf, spec: &ClusterOptions) -> Result<Self, String> {
+        let settings = settings::load(&folder.join(FILE).to_string_lossy(), &spec.overrides)?;
         let listener =
             settings.config.node.advertised_broker.first().ok_or("a node has no listener for clients")?;
         let address = format!("{}:{}", listener.host.as_deref().unwrap_or("127.0.0.1"), listener.port);
@@ -199,7 +200,7 @@ impl Node {
             let log = std::fs::File::options().create(true).append(true).open(folder.join(LOG))?;
             let mut command = Command::new(std::env::current_exe()?);
             command.arg("start").arg(folder.join(FILE));
-            command.args(shape.overrides.iter().map(|(key, value)| format!("--override={key}={value}")));
+            command.args(spec.overrides.iter().map(|(key, value)| format!("--override={key}={value}")));
             os::end_with_parent(&mut command);
             // A separate process group keeps Ctrl-C from reaching the node.
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).process_group(0).spawn()
@@ -207,7 +208,7 @@ impl Node {
         let process = spawn().map_err(|error| format!("{}: {error}", folder.display()))?;
         let mut command =
             format!("corelog start {}", output::shell_word(&folder.join(FILE).to_string_lossy()));
-        for (key, value) in &shape.overrides {
+        for (key, value) in &spec.overrides {
             let _ = write!(command, " --override {}", output::shell_word(&format!("{key}={value}")));
         }
         Ok(Self { folder, address, console_url, command, process })
@@ -231,7 +232,7 @@ impl Node {
     fn brokers_count(&self, security: &Security) -> Option<usize> {
         let mut connection =
             Connection::connect_with(&self.address, "corelog", Duration::from_secs(1), security).ok()?;
-        connection.metadata(Some(&[])).ok().map(|answer| answer.brokers.len())
+        connection.metadata(Some(&[])).ok().map(|response| response.brokers.len())
     }
 }
 
@@ -244,18 +245,18 @@ fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {
     if let Some(url) = &nodes[0].console_url {
         let _ = writeln!(text, "\nThe web console is at {url}");
     }
-    let (corelog, mut near) = (output::program(), nodes[0].address.clone());
+    let (corelog, mut bootstrap_server) = (output::program(), nodes[0].address.clone());
     if let Some(file) = client_file.map(|file| output::shell_word(&file.to_string_lossy()).to_string()) {
         let _ = writeln!(
             text,
             "\nIt uses TLS, SCRAM and ACLs. The super user admin and its password are in {file}."
         );
-        let _ = write!(near, " --command-config {file}");
+        let _ = write!(bootstrap_server, " --command-config {file}");
     }
     text + &format!(
         "\nTry:\n  \
-         {corelog} topics --bootstrap-server {near} --create --topic greetings --partitions 6\n  \
-         {corelog} metadata-quorum --bootstrap-server {near} describe --status\n\n\
+         {corelog} topics --bootstrap-server {bootstrap_server} --create --topic greetings --partitions 6\n  \
+         {corelog} metadata-quorum --bootstrap-server {bootstrap_server} describe --status\n\n\
          Ctrl-C stops it.\n"
     )
 }
@@ -268,9 +269,9 @@ mod tests {
     fn a_dir_with_a_comma_is_rejected_before_anything_is_created() {
         let top = std::env::temp_dir().join(format!("corelog-comma-{}", std::process::id()));
         let dir = format!("{0}/a,{0}/b", top.display());
-        let shape =
+        let spec =
             ClusterOptions { count: Some(1), dir, port: None, is_secure: false, overrides: Vec::new() };
-        assert!(prepare(&shape).unwrap_err().contains("has a comma"));
+        assert!(prepare(&spec).unwrap_err().contains("has a comma"));
         assert!(!top.exists());
     }
 }

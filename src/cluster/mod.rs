@@ -58,7 +58,7 @@ fn maintenance_commands() -> impl Iterator<Item = &'static str> {
 /// Returns the exit code.
 pub fn run(command: &Command) -> u8 {
     let done = match command {
-        Command::Start(shape) => local::run(shape),
+        Command::Start(spec) => local::run(spec),
         Command::Recover { file, is_forced } => {
             recover::run(file, *is_forced).map(|text| output::print(&text, 0))
         }
@@ -70,7 +70,7 @@ pub fn run(command: &Command) -> u8 {
 }
 
 fn start(mut args: Args) -> Result<Command, String> {
-    let mut shape = local::ClusterOptions {
+    let mut spec = local::ClusterOptions {
         count: None,
         dir: "cluster".into(),
         port: None,
@@ -89,15 +89,15 @@ fn start(mut args: Args) -> Result<Command, String> {
             number.ok_or_else(|| wrong(&format!("must be a number from 1 to {max}, not '{text}'")))
         };
         match option {
-            "-n" => shape.count = Some(number(value()?, local::NODES_MAX)?),
-            "--dir" => shape.dir = value()?,
-            "--port" => shape.port = Some(number(value()?, 65_000)?),
-            "--secure" if attached.is_none() => shape.is_secure = true,
+            "-n" => spec.count = Some(number(value()?, local::NODES_MAX)?),
+            "--dir" => spec.dir = value()?,
+            "--port" => spec.port = Some(number(value()?, 65_000)?),
+            "--secure" if attached.is_none() => spec.is_secure = true,
             "--override" => _ = start_option(&arg, &mut args, &mut options)?,
             _ => return Err(help::unexpected("cluster start", &arg)),
         }
     }
-    Ok(Command::Start(local::ClusterOptions { overrides: options.overrides, ..shape }))
+    Ok(Command::Start(local::ClusterOptions { overrides: options.overrides, ..spec }))
 }
 
 fn recover(args: Vec<String>) -> Result<Command, String> {

@@ -179,7 +179,7 @@ fn bitnamis_tls_listeners_require_client_certificates_by_default() {
 }
 
 #[test]
-fn the_stored_cluster_id_holds_unless_cluster_id_contradicts_it() {
+fn the_stored_cluster_id_is_kept_and_a_conflicting_cluster_id_variable_fails() {
     let root = Root::new();
     root.start("CLUSTER_ID=first").unwrap();
     root.start("").unwrap();
@@ -244,7 +244,7 @@ fn a_controller_is_standalone_only_if_it_is_its_own_bootstrap_server() {
 }
 
 #[test]
-fn a_pod_without_a_cpu_limit_has_at_most_four_shards_unless_told_otherwise() {
+fn a_pod_without_a_cpu_limit_defaults_to_at_most_four_shards() {
     let shards = |variables: &str| {
         let mut draft = Draft { is_pod_without_cpu_limit: true, ..Root::new().draft(variables) };
         draft.resolve(&Args::default()).unwrap().shards

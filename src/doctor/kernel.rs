@@ -25,9 +25,9 @@ pub fn io_uring(host: &Host, node: &Node) -> Finding {
     match host.ring {
         _ if node.wants_epoll => Finding::skipped("io_uring", "corelog.runtime is epoll"),
         Ok(()) => Finding::ok("io_uring", "available"),
-        Err(refused) => Finding::ok("io_uring", "not available").warn(
+        Err(rejection) => Finding::ok("io_uring", "not available").warn(
             "Without it a node uses epoll, which takes more system calls and hands disk I/O to threads.",
-            &refused.to_string(),
+            &rejection.to_string(),
         ),
     }
 }

@@ -246,7 +246,7 @@ fn without_proc_and_sys_every_check_that_reads_them_is_skipped() {
 }
 
 #[test]
-fn a_directory_name_stays_text_in_both_reports() {
+fn a_directory_name_is_escaped_in_both_reports() {
     let findings = [Finding::ok("file-system", "zfs").warn("Why.", "move").about("/a\"\n\x1b[2J")];
     assert!(text(&findings).starts_with("warning  file-system of /a\"\\n\\u{1b}[2J: zfs\n"));
     let expected = serde_json::json!({"problems": 0, "warnings": 1, "checks": [{

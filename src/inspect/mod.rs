@@ -58,7 +58,7 @@ fn report(dir: &Path) -> io::Result<(String, u8)> {
     if LogDirs::is_in_use(log_dir) {
         out += "A broker runs on it: what it is writing may look like damage.\n";
     }
-    let is_damaged = if is_partition {
+    let is_corrupt = if is_partition {
         let partition = found.partitions.iter().find(|partition| partition.path == dir);
         let partition = partition.ok_or(io::ErrorKind::NotFound)?;
         let scan = LogScan::at(partition, &found, &image)?;
@@ -67,7 +67,7 @@ fn report(dir: &Path) -> io::Result<(String, u8)> {
     } else {
         describe_log_dir(&dir, &found, &image, &mut out)
     };
-    Ok((out, if is_damaged { 2 } else { 0 }))
+    Ok((out, if is_corrupt { 2 } else { 0 }))
 }
 
 /// The result of a full scan of one log.
@@ -177,7 +177,7 @@ fn of(offsets: &Option<Vec<PartitionOffset>>, name: &DirName) -> Option<Offset> 
 
 /// Writes a line for each partition, followed by its faults. Returns whether there were faults.
 fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String) -> bool {
-    let who = match MetaProperties::read(dir) {
+    let identity = match MetaProperties::read(dir) {
         Ok(Some(meta)) => meta.summary(),
         Ok(None) => "no meta.properties: nobody has formatted it".to_owned(),
         Err(why) => why,
@@ -186,11 +186,11 @@ fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String)
         Some(epoch) => format!("stopped cleanly, broker epoch {epoch}"),
         None => "no clean stop".to_owned(),
     };
-    let _ = writeln!(out, "{}: {who}; {stop}", dir.display());
-    let mut is_damaged = false;
+    let _ = writeln!(out, "{}: {identity}; {stop}", dir.display());
+    let mut is_corrupt = false;
     for file in found.unreadable() {
         let _ = writeln!(out, "  {} cannot be read: a start begins it anew", file.file_name());
-        is_damaged = true;
+        is_corrupt = true;
     }
     for name in &found.odd {
         let _ = writeln!(
@@ -218,16 +218,16 @@ fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String)
                     writeln!(out, "{name:width$} {start:>12} {end:>12} {:>8} {bytes:>14}", segments.len());
                 for fault in scan.faults() {
                     let _ = writeln!(out, "  {fault}");
-                    is_damaged = true;
+                    is_corrupt = true;
                 }
             }
             Err(error) => {
                 let _ = writeln!(out, "{name:width$} cannot be read: {error}");
-                is_damaged = true;
+                is_corrupt = true;
             }
         }
     }
-    is_damaged
+    is_corrupt
 }
 
 fn describe_partition(partition: &PartitionDir, found: &LogDir, scan: &LogScan) -> String {
@@ -247,13 +247,13 @@ fn describe_partition(partition: &PartitionDir, found: &LogDir, scan: &LogScan) 
         ("log start", &found.log_starts),
         ("compacted up to", &found.cleaner),
     ];
-    let said: Vec<String> = (checkpoints.iter())
+    let values: Vec<String> = (checkpoints.iter())
         .filter_map(|(what, offsets)| Some(format!("{what} {}", of(offsets, &partition.name)?)))
         .collect();
     let _ = writeln!(
         out,
         "checkpoints: {}",
-        if said.is_empty() { "nothing".to_owned() } else { said.join(", ") }
+        if values.is_empty() { "nothing".to_owned() } else { values.join(", ") }
     );
     let epochs = loaded.epochs.entries().iter();
     let epochs: Vec<String> = epochs.map(|entry| format!("{} from {}", entry.epoch, entry.start)).collect();

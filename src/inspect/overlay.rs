@@ -208,13 +208,13 @@ struct Opened(Arc<Mutex<Content>>);
 impl File for Opened {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
         let content = lock(&self.0);
-        let room = content.len().saturating_sub(position).min(buf.len() as u64) as usize;
+        let readable = content.len().saturating_sub(position).min(buf.len() as u64) as usize;
         match &*content {
-            Content::Below(file, _) => file.read_at(&mut buf[..room], position),
+            Content::Below(file, _) => file.read_at(&mut buf[..readable], position),
             Content::Own(bytes) => {
                 let from = position as usize;
-                buf[..room].copy_from_slice(bytes.get(from..from + room).unwrap_or_default());
-                Ok(room)
+                buf[..readable].copy_from_slice(bytes.get(from..from + readable).unwrap_or_default());
+                Ok(readable)
             }
         }
     }

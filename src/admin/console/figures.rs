@@ -209,8 +209,8 @@ impl Figures {
         if image(&self.observer)?.topic_named("__consumer_offsets").is_some() {
             coordinator = permissions.coordinator(group)?;
             for shard in 0..self.observer.cores_count() - 1 {
-                let question = ReportRequest::GroupEvents(group.into());
-                if let Report::GroupEvents(of_shard) = query(&self.observer, shard, question)?.report {
+                let request = ReportRequest::GroupEvents(group.into());
+                if let Report::GroupEvents(of_shard) = query(&self.observer, shard, request)?.report {
                     events.extend(of_shard);
                 }
             }

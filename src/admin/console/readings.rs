@@ -175,8 +175,8 @@ impl TopicCounters {
 impl Replicas {
     pub fn read(observer: &Observer) -> Result<Self, Failure> {
         let mut replicas = Vec::new();
-        for (shard, question) in observer.partitions_of(&*image(observer)?) {
-            if let Report::Partitions(reports) = query(observer, shard, question)?.report {
+        for (shard, request) in observer.partitions_of(&*image(observer)?) {
+            if let Report::Partitions(reports) = query(observer, shard, request)?.report {
                 replicas.extend(reports.into_iter().map(|report| Replica { shard, report }));
             }
         }
@@ -198,9 +198,9 @@ impl Replica {
 }
 
 /// One query at a time, so that a reading takes only a slice of any shard's turn.
-pub fn query(observer: &Observer, core: usize, question: ReportRequest) -> Result<Observation, Failure> {
+pub fn query(observer: &Observer, core: usize, request: ReportRequest) -> Result<Observation, Failure> {
     let (sender, result) = mpsc::sync_channel(1);
-    observer.ask(core, question, move |seen| drop(sender.try_send(seen)));
+    observer.ask(core, request, move |seen| drop(sender.try_send(seen)));
     result.recv_timeout(QUERY_TIMEOUT).map_err(|_| silent(core))
 }
 

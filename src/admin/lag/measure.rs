@@ -81,11 +81,11 @@ impl Measurer {
     fn read_groups(&self, image: &Image) -> Option<Groups> {
         let mut groups = Groups::default();
         for shard in 0..self.observer.cores_count() - 1 {
-            let mut question = Some(ReportRequest::Positions(None));
-            while let Some(current) = question {
+            let mut request = Some(ReportRequest::Positions(None));
+            while let Some(current) = request {
                 let Report::Positions { slice, next } = self.query(shard, current)? else { return None };
                 groups.add(slice, image);
-                question = next.is_some().then_some(ReportRequest::Positions(next));
+                request = next.is_some().then_some(ReportRequest::Positions(next));
             }
         }
         Some(groups)
@@ -94,8 +94,8 @@ impl Measurer {
     /// Needs no connection, since a broker may be unable to reach its own advertised address.
     fn read_local_bounds(&self, image: &Image) -> Option<HashMap<PartitionId, Bounds>> {
         let mut bounds = HashMap::new();
-        for (shard, question) in self.observer.partitions_of(image) {
-            let Report::Partitions(partitions) = self.query(shard, question)? else { return None };
+        for (shard, request) in self.observer.partitions_of(image) {
+            let Report::Partitions(partitions) = self.query(shard, request)? else { return None };
             bounds.extend(partitions.into_iter().filter(|it| it.is_led).map(|it| {
                 (
                     (it.topic, it.partition),
@@ -106,9 +106,9 @@ impl Measurer {
         Some(bounds)
     }
 
-    fn query(&self, shard: usize, question: ReportRequest) -> Option<Report> {
+    fn query(&self, shard: usize, request: ReportRequest) -> Option<Report> {
         let (sender, receiver) = mpsc::channel();
-        self.observer.ask(shard, question, move |seen| drop(sender.send(seen.report)));
+        self.observer.ask(shard, request, move |seen| drop(sender.send(seen.report)));
         receiver.recv_timeout(SHARD_TIMEOUT).ok()
     }
 }

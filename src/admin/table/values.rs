@@ -60,8 +60,8 @@ pub fn most(view: &View, of: fn(&ShardReport) -> u64) -> u64 {
 
 /// For each log directory, sums `of(uncompacted bytes)` over its uncleanable partitions.
 pub fn uncleanable(view: &View, out: &mut Out<'_>, of: fn(u64) -> u64) {
-    for (place, dir) in (0..).zip(&view.facts.log_dirs) {
-        let there = view.partitions.iter().filter(|partition| partition.dir == place);
+    for (dir_index, dir) in (0..).zip(&view.facts.log_dirs) {
+        let there = view.partitions.iter().filter(|partition| partition.dir == dir_index);
         out(&[dir], there.filter_map(|partition| partition.uncleanable_bytes).map(of).sum::<u64>().into());
     }
 }
