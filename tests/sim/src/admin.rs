@@ -46,11 +46,11 @@ pub struct Admin {
     looks: Link<Tag>,
     /// Topics to keep alive.
     topics_max: usize,
-    /// One step in so many deletes a topic; 0 for none.
+    /// One in this many steps deletes a topic; 0 for none.
     delete_one_in: u64,
-    /// One step in so many changes a topic's settings; 0 for none.
+    /// One in this many steps alters a topic's configs; 0 for none.
     alter_one_in: u64,
-    /// One step in so many moves a partition to another log dir; 0 for none.
+    /// One in this many steps moves a partition to another log dir; 0 for none.
     move_one_in: u64,
     /// Whether some topics are written to through coordinators.
     coordinates: bool,
@@ -104,7 +104,7 @@ impl Admin {
         let live = cx.model.live_topics();
         if live.len() < self.topics_max {
             let number = cx.model.topics.len();
-            // Names are reused, so that a topic meets the leftovers of its predecessor.
+            // Names are reused, so that a new topic encounters the leftover state of a deleted topic.
             let name = format!("t{}", self.made % (self.topics_max + 1));
             if live.iter().any(|topic| cx.model.topics[*topic].name == name) {
                 self.made += 1;

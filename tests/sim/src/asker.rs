@@ -26,7 +26,7 @@ const LARGEST_TIME: i64 = -3;
 enum Question {
     /// ListOffsets for a real or special timestamp.
     Offset(i64),
-    /// The end of an epoch.
+    /// OffsetForLeaderEpoch for this leader epoch.
     Epoch(i32),
 }
 
@@ -74,7 +74,7 @@ impl Asker {
     }
 
     fn ask(&mut self, cx: &mut Cx<'_>) {
-        // Both APIs know topics by name alone.
+        // Both APIs identify topics only by name.
         let mut topics = cx.model.live_topics();
         topics.retain(|topic| !cx.model.topics[*topic].has_namesake);
         if topics.is_empty() || !self.link.connect(cx, ListenerKind::Broker) {

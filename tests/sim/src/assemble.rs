@@ -32,7 +32,7 @@ const DIRS_MAX: usize = 4;
 /// The configuration of a simulated node.
 #[derive(Clone, Debug)]
 pub struct Shape {
-    /// How many shards.
+    /// The shard count.
     pub shards: u16,
     /// The log dirs by their numbers, in the order of `log.dirs`.
     pub dirs: Vec<u16>,
@@ -46,9 +46,9 @@ pub struct Shape {
     pub voters: Option<Vec<Voter>>,
     /// Lines of `server.properties`.
     pub props: Vec<(&'static str, String)>,
-    /// The machine's memory. The less there is, the more is read from disks, and in smaller pieces.
+    /// The machine's memory. With less memory the node reads from disk more often, and in smaller chunks.
     pub memory_bytes: u64,
-    /// Bytes of a segment of the metadata log, below what the settings allow.
+    /// Overrides the metadata log's segment size, with a value below the config's minimum.
     pub metadata_segment_bytes: Option<u32>,
     /// Coordinators leave nearly all work to a later turn or to a job.
     pub has_small_slices: bool,
@@ -126,7 +126,7 @@ impl Shape {
         Some(misled)
     }
 
-    /// `server.properties`, checked.
+    /// The validated `server.properties`.
     #[must_use]
     pub fn config(&self) -> StaticConfig {
         let names: Vec<String> = self.log_dirs().iter().map(|dir| dir.display().to_string()).collect();

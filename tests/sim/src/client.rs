@@ -22,9 +22,9 @@ const ANSWER_WITHIN: u64 = 20_000 * MS;
 pub struct Up {
     /// The node's incarnation.
     pub run: u32,
-    /// How many shards it has.
+    /// The shard count.
     pub shards: u16,
-    /// Whether the broker's listener accepts.
+    /// Whether the broker listener accepts connections.
     pub ready: bool,
 }
 
@@ -45,7 +45,7 @@ pub struct Cx<'a> {
 }
 
 impl Cx<'_> {
-    /// Has the client called back after at most `most` nanoseconds.
+    /// Schedules the client's timer to fire within `most` nanoseconds.
     pub fn timer(&mut self, most: u64) {
         let at = self.queue.now() + 1 + self.rng.below(most);
         self.queue.push(at, Thing::Timer(self.me));
@@ -57,7 +57,7 @@ impl Cx<'_> {
         self.queue.clocks().wall
     }
 
-    /// A version of an API that the broker serves.
+    /// Picks a random version of an API among those that the listener supports.
     pub fn version(&mut self, key: ApiKey, kind: ListenerKind) -> i16 {
         let (min, max) = api::range(key, kind, false).expect("it is served there");
         min + self.rng.below((max - min + 1) as u64) as i16

@@ -22,15 +22,15 @@ use crate::queue::MS;
 pub struct Settings {
     /// The most partitions to read, chosen from all that exist.
     pub partitions_max: usize,
-    /// Whether it opens fetch sessions.
+    /// Whether the consumer opens fetch sessions.
     pub sessions: bool,
     /// Reads every log from start to end, and then is idle.
     pub to_the_end: bool,
-    /// `fetch.max.wait.ms` at most.
+    /// The upper bound of `fetch.max.wait.ms`.
     pub wait_ms_max: u64,
-    /// `fetch.min.bytes` at most.
+    /// The upper bound of `fetch.min.bytes`.
     pub min_bytes_max: u64,
-    /// `max.partition.fetch.bytes` at most.
+    /// The upper bound of `max.partition.fetch.bytes`.
     pub partition_bytes_max: u64,
 }
 
@@ -48,7 +48,7 @@ struct Position {
 /// The purpose of a request.
 enum Tag {
     Fetch(Asked),
-    /// Where a partition's log begins.
+    /// ListOffsets for a partition's log start offset.
     Begin(usize, i32),
 }
 
@@ -153,7 +153,7 @@ impl Consumer {
         let mut version = cx.version(ApiKey::Fetch, ListenerKind::Broker).max(if by_id { 13 } else { 0 });
         let opens = self.settings.sessions && version >= 7 && self.session.is_none() && cx.rng.one_in(2);
         if let Some(session) = self.session {
-            // A session is either by name or by id.
+            // A fetch session cannot switch between topic names and topic ids.
             version = session.version;
         }
         let by_id = version >= 13;
@@ -392,8 +392,7 @@ impl Client for Consumer {
             for position in self.positions.values_mut() {
                 position.hw = 0;
             }
-            // A session outlives its connection; whether it was continued is not known once a request was
-            // lost.
+            // A fetch session outlives its connection, but its epoch is unknown after a lost request.
             self.forget_session();
             self.again(cx, 30 * MS);
         }

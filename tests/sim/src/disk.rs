@@ -1,8 +1,7 @@
-//! A disk in memory that loses what was not synced, runs full, fails, and stops the machine at any operation.
+//! An in-memory disk that can lose unsynced data, fill up, fail, and stop the machine at any operation.
 //!
-//! A crash of the process keeps all that was written. A crash of the machine keeps of each file the synced
-//! bytes and, by chance, pages written later (none, all, the first ones or any), and of each directory the
-//! first few of its pending changes in order.
+//! A process crash keeps all written data. A power loss keeps each file's synced bytes and a random choice of
+//! its unsynced pages (none, all, a prefix or any subset), and a prefix of each directory's pending changes.
 //!
 //! Invariants:
 //! - The machine may stop in any mutating operation, which is then partly applied.
@@ -44,7 +43,7 @@ pub struct SimDisk(Arc<Mutex<State>>);
 
 /// A snapshot of the disk during a mutating operation, to simulate a crash there.
 pub struct Moment {
-    /// The operation's number: those before it are done.
+    /// The operation's sequence number. All earlier operations are complete.
     pub operation: u64,
     /// The path that the operation changes.
     pub path: PathBuf,
@@ -55,7 +54,7 @@ pub struct Moment {
 }
 
 struct State {
-    /// Shared with the moments that are kept.
+    /// Shared copy-on-write with the recorded [`Moment`]s.
     inodes: Vec<Arc<Inode>>,
     start: u32,
     operations: u64,
@@ -64,9 +63,9 @@ struct State {
     now: Timestamp,
     rng: Rng,
     faults: Faults,
-    /// Of all directories together; `None` if space is not counted.
+    /// The total capacity of all directories; `None` for unlimited space.
     capacity_bytes: Option<usize>,
-    /// Held back for [`Disk::use_reserve`] until the process ends. Only a disk with a capacity has any.
+    /// The space reserved for [`Disk::use_reserve`] until the process ends. It is 0 without a capacity.
     reserve_bytes: usize,
     trace: Trace,
     moments: Option<Vec<Moment>>,
@@ -80,9 +79,9 @@ struct SimFile {
 }
 
 const ROOT: usize = 0;
-/// As on the disk of the binary.
+/// The same size as the reserve on a real disk.
 const RESERVE_BYTES: usize = 8 << 20;
-/// Numbers of operations in the trace.
+/// Operation codes in the trace.
 const SYNC: u64 = 2;
 const NEW_FILE: u64 = 5;
 const NEW_DIR: u64 = 9;
@@ -129,7 +128,7 @@ impl SimDisk {
         self.state().moments.take().unwrap_or_default()
     }
 
-    /// How many changing operations there were.
+    /// The number of mutating operations so far.
     #[must_use]
     pub fn operations(&self) -> u64 {
         self.state().operations
@@ -172,7 +171,7 @@ impl SimDisk {
         self.state().stopped
     }
 
-    /// A digest of all changing operations so far.
+    /// A digest of all mutating operations so far.
     #[must_use]
     pub fn digest(&self) -> u64 {
         self.state().trace.digest()
@@ -196,7 +195,7 @@ impl SimDisk {
         self.state().capacity_bytes.is_some()
     }
 
-    /// The `count`th operation of a kind below `dir` from now on fails.
+    /// Fails the `count`th operation of this kind under `dir`, counted from now.
     pub fn fail(&self, kind: Kind, dir: PathBuf, count: u64, reason: Reason) {
         self.state().faults.fail(kind, dir, count, reason);
     }
@@ -214,7 +213,7 @@ impl SimDisk {
         state.stop_after = None;
     }
 
-    /// How many operations met an injected failure since the last start.
+    /// The number of injected failures since the last start.
     #[must_use]
     pub fn faults_met(&self) -> u64 {
         self.state().faults.met()
@@ -331,7 +330,7 @@ impl State {
         self.capacity_bytes.map_or(1 << 40, |all| all.saturating_sub(self.used_bytes()))
     }
 
-    /// Whether the capacity lets a file reach up to `end`.
+    /// Whether there is enough free space to extend a file to `end`.
     fn fits(&mut self, inode: usize, end: usize) -> bool {
         let used = self.file(inode).used_bytes();
         end <= used || end - used <= self.free_bytes()
@@ -342,7 +341,7 @@ impl State {
         self.inodes.len() - 1
     }
 
-    /// Counts an operation that changes something; true if the machine stops within it.
+    /// Counts a mutating operation. Returns whether the machine stops during it.
     fn operation(&mut self, what: u64, path: &Path) -> io::Result<bool> {
         if self.stopped {
             return Err(stopped());

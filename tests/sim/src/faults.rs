@@ -18,9 +18,9 @@ pub enum Kind {
     Read,
     /// A truncation, rename or removal.
     Change,
-    /// A new file, which is a change too.
+    /// Creating a file, which also counts as a `Change`.
     NewFile,
-    /// A new directory, which is a change too.
+    /// Creating a directory, which also counts as a `Change`.
     NewDir,
 }
 
@@ -64,7 +64,7 @@ impl Faults {
         self.full = dir;
     }
 
-    /// The `count`th operation of a kind below `dir` from now on fails.
+    /// Fails the `count`th operation of this kind under `dir`, counted from now.
     pub fn fail(&mut self, kind: Kind, dir: PathBuf, count: u64, reason: Reason) {
         self.due.retain(|due| due.kind != kind);
         self.due.push(Due { kind, dir, count, reason });

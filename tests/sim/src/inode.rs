@@ -32,7 +32,7 @@ pub struct FileNode {
     pub cut: Option<usize>,
     /// The end of the space that `fallocate` has reserved.
     pub allocated: usize,
-    /// When it was written.
+    /// The modification time.
     pub modified: Timestamp,
 }
 
@@ -46,7 +46,7 @@ pub struct DirNode {
     pub pending: Vec<Change>,
 }
 
-/// A change to the names of a directory.
+/// A change to a directory's entries.
 #[derive(Clone)]
 pub enum Change {
     Link(String, usize),
@@ -55,13 +55,13 @@ pub enum Change {
 }
 
 impl FileNode {
-    /// The space that it occupies, in whole pages.
+    /// The file's disk usage, rounded up to whole pages.
     #[must_use]
     pub fn used_bytes(&self) -> usize {
         self.bytes.len().max(self.allocated).next_multiple_of(PAGE_BYTES)
     }
 
-    /// Puts bytes there, not durable yet.
+    /// Writes bytes without syncing them.
     pub fn write(&mut self, bytes: &[u8], position: usize) {
         let (len, end) = (self.bytes.len(), position + bytes.len());
         if bytes.is_empty() {
@@ -158,7 +158,7 @@ impl DirNode {
     }
 }
 
-/// `Vec::resize` with zeros, which goes byte by byte in a build that is not optimised.
+/// Like `Vec::resize` with zeros, but fast in an unoptimised build.
 pub fn resize(bytes: &mut Vec<u8>, len: usize) {
     match len.checked_sub(bytes.len()) {
         Some(more) => bytes.extend_from_slice(&vec![0; more]),
@@ -175,7 +175,7 @@ pub fn used_bytes(inodes: &[Arc<Inode>], inode: usize) -> usize {
     }
 }
 
-/// The name that a path ends with.
+/// The last component of a path.
 pub fn name_of(path: &Path) -> io::Result<String> {
     path.file_name().and_then(|name| name.to_str()).map(str::to_owned).ok_or(ErrorKind::InvalidInput.into())
 }

@@ -1,4 +1,4 @@
-//! Jobs that are interrupted between their file operations, so that the core goes on meanwhile.
+//! Interruptible jobs, whose file operations interleave with the core's turns.
 //!
 //! A job has its own thread, but never runs concurrently with anything else. It may yield to the simulator
 //! before each file operation. The order of events therefore depends only on the seed.
@@ -14,7 +14,7 @@ use protocol::compress::Scratch;
 
 use crate::disk::SimDisk;
 
-/// How far a job has come.
+/// The result of resuming a job.
 pub enum Progress {
     /// The job has yielded before a file operation.
     Paused,
@@ -54,7 +54,7 @@ pub fn pause() {
 }
 
 impl Running {
-    /// A job that has not begun.
+    /// Spawns the job's thread, which waits until it is first resumed.
     #[must_use]
     pub fn new(job: Job, disk: SimDisk, seed: u64) -> Self {
         let (go, go_receiver) = sync_channel::<()>(1);

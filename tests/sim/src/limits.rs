@@ -13,15 +13,15 @@ const BATCH_BYTES_DEFAULT: usize = 1_048_588;
 pub struct Limits {
     /// The lowest `retention.ms`, or `None` without time-based retention.
     pub retention_ms: Option<i64>,
-    /// `retention.bytes`: the least.
+    /// The lowest `retention.bytes`.
     pub retention_bytes: Option<i64>,
-    /// `max.message.bytes`: the least and the most.
+    /// The lowest and highest `max.message.bytes`.
     pub batch_bytes: (usize, usize),
-    /// `internal.segment.bytes`: the least.
+    /// The lowest `internal.segment.bytes`.
     pub segment_bytes: Option<usize>,
     /// `compression.type`: batches may be recompressed.
     pub repacks: bool,
-    /// `message.timestamp.type`: records may not carry their own time.
+    /// `message.timestamp.type`: the broker may replace record timestamps with the log append time.
     pub stamps: bool,
     /// The topic was created with `flush.messages=1`, so acknowledged records are durable.
     pub durable: bool,

@@ -28,7 +28,7 @@ pub struct LogSeen {
     pub dense_end: i64,
 }
 
-/// Reads a partition's log up to the last batch that is whole.
+/// Reads a partition's log up to the last complete batch.
 #[must_use]
 pub fn log_of(files: &Files, topic: &Topic, part: i32) -> LogSeen {
     let mut seen = LogSeen::default();

@@ -23,18 +23,18 @@ use crate::payload::{Found, records_of};
 pub enum TopicState {
     /// Creation was requested, so the topic may exist.
     Creating,
-    /// Acknowledged.
+    /// Creation was acknowledged.
     Live,
     /// Deletion was requested, so the topic may still exist.
     Deleting,
-    /// Its deletion was acknowledged.
+    /// Deletion was acknowledged.
     Deleted,
 }
 
 /// A recreated topic gets a new entry.
 pub struct Topic {
     pub name: String,
-    /// Its id, once known.
+    /// The topic id, or zero until it is known.
     pub id: Uuid,
     pub state: TopicState,
     /// The configs at creation.
@@ -84,7 +84,7 @@ struct Sent {
     /// The connection or idempotent producer, whose records must be in id order.
     lane: u64,
     attempts: u32,
-    /// Its timestamp.
+    /// The record's timestamp.
     at: i64,
     /// For an idempotent producer: the record may appear once per producer identity that sent it.
     once: Option<u32>,
@@ -93,7 +93,7 @@ struct Sent {
 
 #[derive(Default)]
 pub struct Model {
-    /// All topics there ever were.
+    /// All topics, including deleted topics.
     pub topics: Vec<Topic>,
     /// Topic names are reused, so an in-flight request by name may reach a recreated topic.
     pub names_come_again: bool,
@@ -111,13 +111,13 @@ pub struct Model {
 }
 
 impl Model {
-    /// A number for a record about to be sent.
+    /// Allocates a record id.
     pub fn next_id(&mut self) -> u64 {
         self.next_id += 1;
         self.next_id
     }
 
-    /// A number for a connection or an idempotent producer.
+    /// Allocates an ordering id for a connection or an idempotent producer.
     pub fn next_lane(&mut self) -> u64 {
         self.next_lane += 1;
         self.next_lane
@@ -132,7 +132,7 @@ impl Model {
         sent.lane = lane;
     }
 
-    /// An idempotent producer sends a record again under another id, since the node has lost its state.
+    /// Allows one more copy of a record, because its producer resends it with a new producer id or epoch.
     pub fn resend_with_new_id(&mut self, id: u64) {
         if let Some(once) = self.sent.get_mut(&id).and_then(|sent| sent.once.as_mut()) {
             *once += 1;
@@ -145,12 +145,12 @@ impl Model {
         self.sent.get(&id).map(|sent| sent.at)
     }
 
-    /// An id was given to a producer.
+    /// Checks that a producer id was not allocated before.
     pub fn gives_producer(&mut self, id: i64) {
         assert!(id >= 0 && self.producers.insert(id), "producer id {id} was given out before");
     }
 
-    /// Whether a log has a hole: it is read whole at every start.
+    /// Whether any log has a hole. The node scans such a log in full at every start.
     #[must_use]
     pub fn has_holes(&self) -> bool {
         self.topics.iter().flat_map(|topic| &topic.parts).any(|part| !part.holes.is_empty())
@@ -187,7 +187,7 @@ impl Model {
         (0..self.topics.len()).filter(|topic| self.topics[*topic].state == TopicState::Live).collect()
     }
 
-    /// A batch was acknowledged.
+    /// Records the offsets of an acknowledged batch.
     pub fn acked(&mut self, topic: usize, part: i32, base: i64, ids: &[u64]) {
         for (offset, id) in (base..).zip(ids) {
             self.learn(topic, part, (offset, *id), None, "acknowledged");

@@ -22,10 +22,10 @@ use crate::queue::{MS, Queue, Thing};
 /// Accepted connections have slots below this, and outgoing connections use the others.
 pub const SLOTS_COUNT: u64 = 64;
 
-/// Something queued for a client.
+/// A chunk of response data that is queued for a client.
 pub enum Piece {
     Memory(Vec<u8>),
-    /// Bytes shared with others.
+    /// A reference-counted buffer.
     Shared(Bytes),
     /// A range of a file.
     File(FileRef, u64, u32),
@@ -37,7 +37,7 @@ pub struct Conn {
     pub core: u16,
     /// The node's id for the connection.
     pub id: ConnId,
-    /// The node's run that it belongs to.
+    /// The node incarnation that accepted the connection.
     pub run: u32,
     /// Whether the node may still get events for the connection.
     server_open: bool,
@@ -53,12 +53,12 @@ pub struct Conn {
     down_at: u64,
 }
 
-/// All connections there ever were, by number.
+/// All connections by number, including closed connections.
 pub struct Net {
     conns: Vec<Conn>,
     by_id: Map<(u32, u16, ConnId), usize>,
     dice: Dice,
-    /// Latency of one way at most.
+    /// The usual upper bound of the one-way latency, in nanoseconds.
     pub latency_max: u64,
 }
 
@@ -118,7 +118,7 @@ impl Net {
         self.conns[number].client_open
     }
 
-    /// The client sends a frame, without its length.
+    /// Sends a client's frame, which has no size prefix.
     pub fn send(&mut self, queue: &mut Queue, number: usize, frame: &[u8]) {
         let at = self.later(queue.now());
         let conn = &mut self.conns[number];
@@ -126,7 +126,7 @@ impl Net {
         queue.push_of(conn.run, conn.up_at, Thing::Frame(number, BytesMut::from(frame)));
     }
 
-    /// The client closes.
+    /// Closes the client's end.
     pub fn close(&mut self, queue: &mut Queue, number: usize) {
         let at = self.later(queue.now());
         let conn = &mut self.conns[number];
@@ -134,7 +134,7 @@ impl Net {
         queue.push_of(conn.run, conn.up_at.max(at), Thing::Hangup(number));
     }
 
-    /// The connection breaks for both sides.
+    /// Breaks the connection at both ends.
     pub fn cut(&mut self, queue: &mut Queue, number: usize) {
         let at = self.later(queue.now());
         let conn = &self.conns[number];
@@ -174,7 +174,7 @@ impl Net {
         (!conn.is_moving).then_some((conn.core, Event::Closed { conn: conn.id }))
     }
 
-    /// The connection leaves for another core, where it has another id. False if it is closing.
+    /// Starts to move the connection to another core, where it gets a new id. Returns false if it is closing.
     pub fn depart(&mut self, number: usize, to: u16) -> bool {
         let conn = &mut self.conns[number];
         if conn.closing || !conn.server_open {
@@ -220,7 +220,7 @@ impl Net {
         conn.frames.drain(..).map(|frame| Event::Frame { conn: id, frame }).collect()
     }
 
-    /// Queues something for the client.
+    /// Queues response data for the client.
     pub fn queue(&mut self, queue: &mut Queue, number: usize, piece: Piece) {
         let most = if self.dice.one_in(20) { 10 * MS } else { MS / 10 };
         let at = queue.now() + self.dice.below(most);
@@ -234,7 +234,7 @@ impl Net {
         }
     }
 
-    /// To be closed once everything is sent.
+    /// Closes the connection once its queued data is sent.
     pub fn close_when_flushed(&mut self, queue: &mut Queue, number: usize) {
         let at = queue.now();
         let conn = &mut self.conns[number];
@@ -292,7 +292,7 @@ impl Net {
         None
     }
 
-    /// Whether bytes that arrive now find the client.
+    /// Whether the client can still receive on the connection.
     #[must_use]
     pub fn takes_bytes(&self, number: usize) -> bool {
         self.conns[number].client_open
@@ -303,7 +303,7 @@ impl Net {
         std::mem::take(&mut self.conns[number].client_open)
     }
 
-    /// The node has crashed or stopped: every connection of that run ends soon.
+    /// Schedules the disconnect of all clients of an incarnation that has crashed or stopped.
     pub fn node_gone(&mut self, queue: &mut Queue, run: u32) {
         for number in 0..self.conns.len() {
             let conn = &mut self.conns[number];

@@ -10,7 +10,7 @@ use crate::payload::value_of;
 #[derive(Default)]
 pub struct Notes {
     pub events: Vec<Event>,
-    /// Transactions that have written something.
+    /// The number of transactions started.
     pub transactions: u32,
     pub commits: u32,
     /// The number of fenced producers.
@@ -22,13 +22,13 @@ pub struct Notes {
 }
 
 impl Notes {
-    /// A transaction begins.
+    /// Allocates the number of a new transaction.
     pub fn begin(&mut self) -> u32 {
         self.transactions += 1;
         self.transactions
     }
 
-    /// A number for a record.
+    /// Allocates a unique record value.
     pub fn next_value(&mut self) -> Value {
         self.next_value += 1;
         self.next_value
@@ -63,7 +63,7 @@ pub enum Protocol {
     /// Partitions are added explicitly, and an epoch spans many transactions. A late request can corrupt the
     /// next transaction, so a producer that misses a response repeats InitProducerId.
     First,
-    /// KIP-890: writing adds the partition, and each end brings a new epoch.
+    /// KIP-890: Produce adds the partition implicitly, and every EndTxn bumps the producer epoch.
     Second,
 }
 
@@ -105,7 +105,7 @@ pub fn code(code: i16) -> ErrorCode {
     ErrorCode::try_from(code).expect("a known error")
 }
 
-/// The number that a record was given.
+/// Decodes a record's number, and checks that its value is intact.
 pub fn number_of(value: &[u8]) -> Value {
     let number = Value::from_be_bytes(*value.first_chunk().expect("a number was written"));
     assert_eq!(value_of(number, value.len() - 8), value, "the record is as it was sent");

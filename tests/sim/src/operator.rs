@@ -31,11 +31,11 @@ pub type New<'a> = (&'static str, i32, &'a [(&'static str, &'static str)]);
 
 /// An event for a client.
 pub enum Heard {
-    /// Its timer.
+    /// The client's timer has fired.
     Timer,
-    /// Bytes of one of its connections.
+    /// Bytes have arrived on a connection.
     Bytes(usize, Vec<u8>),
-    /// One of its connections is gone.
+    /// A connection has closed.
     Gone(usize),
 }
 
@@ -44,7 +44,7 @@ pub struct Operator {
     pub rng: Rng,
     /// The configuration for the next start.
     pub shape: Shape,
-    /// The node, and what it runs on.
+    /// The node and its simulated machine.
     pub stage: Stage,
     /// The kind of crash that applies when the disk stops within an operation.
     pub crash_at: Crash,
@@ -63,7 +63,7 @@ impl Operator {
     /// Creates a disk and schedules the node's start.
     #[must_use]
     pub fn new(mut rng: Rng, mut shape: Shape) -> Self {
-        // Drawn from a copy, so that a seed has the same faults either way.
+        // Uses a clone of the generator, so that this choice does not change a seed's faults.
         shape.has_small_slices = rng.clone().one_in(2);
         let disk = SimDisk::new(rng.next_u64());
         let net = Net::new(Dice::new(Rng::new(rng.next_u64())));
@@ -227,7 +227,7 @@ pub trait Life {
     /// Delivers an event to a client.
     fn hears(&mut self, client: usize, heard: Heard);
 
-    /// Lets time pass.
+    /// Advances simulated time.
     fn pass(&mut self, ms: u64) {
         let limit = self.operator().stage.queue.now() + ms * MS;
         while let Some((client, heard)) = self.operator().next(limit) {
@@ -235,7 +235,7 @@ pub trait Life {
         }
     }
 
-    /// Lets time pass until the node is ready for clients.
+    /// Advances time until the node is ready for clients.
     fn until_ready(&mut self) {
         for _ in 0..SETTLE_TIMEOUT_MS {
             if self.operator().is_ready() {

@@ -22,13 +22,13 @@ thread_local! {
 
 pub const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 
-/// A record that was found.
+/// A decoded record.
 #[derive(Clone, Copy, Debug)]
 pub struct Found {
     pub offset: i64,
     /// The record id, or 0 if no producer sent this value.
     pub id: u64,
-    /// Its timestamp.
+    /// The record's timestamp.
     pub at: i64,
     /// The leader epoch of its batch.
     pub epoch: i32,
@@ -75,7 +75,7 @@ pub fn damage(batch: &mut [u8], rng: &mut Rng) {
     batch[at] ^= 1 << rng.below(8);
 }
 
-/// The records of a batch, whatever it is compressed with.
+/// Decodes the records of a batch, decompressing them if necessary.
 #[must_use]
 pub fn records_of(batch: &BatchView<'_>) -> Vec<Found> {
     let codec = batch.codec().expect("clients use codecs that there are");

@@ -12,7 +12,7 @@ impl Model {
         known.values().filter_map(|(id, _)| self.time_of(*id)).max().unwrap_or(i64::MIN)
     }
 
-    /// A time at or near that of some record.
+    /// A timestamp within 1 ms of that of a random record.
     #[must_use]
     pub fn some_time(&self, topic: usize, part: i32, rng: &mut Rng) -> i64 {
         let known = &self.topics[topic].parts[part as usize].known;
@@ -21,7 +21,7 @@ impl Model {
         (time + rng.below(3) as i64 - 1).max(0)
     }
 
-    /// The epoch of some record, or one beside it.
+    /// The leader epoch of a random record, or an adjacent epoch.
     #[must_use]
     pub fn some_epoch(&self, topic: usize, part: i32, rng: &mut Rng) -> i32 {
         let known = &self.topics[topic].parts[part as usize].known;

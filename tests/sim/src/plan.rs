@@ -13,19 +13,19 @@ use crate::queue::MS;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fault {
-    /// The run ends now.
+    /// The node crashes immediately.
     Crash(Crash),
-    /// The run ends at the `n`th file operation from now on.
+    /// The node crashes at the `n`th file operation from now.
     CrashAt(Crash, u64),
     /// A clean shutdown and a restart.
     CleanStop,
-    /// A dir is full for a while.
+    /// A log dir is full for `ms`.
     Full { dir: u16, ms: u64 },
-    /// The `n`th operation of a kind in a dir fails.
+    /// The `count`th operation of this kind in a log dir fails.
     Fail { kind: Kind, dir: u16, count: u64, reason: Reason },
     /// A connection breaks.
     Cut,
-    /// A core does nothing for a while.
+    /// A core stalls for `ms`.
     Freeze { core: u16, ms: u64 },
 }
 
@@ -34,7 +34,7 @@ pub struct Plan {
     pub shape: Shape,
     pub producers: Vec<producer::Settings>,
     pub consumers: Vec<consumer::Settings>,
-    /// Topics alive at once.
+    /// The most topics that exist at the same time.
     pub topics_max: usize,
     /// See [`crate::admin::Admin::new`].
     pub delete_one_in: u64,
@@ -48,7 +48,7 @@ pub struct Plan {
     pub length: u64,
     /// One in this many starts has a changed configuration; 0 for none.
     pub change_one_in: u64,
-    /// One step of the administrator in so many moves a partition to another log dir; 0 for none.
+    /// One in this many admin steps moves a partition to another log dir; 0 for none.
     pub move_one_in: u64,
     /// See [`crate::node::RunningNode`].
     pub detour_one_in: u64,

@@ -21,21 +21,20 @@ use crate::queue::MS;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// Sequence numbers, and no record twice.
+    /// `enable.idempotence`.
     pub idempotent: bool,
     /// 0, 1 or -1.
     pub acks: i16,
     /// Whether failed batches are retried.
     pub retries: bool,
-    /// Requests in flight.
+    /// `max.in.flight.requests.per.connection`.
     pub in_flight_max: usize,
-    /// Nanoseconds between requests at most.
+    /// The longest pause between requests, in nanoseconds.
     pub pause: u64,
-    /// Bytes of a record at most.
+    /// The upper bound of a record's size, in bytes.
     pub record_size_max: u64,
-    /// How batches are compressed.
     pub codec: Codec,
-    /// One request in so many holds a broken batch; 0 for none.
+    /// One in this many requests has a corrupt batch; 0 for none.
     pub broken_one_in: u64,
     /// Writes through test coordinators. They report which records are in the log, so retries cause no
     /// duplicates.
@@ -47,7 +46,7 @@ struct Batch {
     sizes: Vec<usize>,
     /// The timestamp of its records.
     at: Timestamp,
-    /// Bytes as sent.
+    /// The encoded size in bytes.
     size: usize,
     was_sent: bool,
     /// The batch was retried.
@@ -92,7 +91,7 @@ enum Tag {
     Batches(Vec<(usize, u64)>),
     /// A Produce that must be rejected.
     Broken,
-    /// An id for this target.
+    /// InitProducerId for this target.
     Id(usize),
 }
 

@@ -50,9 +50,9 @@ pub enum Thing {
     Timer(usize),
     /// The node starts.
     Boot,
-    /// A fault of the plan, by its number.
+    /// The plan's fault with this index starts.
     Fault(usize),
-    /// The fault of that number is over.
+    /// The fault with this index ends.
     Over(usize),
     /// The workload ends.
     Drain,
@@ -156,7 +156,7 @@ impl Queue {
         self.now
     }
 
-    /// Both clocks, as a machine is given them.
+    /// The monotonic and wall clocks, as passed to a state machine.
     #[must_use]
     pub fn clocks(&self) -> Now {
         Now { mono: Mono(self.now), wall: Timestamp(self.wall_begin + (self.now / MS) as i64) }

@@ -21,14 +21,14 @@ pub struct Stage {
     pub store: SimStore,
     /// The node, if it runs.
     pub node: Option<RunningNode>,
-    /// The number of the last start, from 1 on.
+    /// The latest incarnation, counted from 1.
     pub run: u32,
     /// The boot count of the operating system.
     pub system_run: u32,
 }
 
 impl Stage {
-    /// No node runs yet.
+    /// Creates a machine without a running node.
     #[must_use]
     pub fn new(disk: SimDisk, net: Net) -> Self {
         Self {
@@ -42,7 +42,7 @@ impl Stage {
         }
     }
 
-    /// Starts a node on what was read from the disk.
+    /// Starts a node with the identity that was read from its log dirs.
     pub fn start(&mut self, identity: Identity, cast: Cast, dice: Dice) -> &mut RunningNode {
         let mut node = RunningNode::new(self.run, identity, cast, self.disk.clone(), dice, &mut self.queue);
         node.remote.store = self.store.clone();

@@ -1,8 +1,8 @@
 //! The remote store of tiered storage. It outlives the nodes that share it.
 //!
 //! A request takes effect some time after it was sent, and its response arrives later still, so a crash may
-//! fall before or between the two. A request may fail without an effect, or with it: then its response was
-//! lost. A failed copy may leave part of a segment.
+//! fall before or between the two. A failed request may still have taken effect, as if its response was lost.
+//! A failed copy may leave part of a segment.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -42,9 +42,9 @@ pub struct StoreFaults {
     pub delay_ms: u64,
     /// The most extra latency in each direction. Scripted tests have none.
     pub jitter_ms_max: u64,
-    /// One request in so many fails, with or without its effect; 0 for none.
+    /// One in this many requests fails, before or after taking effect; 0 for none.
     pub fail_one_in: u64,
-    /// Every request fails with this, without an effect.
+    /// Every request fails with this error and has no effect.
     pub outage: Option<StoreError>,
 }
 
@@ -90,7 +90,7 @@ impl StoreClient {
         queue.push_of(run, at, Thing::Store(core, token, request));
     }
 
-    /// A request reaches the store.
+    /// Executes a request that has reached the store, and schedules its response.
     pub fn perform(
         &mut self,
         queue: &mut Queue,
@@ -184,7 +184,7 @@ impl Bucket {
 }
 
 impl Object {
-    /// Its batches, up to the first that cannot be parsed.
+    /// The segment's batches, up to the first that cannot be parsed.
     pub fn batches(&self) -> impl Iterator<Item = (Header, Bytes)> + use<> {
         let mut rest = self.log.clone();
         std::iter::from_fn(move || {

@@ -1,6 +1,6 @@
 //! The digest of a run: equal seeds must give equal digests.
 
-/// FNV-1a over what happened, in order.
+/// An FNV-1a hash of the events, in order.
 #[derive(Clone, Copy, Debug)]
 pub struct Trace(u64);
 

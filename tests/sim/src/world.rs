@@ -26,7 +26,7 @@ use crate::queue::{MS, Queue, Thing};
 use crate::stage::Stage;
 use crate::trace::Trace;
 
-/// How long the node may take to be ready, and clients to be done.
+/// The timeout for the node to become ready and for clients to finish.
 const SETTLE_TIMEOUT: u64 = 120_000 * MS;
 
 /// The statistics of a run.
@@ -55,13 +55,13 @@ struct World {
     trace: Trace,
     turns: u64,
     draining: bool,
-    /// How the next stop of the disk ends the run.
+    /// The kind of crash that applies when the disk stops within an operation.
     crash_at: Crash,
     /// A clean shutdown was requested.
     stopping: bool,
     /// The records that had to survive, if the last crash was a power loss.
     durable: Option<Least>,
-    /// The last run ended cleanly: the next finds nothing to repair.
+    /// The last shutdown was clean, so the next start must not repair any log.
     was_clean: bool,
     audited_run: u32,
     verbose: bool,
@@ -355,7 +355,8 @@ impl World {
         self.take_trace();
         if crash == Crash::Machine {
             let durable = self.model.durable(&self.stage.disk.durable_files());
-            // Of two crashes without an audit between them the first one counts: nothing was added since.
+            // After two power losses without an audit in between, the first applies: no records were added
+            // since.
             self.durable.get_or_insert(durable);
         }
         self.was_clean = false;
@@ -365,7 +366,7 @@ impl World {
     fn stopped(&mut self) {
         self.say(format_args!("run {} has stopped", self.stage.run));
         self.take_trace();
-        // A stop before every log was open leaves no marker.
+        // A shutdown before all logs are loaded writes no clean shutdown marker.
         let all_open = self.stage.node.as_ref().is_some_and(|node| node.logs_open);
         self.was_clean = self.stage.disk.faults_met() == 0 && all_open;
         // The next start handles any failure.
@@ -437,7 +438,7 @@ impl World {
         let wall = self.stage.queue.clocks().wall.0;
         self.model.audit(&files, durable.as_ref(), wall);
         if let Some(node) = &self.stage.node {
-            // A crash before the clean stop may have left holes that retention has taken by now.
+            // A crash before the clean shutdown may have left holes that retention has since deleted.
             let may_repair = durable.is_some() || self.model.has_holes();
             for topic in self.model.topics_written(true) {
                 let Topic { id, parts, .. } = &self.model.topics[topic];

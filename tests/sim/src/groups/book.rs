@@ -35,7 +35,7 @@ struct Commit {
 pub struct Book {
     /// The ids of [`TOPICS`].
     pub ids: [Uuid; TOPICS.len()],
-    /// How much longer than [`LATE_MS`] a network may hold a request back.
+    /// The longest network delay of a request beyond [`LATE_MS`].
     pub held_ms_max: u64,
     /// A deposed coordinator may still respond, with stale offsets.
     pub may_be_stale: bool,
@@ -44,7 +44,7 @@ pub struct Book {
     /// All commits that may have been applied. Old ones stay because responses can be read out of order.
     committed: BTreeMap<Part, Vec<Commit>>,
     next: i64,
-    /// Times that a member was given partitions.
+    /// The number of assignments that gave a member new partitions.
     pub assignments: u64,
     /// Commits that were acknowledged.
     pub commits: u64,
@@ -111,7 +111,7 @@ mod tests {
 
     const PART: Part = (0, 0);
 
-    /// Commits two offsets, one after the other; both are granted at 10 and 30.
+    /// Commits two offsets in sequence, which are acknowledged at times 10 and 30.
     fn book() -> Book {
         let mut book = Book::default();
         for sent_at in [0, 20] {

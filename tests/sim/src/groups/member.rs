@@ -92,7 +92,7 @@ pub struct Member {
     is_full: bool,
     /// The subscription has changed since the member joined.
     has_wish: bool,
-    /// Its last request was a commit, which does not keep it in the group.
+    /// The last request was an OffsetCommit or OffsetFetch, which does not extend the member's session.
     owes_heartbeat: bool,
     /// The send time of the last successful request.
     heard_at: u64,
@@ -177,7 +177,7 @@ impl Member {
 
     fn again(&mut self, cx: &mut Cx<'_>, ms: u64) {
         let now = cx.queue.now();
-        // An earlier timer is as good.
+        // A pending timer that fires earlier is sufficient.
         if self.timer_at <= now || self.timer_at > now + ms * MS {
             self.timer_at = now + ms * MS;
             cx.queue.push(self.timer_at, crate::queue::Thing::Timer(self.number));
@@ -437,7 +437,7 @@ impl Member {
             let request = ConsumerGroupHeartbeatRequest {
                 group_id: GROUP.into(),
                 member_id: self.id.clone().into(),
-                // A static member may mean to come back.
+                // A static member may leave temporarily, with epoch -2.
                 member_epoch: if instance.is_some() && cx.rng.one_in(2) { -2 } else { -1 },
                 instance_id: instance,
                 rebalance_timeout_ms: -1,

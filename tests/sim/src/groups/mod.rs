@@ -34,7 +34,7 @@ const REBALANCE_MS: u64 = 5_000;
 const REST_MS: u64 = 5_000;
 pub const HEARTBEAT_MS: u64 = 1_000;
 pub const GROUP: &str = "g";
-/// Topics, with their partitions.
+/// Topic names and partition counts.
 pub const TOPICS: [(&str, i32); 2] = [("t", 3), ("u", 2)];
 
 /// The statistics of a run.
@@ -42,7 +42,7 @@ pub const TOPICS: [(&str, i32); 2] = [("t", 3), ("u", 2)];
 pub struct Report {
     /// Starts of the node.
     pub starts: u32,
-    /// Times that a member was given partitions.
+    /// The number of assignments that gave a member new partitions.
     pub assignments: u64,
     /// Commits that were acknowledged.
     pub commits: u64,
@@ -127,7 +127,7 @@ impl Life {
             ("group.consumer.min.heartbeat.interval.ms", HEARTBEAT_MS.to_string()),
             ("group.consumer.heartbeat.interval.ms", HEARTBEAT_MS.to_string()),
             ("group.consumer.assignors", ["uniform,range", "range"][rng.below(2) as usize].to_owned()),
-            // A killed broker's session is over soon.
+            // A killed broker's session expires quickly.
             ("broker.session.timeout.ms", "1500".to_owned()),
             ("broker.heartbeat.interval.ms", "500".to_owned()),
             ("offsets.retention.check.interval.ms", "3000".to_owned()),

@@ -12,7 +12,7 @@ use protocol::Offset;
 pub struct Parked<A> {
     /// The log end offset after these records.
     pub end: Offset,
-    /// The numbers, one a record.
+    /// One number per record.
     pub numbers: Vec<u64>,
     /// The recipient of the response.
     pub asker: A,

@@ -201,7 +201,7 @@ impl RunningNode {
         }
     }
 
-    /// A job for one of the core's threads.
+    /// Queues a job for one of the core's job threads.
     pub(super) fn job(&mut self, queue: &mut Queue, core: u16, lane: JobQueue, job: Job) {
         if self.hold.jobs {
             self.held_jobs.push((core, job));

@@ -82,7 +82,7 @@ pub struct RunningNode {
     lanes: Map<(u16, u16), u64>,
     /// The partition queries in flight between cores.
     pub questions: Vec<Requester>,
-    /// Empty between turns; kept for its memory.
+    /// Empty between turns. The field only preserves the allocation.
     effects: Effects,
     disk: SimDisk,
     dice: Dice,
@@ -93,7 +93,7 @@ pub struct RunningNode {
     pub outgoing: Option<Vec<(u16, Effect)>>,
     /// The node has reported readiness.
     pub ready: bool,
-    /// Every log that the first metadata named is open.
+    /// All logs of the first metadata image are loaded.
     pub logs_open: bool,
     /// The fatal error, if any.
     pub fatal: Option<String>,
@@ -105,7 +105,7 @@ pub struct RunningNode {
     pub trace: Trace,
     /// One in this many appends takes the slow path; 0 for none.
     pub detour_one_in: u64,
-    /// One job in so many is interrupted; 0 for none.
+    /// One in this many jobs is interruptible; 0 for none.
     pub pause_one_in: u64,
     /// Turns so far.
     pub turns: u64,
@@ -132,7 +132,7 @@ pub struct Seen {
     pub allocated: Vec<(u64, u64)>,
     /// How many messages cores have sent to one another.
     pub messages_count: u64,
-    /// How many connections have left for another shard.
+    /// The number of connection moves between shards.
     pub moves_count: u64,
 }
 
@@ -161,7 +161,7 @@ impl Core {
 }
 
 impl RunningNode {
-    /// Starts the machines of a node.
+    /// Starts the state machines of a node.
     #[must_use]
     pub fn new(
         run: u32,
@@ -269,7 +269,7 @@ impl RunningNode {
         }
     }
 
-    /// The machine of a core that is a shard.
+    /// The state machine of a core, if the core is a shard.
     #[must_use]
     pub fn shard(&self, core: u16) -> Option<&Shard> {
         match &self.cores[usize::from(core)].seat {
@@ -278,7 +278,7 @@ impl RunningNode {
         }
     }
 
-    /// The machine of the quorum's core.
+    /// The state machine of the quorum's core.
     #[must_use]
     pub fn quorum(&self) -> Option<&Quorum> {
         match &self.cores[usize::from(self.shards)].seat {
@@ -333,7 +333,7 @@ impl RunningNode {
         }
     }
 
-    /// A core gets an event.
+    /// Queues an event for a core and schedules its turn.
     pub fn deliver(&mut self, queue: &mut Queue, core: u16, event: Event) {
         self.cores[usize::from(core)].events.push(event);
         let at = queue.now() + self.dice.below(MS / 5);
@@ -386,7 +386,7 @@ impl RunningNode {
         }
     }
 
-    /// A core's turn.
+    /// Runs one turn of a core.
     pub fn turn(&mut self, queue: &mut Queue, net: &mut Net, number: u16, look: BeforeImage<'_>) {
         let place = usize::from(number);
         if self.cores[place].turn_at != Some(queue.now()) {
@@ -489,7 +489,7 @@ impl RunningNode {
             Effect::Close { conn } => net.close_when_flushed(queue, conn_of(net, conn)),
             Effect::Move { conn, to, moved } => {
                 let number = conn_of(net, conn);
-                // A real loop has no such events waiting when it performs effects.
+                // The real event loop has no pending input for a connection when it performs effects.
                 let has_input = self.cores[usize::from(core)].events.iter().any(|event| {
                     matches!(event, Event::Frame { conn: of, .. } | Event::InputClosed { conn: of } if *of == conn)
                 });

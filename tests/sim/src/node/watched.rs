@@ -1,7 +1,7 @@
 //! Lets a checker inspect a shard in mid-pass, before the shard applies new metadata.
 //!
-//! A replica that the metadata removes is gone when the turn ends, and with it whatever it has done in that
-//! turn.
+//! A replica that the metadata removes is gone when the turn ends, so its progress in that turn is only
+//! visible here.
 
 use broker::machine::Machine;
 use broker::messages::event::Event;

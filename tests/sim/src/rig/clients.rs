@@ -30,7 +30,7 @@ pub const OTHER: ListenerId = ListenerId(OTHER_LISTENER);
 /// The controller listener.
 pub const CONTROLLER: ListenerId = ListenerId(CONTROLLER_LISTENER);
 
-/// A client at its end of a connection.
+/// The client side of a connection.
 #[derive(Default)]
 pub(super) struct Client {
     buffer: Vec<u8>,
@@ -102,7 +102,7 @@ impl<R> Copy for Sent<R> {}
 pub struct Raw;
 
 impl Rig {
-    /// Connects to a listener: on that core, unless the listener is the quorum's.
+    /// Connects to a listener on `core`. The controller listener is always on the quorum's core.
     pub fn connect(&mut self, core: u16, listener: ListenerId) -> ConnRef {
         let core = if listener == CONTROLLER { self.running().shards() } else { core };
         let run = self.stage.run;
@@ -112,7 +112,7 @@ impl Rig {
         ConnRef(number)
     }
 
-    /// The core that has the connection, or that it moves to.
+    /// The core that owns the connection, or the target of its move.
     #[must_use]
     pub fn core_of(&self, conn: ConnRef) -> u16 {
         self.stage.net.get(conn.0).core
@@ -144,7 +144,8 @@ impl Rig {
         sent
     }
 
-    /// Sends the same request many times. All arrive in one piece, before the node can stop reading.
+    /// Pipelines `count` copies of a request. All arrive in one read, before the node can mute the
+    /// connection.
     pub fn send_together(
         &mut self,
         conn: ConnRef,
@@ -242,7 +243,7 @@ impl Rig {
         self.produce_value(topic, index, self.now().wall, &vec![b'v'; size]);
     }
 
-    /// Gives a number to the coordinator of a partition.
+    /// Sends a number to the test coordinator of a partition.
     pub fn coordinate(&mut self, topic: Uuid, index: i32, number: u64) -> Sent<ProduceResponse<'static>> {
         let records = pack([(number, 0)].into_iter(), self.now().wall, Codec::None, |batch| batch);
         let partition_data = vec![PartitionProduceData { index, records: Some(records.into()) }];
@@ -286,7 +287,7 @@ impl Rig {
     }
 }
 
-/// The body of a message.
+/// Encodes a message without a header.
 #[must_use]
 pub fn encode<'m, M: Message<'m>>(version: i16, message: &M) -> Vec<u8> {
     let mut body = Vec::new();

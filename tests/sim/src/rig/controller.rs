@@ -41,7 +41,7 @@ impl Controller {
 }
 
 impl Rig {
-    /// Records are added to the metadata, and every shard sees the image.
+    /// Applies metadata records and publishes the new image to every shard.
     pub fn apply(&mut self, records: &[Record]) {
         self.controller.records.extend_from_slice(records);
         let now = self.now();

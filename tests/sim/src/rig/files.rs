@@ -21,7 +21,7 @@ impl Rig {
         &self.stage.disk
     }
 
-    /// The next operation of a kind on a file, or below a directory, fails.
+    /// Fails the next operation of this kind on a file, or under a directory.
     pub fn fail_next(&self, kind: Kind, name: &str, reason: Reason) {
         self.stage.disk.fail(kind, self.path(name), 1, reason);
     }
@@ -37,7 +37,7 @@ impl Rig {
         self.refuse(Kind::NewFile, "");
     }
 
-    /// The disk works again.
+    /// Clears all disk faults.
     pub fn heal(&self) {
         self.stage.disk.heal();
     }
@@ -54,7 +54,7 @@ impl Rig {
         String::from_utf8(self.read(name).unwrap_or_default()).expect("text")
     }
 
-    /// Overwrites a file behind the node's back.
+    /// Overwrites a file without notifying the node.
     pub fn write(&self, name: &str, bytes: &[u8]) {
         let file = self.stage.disk.open(&self.path(name), OpenMode::Truncate).expect("it can be opened");
         file.write_at(bytes, 0).expect("it can be written");

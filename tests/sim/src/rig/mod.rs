@@ -55,7 +55,7 @@ impl Rig {
         rig
     }
 
-    /// One shard of broker 1, which is alone and alive, without topics.
+    /// One shard of broker 1, which is unfenced and the only broker. There are no topics.
     #[must_use]
     pub fn shards(settings: &[(&'static str, &str)]) -> Self {
         Self::shards_of(Shape::with(settings))
@@ -72,7 +72,7 @@ impl Rig {
         rig
     }
 
-    /// A quorum that leads.
+    /// A quorum core that is the active controller.
     #[must_use]
     pub fn quorum(shape: Shape) -> Self {
         Self::new(Cast::Quorum, shape)
@@ -148,7 +148,7 @@ impl Rig {
         let Stage { disk, run, system_run, .. } = &self.stage;
         let (identity, _) = self.shape.identity(disk, u64::from(*run), *system_run)?;
         if self.cast == Cast::Shards {
-            // The quorum's core does that before the first image.
+            // In a complete node, the quorum's core removes the markers before the first image.
             for dir in identity.dirs.iter().filter(|dir| dir.clean && !dir.is_lost()) {
                 remove_clean_shutdown(disk, &dir.path).expect("a sound disk");
             }
@@ -171,7 +171,7 @@ impl Rig {
         self.restart();
     }
 
-    /// The process or the whole machine dies; then the node is started again.
+    /// Restarts the node after a process crash or a power loss.
     pub fn restart_after(&mut self, crash: Crash) {
         self.hold = self.running().hold;
         self.stage.end(crash);
@@ -212,7 +212,7 @@ impl Rig {
         self.stage.node.as_mut().expect("it runs between the steps of a script")
     }
 
-    /// The remote store, which stays over restarts.
+    /// The remote store, which survives restarts.
     pub fn bucket(&self) -> std::sync::MutexGuard<'_, crate::store::Bucket> {
         self.stage.store.bucket()
     }
@@ -269,12 +269,12 @@ impl Rig {
         self.stage.queue.clocks()
     }
 
-    /// Lets time pass.
+    /// Advances simulated time.
     pub fn pass(&mut self, ms: u64) {
         self.run_until(self.stage.queue.now() + ms * MS);
     }
 
-    /// Lets time pass until something holds.
+    /// Advances time until `holds` is true. Panics after a simulated minute.
     pub fn until(&mut self, what: &str, holds: impl Fn(&Self) -> bool) {
         for _ in 0..SETTLE_TIMEOUT_MS {
             if holds(self) {

@@ -7,7 +7,7 @@ use metadata::records::{Record, Resource};
 use metadata::topics::{LeaderRecovery, Partition};
 use protocol::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionIndex, Uuid};
 
-/// A short id.
+/// A fixed id that ends with the byte `last`.
 pub fn uuid(last: u8) -> Uuid {
     let mut bytes = [0; 16];
     bytes[0] = 9;

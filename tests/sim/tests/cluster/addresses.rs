@@ -1,8 +1,8 @@
 //! Host names, and nodes whose addresses change.
 //!
-//! `node1` always leads to machine 1, like the name of a service. A name that a node advertises after a move,
-//! such as `node1-3`, leads there only while a process with that name runs. The name `node1-hidden` leads
-//! nowhere, like the inside of a forwarded port.
+//! `node1` always resolves to machine 1, like a service name. A name that a node advertises after a move,
+//! such as `node1-3`, resolves only while a process with that name runs. `node1-hidden` is never reachable,
+//! like an internal address behind port forwarding.
 
 use broker::messages::peer::{Address, DialError};
 use protocol::Rng;
@@ -14,7 +14,7 @@ use crate::plan::{BROKER_PORT, CONTROLLER_PORT, Fault, Harm, Plan, Target, Work,
 const CHANGES_VOTERS: u64 = 1 << 7;
 
 impl Cluster {
-    /// The machine behind an address, or how a dial to it fails.
+    /// Resolves an address to a machine, or returns the connection error.
     pub fn resolve(&mut self, address: &Address) -> Result<usize, DialError> {
         let name = address.host.strip_prefix("node").map(|rest| rest.split_once('-').unwrap_or((rest, "")));
         let known = name.and_then(|(id, suffix)| Some((id.parse::<usize>().ok()?, suffix)));
@@ -31,8 +31,8 @@ impl Cluster {
         Err(pick(&mut self.rng, &[DialError::Refused, DialError::Unreachable]))
     }
 
-    /// From its next start on, the node advertises another name. A static quorum's controller may advertise
-    /// one that leads nowhere.
+    /// Makes the node advertise a new host name from its next start. A static quorum's controller may
+    /// advertise an unreachable name.
     pub fn move_node(&mut self, number: usize, is_hidden: bool) {
         let shape = &mut self.hosts[number].shape;
         let (node, own) = (shape.config().node, host_of(number as i32));
@@ -48,8 +48,8 @@ impl Cluster {
 
 impl Plan {
     /// One node moves several times, amid the other faults. A dynamic quorum cannot elect a leader whose
-    /// majority needs a voter at an address that is not in the log yet, so the other voters stay where they
-    /// are.
+    /// majority needs a voter at an address that is not in the log yet, so the other voters keep their
+    /// addresses.
     pub fn add_moves(&mut self, rng: &mut Rng) {
         self.keep_voters();
         let target = Target::Node(rng.below(self.nodes.len() as u64) as usize);
@@ -61,7 +61,7 @@ impl Plan {
         self.faults.sort_by_key(|fault| fault.at_ms);
     }
 
-    /// No client adds or removes a voter.
+    /// Prevents clients from adding or removing voters.
     pub fn keep_voters(&mut self) {
         for work in &mut self.clients {
             if let Work::Administer(kinds) = work {

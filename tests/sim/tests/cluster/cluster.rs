@@ -26,9 +26,9 @@ use crate::wires::{Dial, Way, Wires};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Health {
     Whole,
-    /// It has lost nothing, but the controller cannot know that.
+    /// The node has lost no records, but the controller cannot know that.
     Killed,
-    /// It may have lost records.
+    /// The node may have lost records.
     Lossy,
 }
 
@@ -42,7 +42,7 @@ pub struct Host {
     /// The crash that a fault has scheduled, and the downtime after it.
     pub doom: Option<(Crash, u64)>,
     pub is_stopping: bool,
-    /// Without power it does not even refuse connections.
+    /// The machine is powered off, so connection attempts time out.
     pub is_dark: bool,
     system_run: u32,
 }
@@ -74,11 +74,11 @@ pub struct Cluster {
     pub armed: Vec<(Cue, Fault)>,
     /// The number of faults that took effect.
     pub faults_count: u64,
-    /// When the last of them ends.
+    /// The time at which the last fault ends.
     pub faults_end: u64,
     pub turns: u64,
     pub trace: Trace,
-    /// The machine of each run, from run 1 on.
+    /// The machine of each incarnation, starting with incarnation 1.
     pub runs: Vec<usize>,
     pub duplicate: Option<Duplicate>,
     steps: Map<usize, Step>,
@@ -89,7 +89,7 @@ pub struct Cluster {
 pub type Marks = BTreeMap<&'static str, u64>;
 
 impl Cluster {
-    /// Machines that start their nodes as soon as time passes.
+    /// Creates the machines and schedules the start of their nodes.
     pub fn new(plan: Plan) -> Self {
         let mut rng = Rng::new(!plan.seed);
         let host = |shape: &Shape| {
@@ -263,7 +263,7 @@ impl Cluster {
         self.audit.cues.push((Cue::Starts, number));
     }
 
-    /// The run ends without a clean stop.
+    /// Ends the incarnation without a clean shutdown.
     pub fn crash(&mut self, number: usize) {
         let host = &mut self.hosts[number];
         host.health = host.health.max(Health::Killed);

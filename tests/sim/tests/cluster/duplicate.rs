@@ -1,7 +1,7 @@
 //! A second process with the id of a running broker, on a machine and disks of its own.
 //!
-//! It must never be registered, and it must exit. It is the last of `Cluster::hosts` while it lives, and the
-//! audit does not see it. No other fault comes meanwhile: once the real broker's session has ended, the id is
+//! It must never be registered, and it must exit. It is the last of `Cluster::hosts` while it runs, and is
+//! not audited. No other fault is injected meanwhile: once the real broker's session has expired, the id is
 //! free, as in Kafka.
 
 use protocol::Rng;
@@ -12,7 +12,7 @@ use sim::queue::MS;
 use crate::cluster::{Cluster, Host};
 use crate::plan::{BROKER_PORT, Fault, Harm, Plan, Target, pick};
 
-/// It exits after one broker session, which is longer than its registration timeout.
+/// The duplicate exits after one broker session, which is longer than its registration timeout.
 const SESSION_MS: u64 = 9_000;
 const LIFETIME_MS_MAX: u64 = SESSION_MS + 5_000;
 
@@ -25,8 +25,8 @@ pub struct Duplicate {
 }
 
 impl Plan {
-    /// An opening, if there is a broker to duplicate. A static quorum would take the fetches of a voter's
-    /// duplicate for the voter's.
+    /// An initial fault that duplicates a broker, if any is eligible. Static voters are not: the quorum would
+    /// mistake the duplicate's fetches for the voter's.
     pub fn duplicate_a_broker(&mut self, rng: &mut Rng) -> Vec<Fault> {
         let first = if self.nodes[0].dynamic { 0 } else { self.voters.len() as i32 };
         let ids: Vec<i32> = self.brokers.iter().copied().filter(|id| *id >= first).collect();
@@ -56,7 +56,7 @@ impl Cluster {
         self.boot(self.hosts.len() - 1);
     }
 
-    /// Takes the place of the audit after something has happened to the duplicate.
+    /// Checks the duplicate after each of its events, instead of the audit.
     pub fn check_duplicate(&mut self, Duplicate { original, deadline }: Duplicate) {
         let node = self.hosts.last_mut().and_then(|host| host.node.as_mut()).expect("it lives");
         let (run, id, fatal) = (node.run, node.identity.id, node.fatal.clone());
@@ -74,7 +74,7 @@ impl Cluster {
         let host = self.hosts.pop().expect("it lives");
         host.disk.stop();
         host.node.expect("it lives").abandon();
-        // Its run is over, whichever machine is asked.
+        // The machine is removed, so map the incarnation to another, where it also counts as ended.
         self.runs[run as usize - 1] = original;
         self.duplicate = None;
     }

@@ -23,7 +23,7 @@ use crate::tiered::{ONE_NODE, THREE_NODES};
 const DAY_MS: u64 = 86_400_000;
 const DAYS_COUNT: usize = 3;
 const ABRIDGED_DAY_MS: u64 = 80_000;
-/// The NoOp records of the abridged days would fill it.
+/// Small enough that the NoOp records of the abridged days would fill a metadata segment.
 const ABRIDGED_SEGMENT_BYTES: u32 = 32 << 10;
 /// The space that the first segment of [`LOOSE`] occupies on each broker.
 const BALLAST_BYTES: u64 = 1 << 30;
@@ -100,7 +100,7 @@ fn is_freed(host: &Host) -> bool {
 }
 
 impl Cluster {
-    /// Lets a closed segment of a few batches occupy the space of a real one.
+    /// Preallocates space so that a closed segment of a few batches uses as much disk as a full segment.
     fn add_ballast(&mut self) {
         let topic = self.audit.image.topic_named(LOOSE).expect("it was created").id;
         for host in &self.hosts {

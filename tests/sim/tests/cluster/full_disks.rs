@@ -1,9 +1,9 @@
 //! The last phase of some runs: log dirs fill up and stay full, while producers write to every partition.
 //!
-//! L6: a partition with `min.insync.replicas` healthy replicas becomes writable. One with fewer is led by a
-//! healthy replica, and one with none keeps a leader. The part begins when every other fault is over and all
-//! replicas are in sync, so nothing else can be the cause of a violation. Afterwards the disks have space
-//! again, and L1 demands that all replicas rejoin.
+//! L6: a partition with `min.insync.replicas` healthy replicas becomes writable. A partition with fewer is
+//! led by a healthy replica, and a partition with none keeps a leader. The phase begins when every other
+//! fault is over and all replicas are in sync, so nothing else can be the cause of a violation. Afterwards
+//! the disks have space again, and L1 demands that all replicas rejoin.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -23,11 +23,11 @@ use crate::plan::{Work, pick};
 /// Below the largest `replica.lag.time.max.ms`, so that waiting for a full follower is a violation.
 const WRITABLE_MS_MAX: u64 = 25_000;
 const STEP_MS: u64 = 250;
-/// How long the disks stay full at least.
+/// The minimum time for which the disks stay full.
 const FULL_MS_MIN: u64 = 3_000;
 
 impl Life {
-    /// Runs this part on a cluster at rest.
+    /// Runs the full-disk phase once the cluster has converged.
     pub fn outlive_full_disks(&mut self) {
         let (now, faults_end) = {
             let cluster = &self.world.borrow().cluster;
@@ -73,7 +73,7 @@ impl Life {
 }
 
 impl Cluster {
-    /// Fills one log dir on some brokers, never that of the metadata log. Returns whether there was one.
+    /// Fills one log dir on some brokers, never that of the metadata log. Returns whether any was filled.
     fn fill_log_dirs(&mut self) -> bool {
         let mut brokers = self.plan.brokers.clone();
         brokers.sort_by_cached_key(|_| self.rng.next_u64());

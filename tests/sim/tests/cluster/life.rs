@@ -13,7 +13,7 @@ use crate::plan::Plan;
 
 /// The timeout after the last fault starts: the longest fault, the longest timeout, and a minute.
 const SETTLE_TIMEOUT_MS: u64 = 150_000;
-/// Turns of a node at rest in a second: heartbeats, and fetches that come back empty.
+/// The most turns per second of an idle node, which only handles heartbeats and empty fetches.
 const IDLE_TURNS_MAX: u64 = 400;
 
 /// The statistics of a run.
@@ -29,7 +29,7 @@ pub struct Report {
 
 pub struct Life {
     pub world: Rc<RefCell<World>>,
-    /// By their numbers, until they are done.
+    /// Indexed by client number. A finished client is `None`.
     clients: Vec<Option<Pin<Box<dyn Future<Output = ()>>>>>,
 }
 

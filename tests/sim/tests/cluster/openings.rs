@@ -7,7 +7,7 @@ use crate::clients::LOOSE;
 use crate::plan::{BROKER_PORT, Fault, Harm, Plan, Reach, Target, Work, pick};
 
 impl Plan {
-    /// The other faults follow the opening.
+    /// Sometimes prepends a fault sequence to the plan, and postpones the other faults.
     pub fn maybe_add_opening(&mut self, rng: &mut Rng) {
         let opening = match rng.below(16) {
             0..4 => {
@@ -27,8 +27,8 @@ impl Plan {
     }
 }
 
-/// No follower reaches a leader, and one leader after the other stops. So each has epochs that the others
-/// know nothing of, and the first one, who may lead again in the end, has the longest log.
+/// Blocks replication and restarts successive leaders. Each replica then has leader epochs that the others
+/// lack, and the first leader, which may be re-elected, has the longest log.
 fn leaders_take_turns(rng: &mut Rng) -> Vec<Fault> {
     let (mut faults, mut at_ms) = (Vec::new(), 2_000 + rng.below(3_000));
     for _ in 0..2 + rng.below(2) {
@@ -40,8 +40,8 @@ fn leaders_take_turns(rng: &mut Rng) -> Vec<Fault> {
     faults
 }
 
-/// A broker leaves its ISRs, joins them and leaves again, while leaders learn of that from the metadata
-/// alone.
+/// A broker leaves its ISRs, rejoins and leaves again. AlterPartition responses are delayed, so leaders see
+/// the changes only in the metadata.
 fn responses_come_late(rng: &mut Rng, brokers: &[i32]) -> Vec<Fault> {
     let (target, again_ms) = (Target::Node(pick(rng, brokers) as usize), 1_500 + rng.below(2_000));
     let for_ms = again_ms + 200 + rng.below(1_000);

@@ -13,8 +13,8 @@ use crate::plan::{Fault, Harm, Plan, Reach, Target, Weather, Work};
 
 const SESSION_MS: u64 = 9_000;
 
-/// The plan of the first seed with so many controllers and nodes, of which the last three or more are
-/// brokers; without faults.
+/// The plan of the first seed with these controller and node counts, without faults. The last three or more
+/// nodes are brokers.
 pub fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> Plan {
     let fits = |plan: &Plan| {
         (plan.voters.len(), plan.nodes.len(), plan.nodes[0].dynamic)
@@ -58,7 +58,7 @@ impl Life {
         })
     }
 
-    /// How many partitions a node leads by its own belief.
+    /// The number of partitions that a node leads according to its local state.
     fn led_count(&self, number: usize) -> usize {
         self.on(|cluster| {
             let node = cluster.hosts[number].node.as_ref().expect("it runs");
@@ -108,7 +108,7 @@ fn a_voter_with_a_full_metadata_disk_gives_up_leadership_and_rejoins() {
 fn a_broker_only_node_whose_disk_hangs_gives_up_leadership_and_rejoins() {
     let mut life = Life::with_topics(&plan(3, 6, false));
     let hung = life.some_leader();
-    // The election makes it write `quorum-state`.
+    // The election makes the node write `quorum-state`.
     life.on(|cluster| {
         cluster.hosts[hung].node.as_mut().expect("it runs").hold = Hold { jobs: true, ..Hold::default() }
     });

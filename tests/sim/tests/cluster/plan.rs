@@ -41,7 +41,7 @@ pub enum Target {
     Next(Cue),
 }
 
-/// A moment at which a fault is likely to do harm.
+/// A fault trigger: a moment at which a fault is likely to expose a bug.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Cue {
     Starts,
@@ -73,7 +73,7 @@ const CUES: [Cue; 8] = [
 /// The part of a node's traffic that is blocked.
 #[derive(Clone, Copy, Debug)]
 pub struct Reach {
-    /// The others, a bit for each node; the highest stands for all clients.
+    /// The affected peers, with one bit per node. The highest bit stands for all clients.
     pub others: u8,
     pub is_deaf: bool,
     pub is_mute: bool,
@@ -84,32 +84,32 @@ pub struct Reach {
 /// The kind of a fault.
 #[derive(Clone, Copy, Debug)]
 pub enum Harm {
-    /// The run ends within so many operations on the disk; with 0 at once.
+    /// The node crashes within this many disk operations, or immediately for 0.
     Crash(Crash, u64),
     Stop,
-    /// A node that is only a broker comes back with empty disks.
+    /// A broker-only node restarts with empty disks.
     Wipe,
     /// Stalls one core, or all.
     Freeze(Option<u16>),
     Partition(Reach),
-    /// Packets are lost and sent again.
+    /// Packets are lost and retransmitted.
     Loss,
-    /// Some connections carry nothing, while new ones do.
+    /// Some existing connections stall, while new connections work.
     Stall,
-    /// Its requests of one kind arrive, and their responses are held up.
+    /// The responses to the node's requests of this API are delayed.
     Late(ApiKey),
     /// Some connections break.
     Reset,
-    /// The wall clock is set by so many milliseconds.
+    /// The wall clock is stepped by this many milliseconds.
     Jump(i64),
-    /// No write and no sync ends.
+    /// Syncs hang, and sometimes appends too.
     SlowDisk,
     FullDisk,
     /// The `n`th operation of a kind fails; the node is started again later.
     BrokenDisk(Kind, u64),
-    /// A second process starts with its id (`duplicate`).
+    /// A second process starts with the same `node.id` (`duplicate`).
     Duplicate,
-    /// It advertises another host name from its next start on (`addresses`).
+    /// The node advertises another host name from its next start (`addresses`).
     NewAddress {
         is_hidden: bool,
     },
@@ -128,16 +128,16 @@ pub struct Fault {
 pub enum Work {
     Produce(&'static str),
     Read(&'static str),
-    /// Under the transactional id of that number.
+    /// Runs transactions with the transactional id of this number.
     Transact(u64),
     Member,
     Zombie,
-    /// With these kinds of steps, a bit for each.
+    /// Sends admin requests. Each bit enables one kind of request.
     Administer(u64),
     /// Sets and deletes broker defaults that tiered topics inherit.
     ChangeDefaults,
     ShareMember,
-    /// Follows the share group's start offsets.
+    /// Monitors the share group's start offsets.
     ShareMonitor,
 }
 
@@ -146,12 +146,12 @@ pub struct Plan {
     /// Seeds the remaining choices: latencies, client behaviour and data loss.
     pub seed: u64,
     pub weather: Weather,
-    /// By their ids, from 0 on.
+    /// Indexed by node id.
     pub nodes: Vec<Shape>,
     pub brokers: Vec<i32>,
     /// The controllers.
     pub voters: Vec<Voter>,
-    /// Every replica syncs what it writes: all may lose power at once.
+    /// Every replica syncs each write, so all nodes may lose power at once.
     pub is_synced: bool,
     pub clients: Vec<Work>,
     pub faults: Vec<Fault>,

@@ -26,7 +26,7 @@ pub struct ShareGroup {
     pub has_dead_letters: bool,
 }
 
-/// What the group's clients have seen.
+/// The events that the share group's clients have observed.
 #[derive(Default)]
 pub struct ShareHistory {
     pub events: Vec<Event>,
@@ -34,7 +34,7 @@ pub struct ShareHistory {
     pub sessions_count: u32,
     /// By partition, the highest start offset that was described.
     pub starts: BTreeMap<i32, i64>,
-    /// The high watermarks over time: when, the partition, the offset.
+    /// Samples of the high watermarks: time, partition and offset.
     pub ends: Vec<(u64, i32, i64)>,
     /// ShareFetches without a response: the partition, its start offset before, and until when the broker may
     /// have handled it.
@@ -79,8 +79,8 @@ impl Plan {
 }
 
 impl Life {
-    /// The group drains its partitions. After a kill of all nodes nothing may come again. Then the history is
-    /// checked.
+    /// Drains the share-partitions, kills all nodes, drains again to detect redeliveries, and checks the
+    /// history.
     pub fn finish_share_group(&mut self, group: ShareGroup) {
         self.add(Client::drain_share_group);
         self.settle();
@@ -136,7 +136,7 @@ fn check(world: &mut World, group: ShareGroup) {
     );
 }
 
-/// The records that the group's isolation level shows.
+/// The records that are visible at the group's isolation level.
 fn visible_records(world: &World, group: ShareGroup) -> BTreeSet<Record> {
     let mut records = BTreeSet::new();
     if group.reads_committed {

@@ -16,7 +16,7 @@ use crate::life::{Life, Report};
 use crate::plan::{Fault, Harm, Plan, Target, Weather, Work, pick};
 use crate::{live_by, outages, sum_up};
 
-/// How the three topics of the clients are tiered.
+/// The tiered storage settings of the three client topics.
 #[derive(Clone, Copy, Debug)]
 pub struct Tiers {
     pub faults: StoreFaults,
@@ -38,13 +38,13 @@ impl Tiers {
 }
 
 impl Plan {
-    /// Every other topic is synced, so all nodes may lose power at once. `__remote_log_metadata` is left as
-    /// the brokers create it.
+    /// Whether all nodes may lose power at once while `__remote_log_metadata` keeps its default configs. All
+    /// other topics are then synced.
     pub fn loses_remote_metadata(&self) -> bool {
         self.is_synced && self.tiers.is_some()
     }
 
-    /// Tiered topics that keep next to nothing locally, with a healthy store and no faults.
+    /// A plan with minimal local retention, a healthy remote store and no faults.
     pub fn offloading(seed: u64, layout: (i32, i32, i32)) -> Self {
         let tiers =
             Tiers { faults: StoreFaults::default(), local_retention_ms: "1500", local_retention_bytes: "-2" };
@@ -79,7 +79,7 @@ impl Plan {
 }
 
 impl Life {
-    /// With a healthy store everything is copied, deleted locally, and cleaned up.
+    /// Heals the remote store, and waits until all segments are copied, deleted locally and cleaned up.
     pub fn settle_tiers(&mut self) {
         self.on(|cluster| cluster.audit.store.bucket().faults = StoreFaults::default());
         for waited_s in 0.. {
@@ -103,7 +103,7 @@ impl Life {
         Self::with_topics(&plan)
     }
 
-    /// Appends so many batches to partition 0 of [`KEPT`], and lets them be copied and deleted.
+    /// Appends `count` batches to partition 0 of [`KEPT`], and waits for remote copying and local retention.
     pub fn produce(&mut self, count: usize) {
         self.add(async move |mut client| {
             for _ in 0..count {
@@ -125,7 +125,7 @@ impl Life {
         panic!("L3 a client is not done");
     }
 
-    /// Everything is offloaded, and a consumer gets every record.
+    /// Waits until all segments are offloaded, and checks that a consumer gets every record.
     pub fn drain_tiers(mut self) -> Report {
         self.settle();
         self.settle_tiers();
@@ -142,13 +142,14 @@ impl Life {
         })
     }
 
-    /// The leader of that partition, and a follower.
+    /// The leader and a follower of partition 0 of [`KEPT`].
     fn roles(&self) -> (usize, usize) {
         let leader = self.on(|cluster| cluster.audit.leader_of(KEPT)).expect("it has one");
         (leader, 1 + leader % 3)
     }
 
-    /// A consumer gets every record, and no replica has more than one segment beyond its local retention.
+    /// Checks that a consumer gets every record, and that no replica has more than one segment beyond its
+    /// local retention.
     fn check_all_served_and_offloaded(mut self, local_bytes_max: u64) {
         self.settle();
         self.add(async |mut client| client.drain().await);
@@ -245,7 +246,7 @@ fn a_new_replica_is_in_sync_after_copying_only_the_local_tail() {
 #[test]
 fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
     let mut life = Life::tiered("1", false);
-    // A follower that is away while `segment.bytes` changes rolls the same batches by the new value.
+    // A follower that is down while `segment.bytes` changes rolls the same batches at the new size.
     life.produce(4);
     let (leader, follower) = life.roles();
     life.inflict(follower, Harm::Stop, 9_000);
@@ -292,7 +293,7 @@ fn copying_and_local_retention_go_on_after_a_move_to_another_log_dir() {
     life.check_all_served_and_offloaded(1_000);
 }
 
-/// No reader has met the corrupt batch before the copier does.
+/// The remote copy is the first to read the corrupt batch.
 #[test]
 fn a_leader_with_a_corrupt_segment_resigns_and_another_replica_copies_it() {
     let mut life = Life::tiered("1", false);

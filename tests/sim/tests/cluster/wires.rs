@@ -44,7 +44,7 @@ pub struct Dial {
     until: u64,
 }
 
-/// The end of a connection at the core that has dialed it.
+/// The initiating side of a connection between nodes.
 struct Dialer {
     run: u32,
     core: u16,
@@ -60,7 +60,7 @@ pub enum Obstacle {
     /// Packet loss on a machine.
     Loss(usize),
     Stall(usize, Way),
-    /// Stalls the way back of each connection on which a machine sends such a request.
+    /// Stalls the responses on each connection on which a machine sends a request of this API.
     Late(usize, ApiKey),
 }
 
@@ -80,7 +80,7 @@ fn id_of(conn: usize) -> ConnId {
     ConnId((conn as u64) << 32 | SLOTS_COUNT)
 }
 
-/// The first frame, if it is whole.
+/// Takes the first frame, if it is complete.
 fn next_frame(bytes: &mut BytesMut) -> Option<BytesMut> {
     let len = u32::from_be_bytes(*bytes.first_chunk()?) as usize;
     (bytes.len() >= 4 + len).then(|| {
@@ -89,7 +89,7 @@ fn next_frame(bytes: &mut BytesMut) -> Option<BytesMut> {
     })
 }
 
-/// Until when the response to a machine's request is held up.
+/// The time until which the response to a machine's request is delayed.
 fn late_until(obstacles: &[(u64, Obstacle)], from: usize, request: &[u8]) -> Option<u64> {
     obstacles.iter().find_map(|(until, obstacle)| match *obstacle {
         Obstacle::Late(host, key) if host == from && request.starts_with(&(key as i16).to_be_bytes()) => {
@@ -100,13 +100,13 @@ fn late_until(obstacles: &[(u64, Obstacle)], from: usize, request: &[u8]) -> Opt
 }
 
 impl Cluster {
-    /// The machines that have made and accepted a connection.
+    /// The machines that initiated and accepted a connection.
     pub fn ends_of(&self, conn: usize) -> [usize; 2] {
         let conn = self.net.get(conn);
         [conn.client.checked_sub(DIALERS).unwrap_or(CLIENTS), self.host_of(conn.run)]
     }
 
-    /// Whether a packet is lost that is sent now.
+    /// Whether a packet that is sent now gets lost.
     fn is_lost(&mut self, [from, to]: [usize; 2], port: u16, on: Option<(usize, Way)>) -> bool {
         let now = self.queue.now();
         self.wires.obstacles.retain(|(until, _)| *until > now);
@@ -176,7 +176,7 @@ impl Cluster {
                 }
                 frames.iter().for_each(|frame| self.audit.response(&self.hosts, conn, ends, frame));
             }
-            // An orderly end, or a reset.
+            // The node sees either a FIN or a reset.
             Thing::Gone(_) if self.rng.one_in(2) => {
                 let Dialer { run, core, .. } = self.wires.dialers[&conn];
                 self.happens(run, Thing::Deliver(core, Event::InputClosed { conn: id_of(conn) }));
@@ -228,7 +228,7 @@ impl Cluster {
         }
     }
 
-    /// The first packet of a connection is sent, and again each second.
+    /// Sends a connection's SYN, and retransmits it every second.
     pub fn dial(&mut self, dial: Dial) {
         let Dial { run, core, token, to, port, until } = dial;
         let left = until.saturating_sub(self.queue.now());
@@ -269,7 +269,7 @@ impl Cluster {
         self.queue.push_of(run, 0, Thing::Deliver(core, Event::Closed { conn: id_of(conn) }));
     }
 
-    /// A run is over, and all its connections with it.
+    /// Closes all connections of an incarnation that has ended.
     pub fn hang_up_all(&mut self, run: u32) {
         self.net.node_gone(&mut self.queue, run);
         let dialed = self.wires.dialers.iter().filter(|(_, dialer)| dialer.run == run);

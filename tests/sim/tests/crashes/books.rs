@@ -15,7 +15,7 @@ use sim::model;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Goes {
     Nothing,
-    /// The oldest segments, as long as so many bytes are left.
+    /// The oldest segments, as long as this many bytes remain.
     BySize(usize),
     /// Records removed by DeleteRecords.
     Deleted,
@@ -52,7 +52,7 @@ pub struct Batch {
     pub asked: Asked,
 }
 
-/// A record of such a batch.
+/// A record of an acknowledged batch.
 #[derive(Clone, Copy, Debug)]
 pub struct Record {
     /// 0 for a tombstone.
@@ -70,7 +70,7 @@ pub struct Topic {
     pub goes: Goes,
     /// Records are durable when they are acknowledged.
     pub is_synced: bool,
-    /// Its records are written in transactions.
+    /// The topic's records are written in transactions.
     pub is_transactional: bool,
     pub batches: Vec<Batch>,
     pub records: BTreeMap<i64, Record>,
@@ -78,7 +78,7 @@ pub struct Topic {
     pub starts: Vec<(i64, Asked)>,
 }
 
-/// A transaction: what it has written, and how it was to end.
+/// A transaction's record offsets and requested outcome.
 pub struct Transaction {
     pub offsets: Vec<i64>,
     pub commits: bool,
@@ -119,7 +119,7 @@ impl Topic {
         under_way.map(|(start, _)| *start).filter(|start| *start >= held).chain([held]).collect()
     }
 
-    /// Bytes of the batches from an offset on that were sent before a moment.
+    /// The size of the batches from offset `start` that were sent before `moment`.
     pub fn bytes_from(&self, start: i64, moment: &Moment) -> usize {
         let there =
             self.batches.iter().filter(|batch| batch.base >= start && batch.asked.is_known_at(moment));

@@ -75,8 +75,8 @@ fn change(disk: &SimDisk, path: &Path, rng: &mut Rng) -> (&'static str, Range<us
     changed
 }
 
-/// Flips a bit in the base offset, length, format or last offset of a batch that has no gap on either side,
-/// if there is one. Elsewhere a wrong base offset may look like a right one.
+/// Flips a bit in the base offset, length, magic or last offset delta of a batch without an offset gap on
+/// either side, if there is such a batch. Next to a gap, a corrupt base offset may look valid.
 fn change_header(
     disk: &SimDisk,
     path: &Path,
@@ -101,7 +101,7 @@ fn change_header(
     Some(("a header", at..at + 1))
 }
 
-/// Offsets of the batches of a log file that a change has touched.
+/// The offsets of the batches that overlap the corrupted byte range.
 fn touched(bytes: &[u8], changed: &Range<usize>) -> BTreeSet<i64> {
     let mut at = 0;
     let mut offsets = BTreeSet::new();
@@ -115,8 +115,8 @@ fn touched(bytes: &[u8], changed: &Range<usize>) -> BTreeSet<i64> {
     offsets
 }
 
-/// The offsets that a log's last batch claims, if its base offset was raised. Nothing tells that from a gap
-/// (`storage/FORMAT.md`), so its records are served there.
+/// The offsets that a log's last batch claims, if its base offset was raised. That is indistinguishable from
+/// an offset gap (`storage/FORMAT.md`), so its records are served there.
 fn moved_last(before: &[u8], after: &[u8]) -> Range<i64> {
     let [old, new] = [before, after].map(|bytes| Batches::new(bytes).map_while(Result::ok).last());
     let raised =
@@ -149,7 +149,7 @@ fn damage(life: &Life, moment: &Moment, is_aimed: bool, rng: &mut Rng) -> &'stat
             return "refused";
         }
     };
-    // A compacted copy is the log from the moment at which it is named `.swap`.
+    // A compacted segment is part of the log as soon as it is renamed to `.swap`.
     let mut touched = if [".log", ".log.swap"].iter().any(|end| path.to_string_lossy().ends_with(end)) {
         touched(&before, &changed)
     } else {

@@ -25,7 +25,6 @@ const STEPS: usize = 70;
 /// The number of distinct keys.
 const KEYS: u64 = 5;
 const TRANSACTIONAL_ID: &str = "tx";
-/// Bytes of records between two entries of an index.
 pub const INDEX_INTERVAL_BYTES: u32 = 200;
 /// For the topic with size-based retention.
 const RETENTION_BYTES: usize = 3_000;
@@ -108,7 +107,7 @@ pub fn live(seed: u64, scale: Scale) -> Life {
 
 fn shape(rng: &mut Rng) -> Shape {
     let props = [
-        // A killed broker's session is over soon.
+        // A killed broker's session expires quickly.
         ("broker.session.timeout.ms", "1500"),
         ("broker.heartbeat.interval.ms", "500"),
         ("log.initial.task.delay.ms", "100"),
@@ -127,7 +126,7 @@ fn shape(rng: &mut Rng) -> Shape {
     }
 }
 
-/// A batch of records with these keys. Record id 0 is a tombstone.
+/// Builds a batch from keys and values. A value of `None` is a tombstone.
 pub fn batch(
     producer: Producer,
     at: Timestamp,

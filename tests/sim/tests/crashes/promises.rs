@@ -20,7 +20,7 @@ use crate::books::{Goes, Topic};
 use crate::life::{self, BRIEF, Life, Producer};
 use crate::reader::{self, Seen};
 
-/// How often markers are waited for, ten milliseconds each.
+/// The most waits for transaction markers, of 10 ms each.
 const MARKER_WAITS: usize = 500;
 
 /// The consumed content of each topic.

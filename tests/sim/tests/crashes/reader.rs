@@ -43,7 +43,7 @@ enum Piece {
     /// Records, and the next offset.
     Read(Vec<Found>, i64),
     Refused,
-    /// The connection ended in the middle.
+    /// The connection closed in mid-response.
     Cut,
 }
 

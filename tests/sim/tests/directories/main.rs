@@ -25,10 +25,10 @@ fn check(name: &str, exceptions: &[Except]) {
     assert!(differ.is_empty(), "{name}, - Kafka's, + ours:\n{}", differ.join("\n"));
 }
 
-/// Starts a node on these files; the rows that differ, Kafka's with a minus.
+/// Starts a node on these files and returns the table rows that differ. Kafka's rows have a minus sign.
 fn differences(files: &node::Files, expected: &Tables, exceptions: &[Except], holes: &[&str]) -> Vec<String> {
     let mut rig = node::on(files, expected);
-    // Kafka was described when it had waited out the session of its killed run, and its cleaner had worked
+    // Kafka's state was recorded after its killed broker's session had expired, and its log cleaner had run
     // meanwhile.
     if !files.keys().any(|path| path.ends_with(".kafka_cleanshutdown")) {
         rig.pass(18_000);
@@ -79,7 +79,7 @@ fn a_cleanly_stopped_kafka_directory_matches_kafkas_description() {
 
 #[test]
 fn a_killed_kafka_directory_matches_kafkas_recovery() {
-    // Both are compacted at once after the start, and come to the same records.
+    // Kafka and Corelog both compact this topic right after startup, and end up with the same records.
     let compacted = ("batches", "t.storm-compact\t");
     check("static-killed-2", &[compacted]);
     if all() {
@@ -129,16 +129,17 @@ const DAMAGED: [&str; 31] = [
 
 /// Rows that match neither Kafka's recovery nor the state before the corruption.
 const OTHERWISE: [&str; 15] = [
-    // A log start of 999999 has Kafka delete the log. These are the records from before.
+    // A log start offset of 999999 makes Kafka delete the log. Corelog keeps the records.
     "damaged-checkpoint-hw-behind records: t.start\t0\t999999\t74\tc6b7863fca51dc15",
-    // From offset 30 on, as with Kafka. No table has the 16 that had been deleted.
+    // The log starts at offset 30, as in Kafka. No table has the 16 deleted records that reappear.
     "damaged-checkpoints-missing records: t.start\t0\t120\t90\t2b5ca40ca2e20308",
-    // All but the broken batch, at which Kafka's consumers stop.
+    // All records except those of the corrupt batch, at which Kafka's consumers stop.
     "damaged-flip-active-marked records: t.plain\t0\t200\t195\t1e540eda2683af6b",
-    // Log starts are gone with their file: the first segment's base counts, as where Kafka finds none.
+    // The log start offset checkpoint is lost, so the first segment's base offset applies, as in Kafka
+    // without that file.
     "damaged-checkpoint-garbage-log offsets: t.start\t0\t30\t120\t120\t119\t1700012009002",
     "damaged-checkpoint-garbage-log times: t.start\t0\t1700004005000\t45\t1700004005000",
-    // The last batch is torn. Kafka goes back to offset 150.
+    // The last batch is torn. Kafka truncates to offset 150.
     "damaged-files-marked offsets: t.plain\t10\t0\t195\t195\t194\t1700012008004",
     "damaged-files-marked times: t.plain\t10\t1700008009005\t150\t1700012000000",
     // Kafka truncates at a corrupt batch. Corelog keeps the valid batches after it.
@@ -146,7 +147,7 @@ const OTHERWISE: [&str; 15] = [
     "damaged-logs-unmarked times: t.plain\t3\t1700004003005\t75\t1700004005000",
     "damaged-logs-unmarked times: t.plain\t4\t1700012003005\t175\t1700012005000",
     "damaged-logs-unmarked-recovery-point-kept times: t.plain\t1\t1700012003005\t175\t1700012005000",
-    // Messages of format 1, whose times Kafka does not find.
+    // Kafka's timestamp lookup misses these v1 messages.
     "damaged-old-magic times: t.plain\t0\t1500000000013\t13\t1500000000013",
     "damaged-old-magic times: t.plain\t0\t1500000000017\t17\t1500000000017",
     "damaged-old-magic times: t.plain\t0\t1500000000022\t22\t1500000000022",
@@ -184,7 +185,7 @@ fn a_corrupt_directory_matches_kafkas_recovery_or_its_earlier_state() {
             let (sign, row) = row.split_at(2);
             let (table, columns) = row.split_once(": ").expect("a table and its row");
             let was_there = base.get(table).is_some_and(|rows| rows.iter().any(|row| row == columns));
-            // These tables have a row of ours for each of Kafka's.
+            // In these tables each of Kafka's rows has a counterpart from Corelog, which is checked instead.
             let is_answered = sign == "- "
                 && (has_started || was_there)
                 && ["offsets", "times", "records"].contains(&table);

@@ -1,4 +1,4 @@
-//! A simulated node on an archive of Kafka's.
+//! Starts a simulated node on an archive of Kafka's log dirs.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -27,7 +27,7 @@ const OWN: [&str; 9] = [
     "process.roles",
 ];
 
-/// Files by their paths, the log dir first.
+/// Files by path. The first path component is the log dir.
 pub type Files = BTreeMap<PathBuf, Packed>;
 
 /// Trailing zeros beyond this are dropped: the index files of a killed node have megabytes of them.
@@ -72,7 +72,7 @@ pub fn on(files: &Files, tables: &Tables) -> Rig {
         let mut dirs: Vec<&Path> = path.ancestors().skip(1).filter(|dir| dir.parent().is_some()).collect();
         dirs.reverse();
         for dir in dirs {
-            // Most are there already.
+            // Most directories already exist.
             let _ = disk.create_dir(dir);
         }
         let bytes = bytes(packed);

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::tables::{Digest, Tables};
 
-/// Tables with the columns that are kept of each.
+/// The compared tables, each with the indexes of its compared columns.
 const KEPT: [(&str, &[usize]); 11] = [
     ("topics", &[0, 1, 2, 3, 4]),
     ("partitions", &[0, 1, 2, 3, 4]),
@@ -138,7 +138,7 @@ fn read(folder: &Path) -> Tables {
     tables
 }
 
-/// Long values stand in the tables as a hash and their length; the length is kept.
+/// The tables represent a long value by its hash and length. This keeps only the length.
 fn short(text: &str) -> String {
     let parts = text.split(';').map(|part| {
         let (name, value) = part.split_once("sha256:").unwrap_or((part, ""));

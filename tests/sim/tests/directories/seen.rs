@@ -206,7 +206,7 @@ fn fetch(
     row
 }
 
-/// Records from `from` on, and the bytes they came in.
+/// Fetches the records from offset `from`. Also returns their raw batches.
 fn read(
     peer: &mut impl Peer,
     topic: &str,
@@ -291,7 +291,7 @@ fn shown_record(record: &FetchedRecord) -> String {
     format!("{} {} {key} {value} {headers}", record.offset, record.timestamp)
 }
 
-/// Bytes as the tables have them.
+/// Formats bytes as in the tables.
 fn shown(bytes: Option<&[u8]>) -> String {
     match bytes {
         None => "-".to_owned(),

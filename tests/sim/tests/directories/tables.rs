@@ -14,13 +14,13 @@ impl Tables {
         self.0.get(table)
     }
 
-    /// Takes over the settings that another node ran with.
+    /// Copies the `server.properties` of another description.
     pub fn take_settings(&mut self, other: &Self) {
         let settings = other.get("server.properties").cloned().unwrap_or_default();
         self.0.insert("server.properties".to_owned(), settings);
     }
 
-    /// The rows of a table, taken apart.
+    /// The rows of a table, split into columns.
     pub fn rows(&self, table: &str) -> impl Iterator<Item = Vec<&str>> {
         self.0.get(table).into_iter().flatten().map(|row| row.split('\t').collect())
     }

@@ -1,10 +1,12 @@
-//! One seeded run: clients log in rightly, wrongly or not at all, while ACLs, passwords and tokens change,
-//! time passes and the node is killed. A model with its own authorizer predicts every outcome.
+//! One seeded run: clients authenticate with valid or invalid credentials or not at all, while ACLs,
+//! passwords and tokens change, time passes and the node is killed. A model with its own authorizer predicts
+//! every outcome.
 //!
 //! Invariants:
-//! - S1: a request is served if and only if its connection has a session that has not ended;
-//! - S2: it succeeds if and only if the ACLs of that moment allow it to the session's user;
-//! - S3: a login succeeds if and only if its credential is current, and its session lasts as long as it may;
+//! - S1: a request is served if and only if its connection has an unexpired session;
+//! - S2: a request succeeds if and only if the current ACLs authorize the session's principal;
+//! - S3: authentication succeeds if and only if the credential is current, and grants the longest allowed
+//!   session lifetime;
 //! - S4: the logs hold exactly the acknowledged records.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,7 +55,7 @@ struct Life {
     clients: [Option<(ConnRef, Option<Session>)>; CLIENTS_COUNT],
     acls: Vec<Acl>,
     passwords: BTreeMap<&'static str, String>,
-    /// Only the newest is used, since each costs a key derivation.
+    /// Only the newest delegation token is used, since each costs a key derivation.
     token: Option<Token>,
     records_counts: BTreeMap<&'static str, i64>,
     marks: BTreeSet<&'static str>,
@@ -156,7 +158,7 @@ impl Life {
         }
     }
 
-    /// Returns whether the connection stays open, as do the next two.
+    /// Returns whether the connection stays open, as do `request` and `change_token`.
     fn authenticate(&mut self, number: usize, conn: ConnRef, before: Option<Session>) -> bool {
         if before.is_some_and(|session| self.now_ms() < session.began_ms + 1_000) {
             return true;
@@ -189,7 +191,7 @@ impl Life {
         }
         is_valid &= before.is_none_or(|session| session.user == user);
         let Some(granted_ms) = log_in(&mut self.rig, conn, &login) else {
-            // An expired token logs in, for no time, until it is swept.
+            // Until it is removed, an expired token still authenticates, with a session lifetime of 0.
             assert!(!is_valid || lifetime_ms == 0, "S3 {login:?} is rejected");
             self.marks.insert("login rejected");
             return self.request(conn, None);

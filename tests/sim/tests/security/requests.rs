@@ -28,7 +28,7 @@ pub const SCRAM_ENTRY: (&str, &str) = (
     "org.apache.kafka.common.security.scram.ScramLoginModule required;",
 );
 pub const TOPICS: [&str; 3] = ["a", "ab", "c"];
-/// Each is its own password with PLAIN.
+/// With PLAIN, each user's password is the user name.
 pub const USERS: [&str; 3] = ["alice", "bob", "carol"];
 pub const SESSION_MS: i64 = 5_000;
 pub const TOKEN_MS: i64 = 8_000;
@@ -64,7 +64,7 @@ pub fn node(shards: u16) -> Rig {
     rig
 }
 
-/// `None` if the node closes the connection instead.
+/// Sends a request and returns its response, or `None` if the node closes the connection.
 pub fn call<'m, Q: Request<'m>>(
     rig: &mut Rig,
     conn: ConnRef,
@@ -89,8 +89,8 @@ pub fn token_credentials(id: &str, hmac: &[u8]) -> Login {
     Login { is_token: true, ..credentials(SCRAM, id, &security::token::password(hmac)) }
 }
 
-/// The session's lifetime; `None` if the login is rejected. A user's SCRAM password stands in for the salted
-/// one.
+/// Authenticates and returns the session lifetime, or `None` on failure. A user's SCRAM password is used
+/// directly as the salted password.
 pub fn log_in(rig: &mut Rig, conn: ConnRef, login: &Login) -> Option<i64> {
     let handshake = SaslHandshakeRequest { mechanism: login.mechanism.name().into() };
     assert_eq!(call(rig, conn, 1, &handshake)?.error_code, 0);

@@ -1,5 +1,5 @@
-//! Scripts for what seeds do not reach: work that must leave the shard or be sliced, the sweep of tokens, and
-//! user quotas.
+//! Scripted tests for paths that the seeds do not reach: offloaded or sliced work, the removal of expired
+//! delegation tokens, and user quotas.
 
 use protocol::client::alter_client_quotas::{AlterClientQuotasRequest, EntityData, OpData, RequestEntryData};
 use protocol::client::create_delegation_token::CreateDelegationTokenRequest;

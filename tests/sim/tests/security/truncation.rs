@@ -1,5 +1,5 @@
-//! A controller authenticates by its own uncommitted log until it has caught up. The script is the leader
-//! that truncates that log.
+//! Until a controller has caught up, it authenticates with the credentials in its own uncommitted log. The
+//! test acts as the leader that makes it truncate that log.
 
 use metadata::cluster::Controller;
 use metadata::features::MetadataVersion;
@@ -30,7 +30,7 @@ fn scram_credentials_of_a_truncated_log_tail_do_not_stay_valid() {
     let mut rig = Rig::quorum(Shape::with(&settings));
     rig.ask_controller(0, &set_password("node", "kept"));
     let end = committed_end(&mut rig);
-    // The tail is longer than what the new leader will append.
+    // The truncated tail is longer than the new leader's append.
     for _ in 0..5 {
         rig.ask_controller(0, &set_password("node", "truncated"));
     }

@@ -13,7 +13,7 @@ use crate::producer::Producer;
 use crate::reader::Reader;
 use crate::{PARTITIONS, TOPIC};
 
-/// How long producers may take to come to an end, and open transactions to be aborted.
+/// The timeout for producers to finish and for open transactions to be aborted.
 const SETTLE_TIMEOUT_MS: u64 = 60_000;
 
 /// The statistics of a run.
@@ -21,7 +21,7 @@ const SETTLE_TIMEOUT_MS: u64 = 60_000;
 pub struct Report {
     pub starts: u32,
     pub losses_of_power: u32,
-    /// Transactions that have written something.
+    /// The number of transactions started.
     pub transactions: u32,
     pub commits: u32,
     pub fenced: u32,
@@ -30,7 +30,7 @@ pub struct Report {
 
 struct Life {
     operator: Operator,
-    /// Records are synced before they are acknowledged: a loss of power takes none of them.
+    /// Records are synced before they are acknowledged, so they survive a power loss.
     is_synced: bool,
     /// Some crashes are power losses.
     has_blackouts: bool,
@@ -95,7 +95,7 @@ impl Life {
             [(true, true), (true, true), (false, false), (false, false), (false, true)]
                 [rng.below(5) as usize];
         let mut props = vec![
-            // A killed broker's session is over soon.
+            // A killed broker's session expires quickly.
             ("broker.session.timeout.ms", "1500".to_owned()),
             ("broker.heartbeat.interval.ms", "500".to_owned()),
             ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "500".to_owned()),
@@ -165,7 +165,7 @@ impl Life {
                     self.operator.shape.shards = shards(&mut self.operator.rng);
                     self.operator.kill(crash);
                 } else {
-                    // Within one of the next operations on the disk.
+                    // Crashes during one of the next disk operations.
                     self.operator.crash_at = crash;
                     let count = 1 + self.operator.rng.below(100);
                     self.operator.stage.disk.stop_after(count);

@@ -9,7 +9,7 @@ use sim::seeds::{self, Outcome};
 
 /// The default number of seeds.
 const COUNT: u64 = 40;
-/// The topic that all write to.
+/// The topic that all producers write to.
 const TOPIC: &str = "t";
 const PARTITIONS: usize = 4;
 

@@ -48,7 +48,7 @@ struct Transaction {
     number: u32,
     /// The partitions of the batches still to be built.
     targets: VecDeque<usize>,
-    /// The oldest first.
+    /// The unacknowledged batches, oldest first.
     batches: Vec<Batch>,
     /// The partitions that still need AddPartitionsToTxn.
     to_add: BTreeSet<i32>,
@@ -71,7 +71,7 @@ enum Phase {
     /// The producer must send InitProducerId.
     Begins,
     In(Transaction),
-    /// Its process is gone, until it is started again.
+    /// The producer's process is down until its restart.
     Dead,
 }
 
@@ -80,7 +80,7 @@ enum Phase {
 enum What {
     Init,
     AddPartitions,
-    /// First values of batches.
+    /// The first value of each batch in the request.
     Produce(Vec<Value>),
     AddGroup,
     CommitOffset,
@@ -90,7 +90,7 @@ enum What {
 pub struct Producer {
     number: u32,
     id: String,
-    /// Which protocol it speaks each time that it is started.
+    /// The producer picks one of these protocol versions at each start.
     protocols: [Protocol; 2],
     protocol: Protocol,
     phase: Phase,
@@ -103,7 +103,7 @@ pub struct Producer {
     /// The producer is idle until this time.
     rests_until: u64,
     timer_at: u64,
-    /// No transaction begins any more.
+    /// The producer starts no more transactions.
     is_leaving: bool,
 }
 
@@ -229,7 +229,7 @@ impl Producer {
         }
         match cx.rng.below(400) {
             0..3 => return self.die(cx, 6_000),
-            // Its transaction is over when it wakes up.
+            // The pause can outlast the transaction timeout.
             3 => return self.rest(cx, 8_000),
             _ => {}
         }
@@ -257,7 +257,7 @@ impl Producer {
         self.link.send(cx, 5, &request, 0, Some(What::Init));
     }
 
-    /// Adopts an identity in whose epoch nothing is written yet.
+    /// Starts a transaction with this producer id and epoch.
     fn begins(&mut self, cx: &mut Cx<'_>, notes: &mut Notes, identity: (ProducerId, ProducerEpoch)) {
         if self.identity != identity {
             self.sequences = [0; PARTITIONS];
@@ -357,7 +357,7 @@ impl Producer {
             let version = if self.protocol == Protocol::Second { 5 } else { 4 };
             self.link.send(cx, version, &request, 0, Some(What::End));
             if self.protocol == Protocol::Second && cx.rng.one_in(3) {
-                // At once, while the next transaction is open, or when it is long over.
+                // The duplicate EndTxn arrives immediately, during the next transaction, or much later.
                 let most = [1, 100, 4_000][cx.rng.below(3) as usize];
                 self.late.push((cx.queue.now() + cx.rng.below(most * MS), request));
             }
@@ -384,7 +384,7 @@ impl Producer {
                 batches.push(Batch { values, partition, sequence, is_under_way: false });
             }
         }
-        // One batch of a partition in a request.
+        // A request has at most one batch per partition.
         let (mut taken, mut sent, mut partition_data) = (BTreeSet::new(), Vec::new(), Vec::new());
         for batch in batches.iter_mut().filter(|batch| !batch.is_under_way) {
             if !taken.insert(batch.partition) {

@@ -11,7 +11,7 @@ use sim::queue::{MS, Thing};
 
 use crate::{PARTITIONS, TOPIC};
 
-/// The highest version that names topics.
+/// The highest Fetch version that identifies topics by name.
 const VERSION: i16 = 12;
 const WAIT_MS: i32 = 200;
 
@@ -39,7 +39,7 @@ impl Reader {
         }
     }
 
-    /// Whether it has read everything up to the high watermarks.
+    /// Whether the consumer has reached the high watermark of every partition.
     pub fn is_at_end(&self) -> bool {
         self.next.iter().zip(&self.ends).all(|(next, (end, _))| next >= end)
     }

@@ -15,7 +15,7 @@ pub struct Entry {
     /// Covers the rest of the batch.
     pub crc: u32,
     pub size: u32,
-    /// The id and its epoch.
+    /// The producer id and epoch.
     pub producer: (i64, i16),
     pub sequence: i32,
     pub is_transactional: bool,

@@ -35,7 +35,7 @@ pub struct Audit {
     pub transactions: transactions::Transactions,
     /// The remote store of all nodes.
     pub store: SimStore,
-    /// The segments whose copy any broker has seen finished.
+    /// The remote segments that any broker has seen in state COPY_SEGMENT_FINISHED.
     finished: Set<Uuid>,
     loses_remote_metadata: bool,
     quorum: quorum::Known,
@@ -87,7 +87,7 @@ impl Audit {
         *self.marks.entry(what).or_default() += 1;
     }
 
-    /// A core has had its turn.
+    /// Checks a core after its turn.
     pub fn turn(&mut self, hosts: &[Host], number: usize, core: u16) {
         let node = hosts[number].node.as_ref().expect("it has had a turn");
         if let Some(shard) = node.shard(core) {
@@ -97,7 +97,7 @@ impl Audit {
         }
     }
 
-    /// A node's run is over.
+    /// Drops the observed state of a node that has exited.
     pub fn ends(&mut self, number: usize) {
         self.quorum.forget(number);
         self.partitions.values_mut().for_each(|known| known.forget(number));
@@ -122,7 +122,7 @@ impl Audit {
         })
     }
 
-    /// Whether a broker runs and is in sync with another one wherever it is a replica.
+    /// Whether a broker is registered and shares the ISR of each of its partitions with another broker.
     pub fn is_in_sync(&self, number: usize, host: &Host) -> bool {
         let id = BrokerId(number as i32);
         let mut own = self.image.partitions().filter(|(.., partition)| partition.replicas.contains(&id));

@@ -52,13 +52,13 @@ pub struct Known {
     replicas: Vec<Option<Replica>>,
     /// For each node: the time of its last turn, and how long it has run as a deposed leader.
     deposed: Vec<(u64, u64)>,
-    /// By epoch.
+    /// The leader of each epoch.
     leaders: BTreeMap<i32, usize>,
     /// Each node's vote in each epoch.
     votes: BTreeMap<(usize, i32), usize>,
-    /// By connection.
+    /// The Vote in flight on each connection.
     ballots: Map<usize, Ballot>,
-    /// By their last offsets.
+    /// The published metadata images, by last offset.
     images: Map<i64, Arc<Image>>,
 }
 
@@ -90,7 +90,7 @@ impl Known {
         (!is_at_rest).then(|| format!("L2 the quorum is not at rest: {:?}", self.replicas))
     }
 
-    /// A vote has left a node.
+    /// Checks that a vote on the wire is durable, and is the node's only vote in the epoch.
     fn voted(&mut self, hosts: &[Host], voter: usize, epoch: i32, candidate: usize) {
         let first = *self.votes.entry((voter, epoch)).or_insert(candidate);
         assert_eq!(first, candidate, "R3 two votes in an epoch: node {voter} in {epoch}");
@@ -236,7 +236,7 @@ impl Audit {
         }
     }
 
-    /// A node sends a request to another.
+    /// Inspects a request between nodes.
     pub fn request(&mut self, hosts: &[Host], conn: usize, [from, to]: [usize; 2], frame: &[u8]) {
         let mut reader = Reader::new(frame);
         let RequestHeader { key, version, correlation_id, .. } =

@@ -1,4 +1,4 @@
-//! The invariants of partitions (P) and of what producers have written to them (T).
+//! The invariants of partitions (P) and of producer state (T).
 //!
 //! When a replica's high watermark advances, the newly committed batches are read from its files and checked
 //! against the ledger. The topic with unclean elections has no ledger: its replicas must only be equal in the
@@ -53,7 +53,7 @@ pub struct Known {
     compared: [i64; NODES_MAX],
     /// The highest log end offset of each replica.
     reached: [i64; NODES_MAX],
-    /// By epoch.
+    /// The leader of each leader epoch.
     leaders: BTreeMap<i32, usize>,
     /// Each replica's leader epochs after its last turn.
     epochs: [Epochs; NODES_MAX],
@@ -104,7 +104,7 @@ impl Known {
         }
     }
 
-    /// A batch of a client, or a marker, is committed.
+    /// Checks the producer epoch and sequence of a committed batch or transaction marker.
     fn follow_producer(&mut self, entry: Entry) {
         let (id, epoch) = entry.producer;
         let (last_epoch, next) = self.producers.get(&id).copied().unwrap_or((epoch, 0));
@@ -166,7 +166,7 @@ fn describe(partition: &topics::Partition) -> String {
 }
 
 impl Audit {
-    /// Whether the topic must keep what it has committed.
+    /// Whether the topic must never lose committed records.
     pub(super) fn has_ledger(&self, topic: &str) -> bool {
         topic != LOOSE && !(self.loses_remote_metadata && topic == METADATA_TOPIC)
     }
@@ -217,7 +217,7 @@ impl Audit {
             let has_ledger = self.has_ledger(&partition.topic);
             let known = self.partitions.entry(key).or_default();
             if now.role == Role::Offline {
-                // It may have committed something in the turn in which its log dir failed.
+                // The replica may have committed records in the turn in which its log dir failed.
                 if has_ledger && now.hw > known.ledger.end() {
                     self.compare(hosts[number].files(), number, partition, format_args!("{key:?} {now:?}"));
                 }
@@ -325,10 +325,10 @@ impl Audit {
         }
         assert!(now.start <= known.deleted || is_compacted, "S9 records are deleted unasked: {at}");
         let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(now.local_start), false);
-        // A follower that knows of a hole fetches it again; the rest is compared then.
+        // A follower refetches a known hole. The batches after it are compared once it is repaired.
         let hole = partition.log.holes().first().filter(|_| matches!(now.role, Role::Follower(..)));
         for entry in files.read(partition, next, hole.map_or(now.hw, |hole| hole.from.0.min(now.hw))) {
-            // A torn batch may name any offset.
+            // A torn batch may have any base offset.
             if hole.is_some_and(|hole| next >= hole.from.0) {
                 break;
             }
@@ -342,7 +342,7 @@ impl Audit {
             let is_new =
                 taken.unwrap_or_else(|other| panic!("P2 replicas differ: {entry:?} against {other:?}, {at}"));
             let epoch = partition.log.epochs().epoch_for(Offset(entry.end - 1)).map(|epoch| epoch.0);
-            // A crash may bring records back that were deleted, but not their epochs.
+            // A crash may restore deleted records without their leader epoch entries.
             assert!(
                 epoch == Some(entry.epoch) || entry.end <= known.deleted,
                 "P8 the epochs are not those of the log: {entry:?}, {at}"
@@ -398,7 +398,7 @@ impl Audit {
         }
     }
 
-    /// The metadata has changed.
+    /// Checks the ISR and ELR of every partition after a metadata change.
     pub(super) fn changes(&mut self, hosts: &[Host], delta: &Delta) {
         for broker in delta.brokers.iter().filter_map(|change| change.after.as_ref()) {
             let (id, epoch, is_active) = (broker.id, broker.epoch, broker.is_active());

@@ -17,7 +17,7 @@ use crate::cluster::Host;
 const RETENTION_SLACK_BYTES: i64 = 3_000;
 
 impl Audit {
-    /// A replica's log start has moved: all that `retention.bytes` keeps is still after it.
+    /// Checks that at least `retention.bytes` remain after a replica's log start offset has advanced.
     pub(super) fn check_retention(&mut self, partition: &Partition, at: std::fmt::Arguments<'_>) {
         let (key, start, limit) =
             (partition.key, partition.log.log_start().0, partition.log.config().retention_bytes);
@@ -32,8 +32,8 @@ impl Audit {
         }
     }
 
-    /// The store has every committed batch from `from` to a replica's local start, and the replica knows
-    /// their epochs.
+    /// Checks that the remote store has every committed batch from `from` to a replica's local log start
+    /// offset, and that the replica's leader epoch cache covers them.
     pub(super) fn check_offloaded(&mut self, partition: &Partition, from: i64, at: std::fmt::Arguments<'_>) {
         let (key, log) = (partition.key, &partition.log);
         let from = from.max(log.log_start().0).max(self.deletes(key, 0));
@@ -64,7 +64,7 @@ impl Audit {
         }
     }
 
-    /// The store has deleted a segment of this partition: no replica depended on it.
+    /// Checks that no replica still needed the remote segment that was just deleted.
     pub fn check_deletion(&mut self, hosts: &[Host], key: PartitionKey) {
         for partition in hosts.iter().filter_map(|host| replica_on(host, key)) {
             if self.has_ledger(&partition.topic) {
@@ -74,8 +74,8 @@ impl Audit {
         }
     }
 
-    /// A replica whose remote metadata is loaded finds a stored copy of every offset that is within retention
-    /// and below its local log.
+    /// Checks that each replica with loaded remote log metadata finds a remote segment for every retained
+    /// offset below its local log start offset.
     pub fn check_readable(&mut self, hosts: &[Host]) {
         for (topic, index, state) in Arc::clone(&self.image).partitions() {
             let key = PartitionKey { topic: topic.id, partition: index };
@@ -99,7 +99,7 @@ impl Audit {
         }
     }
 
-    /// Notes the copies that a shard knows to be finished.
+    /// Records the finished remote segments in a shard's metadata.
     pub(super) fn note_finished(&mut self, shard: &Shard) {
         let finished = shard.partitions().remote_logs.values().flat_map(RemoteLog::finished);
         self.finished.extend(finished.map(|segment| segment.id));
@@ -120,8 +120,8 @@ impl Audit {
                 let Some(remote) = remote_log_on(host, key) else {
                     return Some(format!("O5 the remote metadata is not loaded: {at}"));
                 };
-                // After an unclean election a replica may have deleted what its leader must copy again, or
-                // keep what only it has.
+                // After an unclean election a replica may have deleted segments that its leader must copy
+                // again, or may keep records that no other replica has.
                 if log.local_start() < log.end() && &*topic.name != LOOSE {
                     return Some(format!(
                         "O5 local segments stay: from {} to {}, {at}",

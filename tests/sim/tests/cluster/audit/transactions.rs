@@ -13,19 +13,19 @@ use protocol::transaction::transaction_log::{TransactionLogKey, TransactionLogVa
 use super::Files;
 use super::ledger::{self, Entry};
 
-/// By their numbers in the log.
+/// The transaction states, indexed by their code in `__transaction_state`.
 const STATES: [&str; 6] =
     ["Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"];
 
-/// An id and its epoch.
+/// A producer id and epoch.
 type Producer = (i64, i16);
 
-/// How a transaction is to end.
+/// A PrepareCommit or PrepareAbort record.
 #[derive(Clone, Copy, Debug)]
 struct Decision {
     /// The coordinator epoch in which the decision was first written.
     coordinator_epoch: i32,
-    /// Under KIP-890, where the marker has the epoch after the transaction's.
+    /// Set under KIP-890, where the marker has the bumped producer epoch.
     has_own_epoch: bool,
 }
 
@@ -45,7 +45,7 @@ pub struct Transactions {
 }
 
 impl Transactions {
-    /// A batch of any partition is committed.
+    /// Processes a committed batch of any partition.
     pub fn take(&mut self, files: Files<'_>, partition: &Partition, entry: Entry) {
         if !entry.is_control && &*partition.topic != TRANSACTION_TOPIC {
             if entry.is_transactional {

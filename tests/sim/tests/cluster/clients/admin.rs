@@ -28,7 +28,7 @@ use sim::notes::Verdict;
 use super::{Client, DEAD_LETTERS, KEPT, LOOSE, TRIMMED, WAIT_MS, judge, partitions_of};
 use crate::plan::{CONTROLLER_PORT, below_any, host_of, pick};
 
-/// All topics, with their partitions.
+/// The name and partition count of every topic.
 const ALL: [(&str, i32); 5] =
     [TOPICS[0], TOPICS[1], (LOOSE, 1), ("__consumer_offsets", 2), ("__transaction_state", 2)];
 

@@ -54,7 +54,7 @@ impl Client {
         }
     }
 
-    /// The epoch in which a broker is the group's coordinator, if it truly is.
+    /// The coordinator epoch, if the latest metadata makes this broker the group's coordinator.
     fn coordinates_in(&self, broker: i32) -> Option<i32> {
         let world = self.world();
         let partitions = &world.cluster.audit.image.topic_named("__consumer_offsets")?.partitions;
@@ -62,7 +62,7 @@ impl Client {
         (state.leader.0 == broker).then_some(state.leader_epoch.0)
     }
 
-    /// Nothing that members have committed is lost.
+    /// Checks that no committed offset is lost.
     pub async fn check_group_offsets(&mut self) {
         let (asked_at, request) = (self.now(), fetch_all());
         let told = self

@@ -37,7 +37,7 @@ use crate::cluster::Cluster;
 use crate::plan::{Weather, Work, pick};
 use crate::share::ShareHistory;
 
-/// The topic that keeps all its records; the history is about it.
+/// The topic that keeps all its records. The history covers only this topic.
 pub const KEPT: &str = TOPICS[0].0;
 /// The topic whose records are deleted.
 pub const TRIMMED: &str = TOPICS[1].0;
@@ -45,7 +45,7 @@ pub const TRIMMED: &str = TOPICS[1].0;
 pub const LOOSE: &str = "loose";
 /// The share group's dead-letter topic.
 pub const DEAD_LETTERS: &str = "dlq.t";
-/// `min.insync.replicas` of all others, where there is more than one broker.
+/// `min.insync.replicas` of every topic except [`LOOSE`], in clusters of more than one broker.
 pub const MIN_ISR: usize = 2;
 /// The broker-side wait and the client's request timeout.
 const WAIT_MS: i32 = 2_000;
@@ -60,9 +60,9 @@ pub struct World {
     pub share: ShareHistory,
     /// Each client's pending events.
     pub inboxes: Vec<VecDeque<Heard>>,
-    /// When faults come, from the first to the last.
+    /// The start times of the faults, in ascending order.
     pub faults_at: Vec<u64>,
-    /// Clients begin nothing new from then on.
+    /// Clients start no new work after this time.
     pub ends_at: u64,
     /// The ids allocated to non-transactional producers.
     producer_ids: BTreeSet<i64>,
@@ -88,7 +88,7 @@ pub struct Client {
     routes: BTreeMap<(&'static str, i32), Route>,
     /// An error occurred since the last metadata refresh.
     is_stale: bool,
-    /// By the type of their key.
+    /// The cached coordinators, indexed by FindCoordinator key type.
     coordinators: [Option<i32>; 2],
     timer_at: u64,
 }
@@ -311,7 +311,7 @@ impl Client {
         self.routes.get(&(topic, partition)).filter(|route| route.leader >= 0).cloned()
     }
 
-    /// The coordinator of its group (0) or of its transactional id (1).
+    /// Finds the group coordinator (key type 0) or the transaction coordinator (key type 1).
     async fn coordinator(&mut self, key_type: i8, key: &str) -> i32 {
         let request =
             FindCoordinatorRequest { key_type, coordinator_keys: vec![key.into()], ..Default::default() };

@@ -1,4 +1,4 @@
-//! Producers: idempotent, with `acks=all` and up to five batches of a partition in flight, which they send
+//! Producers: idempotent, with `acks=all` and up to five batches of a partition in flight, which they retry
 //! until they are acknowledged.
 //!
 //! An acknowledged batch must already be in the ledger, with the same offset and bytes.
@@ -71,7 +71,7 @@ impl Client {
         );
     }
 
-    /// Sends batches to [`LOOSE`] so many times, and retries none.
+    /// Produces to [`LOOSE`] `count` times, without retries.
     pub async fn produce_loosely(mut self, count: usize) {
         let mut writer = Writer::new(LOOSE, (-1, -1), 12);
         for _ in 0..count {

@@ -1,4 +1,4 @@
-//! Readers of committed records, from leaders and from followers.
+//! `read_committed` consumers that fetch from leaders and followers.
 //!
 //! Every fetched batch must be in the ledger, and a leader must never report consumed records as missing.
 

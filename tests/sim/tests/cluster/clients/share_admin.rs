@@ -1,4 +1,5 @@
-//! The administrator of the share group: sets its configs, follows its lag, and reads its dead letters.
+//! The admin client of the share group. It sets the group's configs, monitors its lag, and reads its
+//! dead-letter topic.
 
 use history::share::Event;
 use metadata::records::{Resource, ResourceKind};
@@ -59,7 +60,8 @@ impl Client {
         }
     }
 
-    /// The lags that the coordinator reports now. It notes the start offsets, which never move back.
+    /// Returns the lags from DescribeShareGroupOffsets, and records the start offsets, which must never
+    /// decrease.
     pub(super) async fn describe_lags(&mut self, is_settled: bool) -> Vec<i64> {
         let broker = self.coordinator(0, GROUP).await;
         let now = self.now();
@@ -80,7 +82,7 @@ impl Client {
                 let world = &mut *client.world();
                 let start = world.share.starts.entry(row.partition_index).or_insert(-1);
                 *start = row.start_offset.max(*start);
-                // A coordinator that is cut off may not know of its successor.
+                // An isolated coordinator may not know that it is deposed.
                 let known = before.get(&row.partition_index).copied().unwrap_or(-1);
                 assert!(
                     !is_settled || row.start_offset >= known,

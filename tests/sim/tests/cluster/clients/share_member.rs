@@ -1,6 +1,6 @@
-//! Members of the share group. They accept, release, reject, renew and forget records, pause beyond their
-//! locks, close their sessions and hang up. Each session has a member id of its own, so that a delayed
-//! request cannot enter a later session.
+//! Members of the share group. They accept, release, reject, renew and ignore records, let acquisition locks
+//! expire, close their share sessions and disconnect. Each session has a member id of its own, so that a
+//! delayed request cannot enter a later session.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ struct Member {
     assignment: Vec<i32>,
     /// By broker.
     sessions: BTreeMap<i32, Session>,
-    /// It accepts everything, and at once.
+    /// The member accepts every record immediately.
     is_draining: bool,
 }
 
@@ -63,7 +63,7 @@ impl Client {
         }
     }
 
-    /// Consumes until it has all partitions for itself and each has no lag.
+    /// Consumes until this member is assigned all partitions and none has lag.
     pub async fn drain_share_group(mut self) {
         let (mut member, count) = (Member { is_draining: true, ..Member::default() }, partitions_of(KEPT));
         loop {
@@ -115,7 +115,7 @@ impl Client {
                 ..,
             ))
             | None => {
-                // The response with its assignment may be the one that was lost.
+                // A lost response may have carried the assignment, so the member rejoins.
                 member.epoch = 0;
                 self.back_off().await;
             }
@@ -123,7 +123,7 @@ impl Client {
         }
     }
 
-    /// One round with the leader of a partition. Returns whether it had no error.
+    /// Takes one step in the share session with a partition's leader. Returns whether it succeeded.
     async fn poll(&mut self, member: &mut Member, partition: i32) -> bool {
         let Some(route) = self.route(KEPT, partition).await else {
             self.back_off().await;
@@ -168,7 +168,7 @@ impl Client {
         if is_open {
             member.sessions.insert(route.leader, session);
         }
-        // Sessions with former leaders are given up.
+        // Drops the share sessions with former leaders.
         member.sessions.retain(|broker, _| {
             self.routes.iter().any(|(at, route)| at.0 == KEPT && route.leader == *broker)
         });
@@ -178,7 +178,7 @@ impl Client {
         is_fine
     }
 
-    /// Chooses what becomes of the held records, and notes it in the history.
+    /// Chooses an acknowledgement type for each acquired record, and adds it to the history.
     fn decide(&mut self, session: &mut Session, accepts_all: bool) -> Acknowledgements {
         let mut acknowledgements = Acknowledgements::new();
         let mood = if accepts_all { 0 } else { self.rng.below(3) };
@@ -287,7 +287,7 @@ impl Client {
             for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
                 let index = row.partition_index;
                 client.on_acknowledged(session, acknowledgements, index, code(row.acknowledge_error_code));
-                // Where the leader has changed meanwhile, no other delivery is known to be of the same one.
+                // If the leader has changed meanwhile, the leader epoch of this delivery is unknown.
                 let epoch = epochs[index as usize]
                     .filter(|epoch| client.leads_in(session.broker, index) == Some(*epoch));
                 client.on_acquired(session, row, epoch);
@@ -400,7 +400,8 @@ fn is_session_open(error: ErrorCode) -> bool {
     error.is_none()
 }
 
-/// Runs of adjacent offsets: the first, the last, and one type for all or one for each.
+/// Groups adjacent offsets into ranges: first offset, last offset, and one acknowledgement type for the range
+/// or one per offset.
 fn ranges(offsets: &[(i64, i8)]) -> impl Iterator<Item = (i64, i64, Vec<i8>)> {
     offsets.chunk_by(|left, right| left.0 + 1 == right.0).map(|run| {
         let count = if run.iter().all(|(_, kind)| *kind == run[0].1) { 1 } else { run.len() };

@@ -1,5 +1,5 @@
-//! Producers with transactions, of both protocols: over several brokers, with offsets of a group, fenced by
-//! others of their id, and now and then gone in the middle.
+//! Transactional producers of both protocol versions. They write to several brokers, commit group offsets,
+//! fence other producers with the same transactional id, and sometimes abandon a transaction.
 //!
 //! Invariant: an event enters the history before its request is sent, or after its response arrives.
 

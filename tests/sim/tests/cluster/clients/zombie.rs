@@ -30,7 +30,8 @@ impl Client {
         let (mut last, mut has_committed): (Option<Identity>, _) = (None, false);
         while self.goes_on() {
             let broker = self.coordinator(0, GROUP).await;
-            // With its id it begins a generation; without, it takes over the instance under another id.
+            // A join with the member id starts a new generation. A join without it replaces the static
+            // member.
             let id = last.clone().filter(|_| self.rng.one_in(2)).unwrap_or_default().0;
             let Some(own) = self.join(broker, &id).await else {
                 self.back_off().await;
