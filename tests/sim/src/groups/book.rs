@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_response_may_be_read_after_a_newer_one() {
+    fn offset_fetch_responses_may_be_read_out_of_order() {
         let mut book = book();
         book.finds(PART, 2, (31, 32));
         book.finds(PART, 1, (15, 40));

@@ -102,7 +102,7 @@ fn seeded_clusters_under_faults_keep_their_invariants() {
 }
 
 #[test]
-fn seeded_clusters_stay_writable_beside_full_disks() {
+fn seeded_clusters_stay_writable_despite_full_disks() {
     let marks = sum_up(seeds::live("FULL", 4, |seed| {
         let mut plan = Plan::new(seed, Weather::Rough);
         (plan.faults, plan.length_ms, plan.has_lasting_full_disks) = (Vec::new(), 1_000, true);

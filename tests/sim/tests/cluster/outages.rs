@@ -137,7 +137,7 @@ fn brokers_keep_leading_while_the_only_voter_has_a_full_metadata_disk() {
 }
 
 #[test]
-fn a_refusing_proxy_fences_no_live_broker_and_a_dead_one_is_fenced_at_once() {
+fn connection_refused_fences_a_dead_broker_but_not_a_live_broker_behind_a_proxy() {
     let mut life = Life::with_topics(&plan(3, 6, false));
     let partitions = |life: &Life| {
         life.on(|cluster| {

@@ -277,7 +277,7 @@ fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
 
 /// KAFKA-16711: the copier's state was stale after the move, and nothing more was deleted.
 #[test]
-fn copying_and_local_retention_go_on_after_a_move_to_another_log_dir() {
+fn remote_copy_and_local_retention_continue_after_a_log_dir_move() {
     let mut life = Life::tiered("1", false);
     life.produce(20);
     for number in 1..=3 {

@@ -32,7 +32,7 @@ fn token_of_alice(rig: &mut Rig) -> Login {
 }
 
 #[test]
-fn one_job_derives_a_tokens_credential_and_nothing_overtakes_the_login() {
+fn token_authentications_share_one_derivation_job_and_block_later_requests() {
     let mut rig = node(1);
     create_acls(&mut rig, &[allow("*", Write, "a")]);
     let token = token_of_alice(&mut rig);
@@ -60,7 +60,7 @@ fn one_job_derives_a_tokens_credential_and_nothing_overtakes_the_login() {
 }
 
 #[test]
-fn the_controller_sweeps_expired_tokens_unless_tokens_are_disabled() {
+fn the_controller_removes_expired_delegation_tokens_unless_tokens_are_disabled() {
     let mut rig = node(1);
     let count = |rig: &mut Rig| {
         let conn = session(rig, &credentials(Plain, "alice", "alice"));
@@ -82,7 +82,7 @@ fn the_controller_sweeps_expired_tokens_unless_tokens_are_disabled() {
 }
 
 #[test]
-fn a_user_quota_follows_the_authenticated_user_and_a_tokens_owner() {
+fn a_user_quota_covers_the_user_and_its_delegation_tokens() {
     let mut rig = node(1);
     create_acls(&mut rig, &[allow("*", Write, "a")]);
     let entry = RequestEntryData {
