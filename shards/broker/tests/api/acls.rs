@@ -49,7 +49,7 @@ pub fn deny(principal: &str, operation: AclOperation, resource: ResourceType, na
     Acl { permission: 2, ..allow(principal, operation, resource, name) }
 }
 
-/// Replaces the ACLs of a whole node as a super user, and restarts it without one.
+/// Replaces a node's ACLs as a super user, and then restarts the node without `super.users`.
 pub fn restart_with(rig: &mut Rig, acls: &[Acl]) {
     rig.shape.props = vec![(AUTHORIZER.0, AUTHORIZER.1.into()), ("super.users", "User:ANONYMOUS".into())];
     rig.restart();

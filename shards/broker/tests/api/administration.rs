@@ -97,7 +97,7 @@ fn describe_log_dirs_returns_only_an_error_for_a_failed_dir() {
 /// A filter component: entity type, match type and name.
 type Part = (&'static str, i8, Option<&'static str>);
 
-/// The quotas that a filter finds, as text, or the code.
+/// The quotas that match a DescribeClientQuotas filter as text, or the error code.
 fn quotas(rig: &mut Rig, is_strict: bool, parts: &[Part]) -> Result<String, i16> {
     let components = parts.iter().map(|(kind, match_type, name)| ComponentData {
         entity_type: (*kind).into(),

@@ -115,7 +115,7 @@ fn fetch_reads_evicted_records_before_it_sends_them() {
     assert_eq!(reads(&mut rig), 1);
 }
 
-/// Fetches the start of the log; whether that took a read of a whole piece.
+/// Fetches from the log start. Returns whether the broker read a full chunk instead of using sendfile.
 fn is_read(rig: &mut Rig, max_bytes: i32) -> bool {
     rig.seen().reads.clear();
     let sent = rig.send(11, &fetch_from(0, max_bytes));

@@ -14,7 +14,7 @@ use crate::disk_faults::fetch_from;
 
 const FIRST: &str = "t-0/00000000000000000000.log";
 
-/// Topics `t` and `u`, of which each batch fills a segment of its own.
+/// Compacted topics `t` and `u`, with one batch per segment.
 fn compacted(settings: &[(&'static str, &str)]) -> Rig {
     let mut rig = Rig::shards(settings);
     let configs = [("cleanup.policy", "compact"), ("internal.segment.bytes", "300")];
@@ -173,7 +173,7 @@ fn compacted_count(rig: &Rig) -> usize {
 fn as_many_logs_are_compacted_at_once_as_there_are_cleaner_threads() {
     for (shards, threads) in [(1, 1), (1, 3), (4, 1), (4, 3)] {
         let mut rig = eight_dirty_logs(shards, &threads.to_string());
-        // The first step of each has replaced its first segment, and waits for the rate limit.
+        // Each running compaction has replaced its first segment and is now throttled.
         rig.pass(16_000);
         let has_begun =
             |id: &i32| rig.names(&format!("t{id}-0")).iter().any(|name| name.ends_with(".deleted"));

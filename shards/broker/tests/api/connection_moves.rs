@@ -1,4 +1,4 @@
-//! Connections move to the shard that owns what they request, and away from a saturated one.
+//! Connections move to the shard that owns the partitions of their requests, and away from saturated shards.
 
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, PartitionKey};
@@ -19,7 +19,7 @@ use crate::disk_faults::fetch_from;
 use crate::quotas::{produce, quota, record};
 
 const SHARDS: u16 = 4;
-/// Requests to another shard until a connection's first move.
+/// The number of requests to another shard that triggers a connection's first move.
 const WINDOW: usize = 16;
 
 /// A node with the topic `t`, whose partitions are on different shards, and a connection to a shard that

@@ -40,7 +40,7 @@ fn delete(rig: &mut Rig, topic: &'static str, rows: &[(i32, i64)]) -> Vec<(i32, 
     versions[0].clone()
 }
 
-/// Code and log start of a fetch.
+/// The error code and log start offset of a fetch.
 pub fn fetched(rig: &mut Rig, offset: i64) -> (i16, i64) {
     let answer = rig.ask(11, &fetch_from(offset, 1 << 20));
     let row = &answer.responses[0].partitions[0];
@@ -101,12 +101,13 @@ fn delete_records_responds_once_the_log_start_is_durable() {
 
 #[test]
 fn a_log_start_outlasts_garbage_in_its_checkpoint() {
-    // The second file is what Kafka writes where it has lost the first: it says nothing of the log start.
+    // Kafka writes this `leader-epoch-checkpoint` after it has lost the original. It does not imply a log
+    // start offset.
     for (epochs, start) in [(None, 7), (Some(b"0\n1\n6 10\n"), 0)] {
         let mut rig = ten();
         assert_eq!(delete(&mut rig, "t", &[(0, 7)]), [(0, 0, 7)]);
         rig.write("log-start-offset-checkpoint", b"junk");
-        // Kafka leaves no copy.
+        // Kafka leaves no backup copy of the checkpoint.
         rig.write("log-start-offset-checkpoint.tmp", b"");
         epochs.into_iter().for_each(|text| rig.write("t-0/leader-epoch-checkpoint", text));
         for _ in 0..2 {

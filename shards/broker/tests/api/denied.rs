@@ -167,7 +167,7 @@ impl Script<'_> {
     }
 }
 
-/// All cases, a line each.
+/// Runs all cases and returns one line per case.
 pub fn run(ask: Ask<'_>) -> String {
     let mut script = Script::new(ask);
     let s = &mut script;

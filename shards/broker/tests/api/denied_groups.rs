@@ -62,14 +62,15 @@ fn a_group_id_is_authorized_before_it_is_validated() {
     assert_eq!(code(&mut rig), 30);
 }
 
-/// Formats items in response order, or by name where Kafka's order is undefined.
+/// Formats the items and sorts them, because Kafka's order is not always defined.
 fn all<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
     let mut texts: Vec<String> = items.iter().map(text).collect();
     texts.sort();
     texts.join(" ")
 }
 
-/// All cases, a line each. Before them `open` and `secret` commit offsets of both topics.
+/// Runs all cases and returns one line per case. The groups `open` and `secret` first commit offsets for both
+/// topics.
 pub fn run(ask: Ask<'_>) -> String {
     let mut script = Script::new(ask);
     let s = &mut script;

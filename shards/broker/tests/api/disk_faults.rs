@@ -133,7 +133,7 @@ fn no_batch_overtakes_a_first_batch_that_hit_a_full_disk() {
 #[test]
 fn a_duplicate_waits_for_the_sync_that_its_original_waits_for() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "1")]);
-    // The first sync is a job: it is for the directory as well.
+    // The first sync runs as a job, because it also syncs the directory.
     let first = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, first), "0@0");
     rig.hold().syncs = true;
@@ -175,7 +175,7 @@ fn break_second(rig: &Rig) {
     change_log(rig, |bytes, size| bytes[size + size - 3] ^= 1);
 }
 
-/// Changes the only segment, which holds four batches of that size.
+/// Modifies the only segment, which has four equal batches. `change` also gets the batch size.
 fn change_log(rig: &Rig, change: impl FnOnce(&mut [u8], usize)) {
     let mut bytes = rig.read(LOG).expect("the log is there");
     let size = bytes.len() / 4;
@@ -373,7 +373,7 @@ pub fn fetch(rig: &mut Rig, offset: i64, max_bytes: i32) -> String {
     format!("{}:{}", row.error_code, bases.concat())
 }
 
-/// The first offset of every batch from there to the end of partition 0 of `t`, each of one record.
+/// The base offsets of the batches in `t-0` from offset `from`. Each batch must have one record.
 pub fn offsets_from(rig: &mut Rig, from: i64) -> Vec<i64> {
     let mut offsets = Vec::new();
     loop {
@@ -478,7 +478,7 @@ fn sequential_cold_fetches_need_one_offset_lookup() {
     let mut rig = cold();
     let one = (rig.read(LOG).expect("it is there").len() / 4) as i32;
     rig.seen().reads.clear();
-    // One batch and a half at a time: the half one is where the next fetch begins.
+    // Each fetch returns one and a half batches, and the next fetch starts at the partial batch.
     assert_eq!(fetch(&mut rig, 2, one * 3 / 2), "0: 2");
     let first = rig.seen().reads.len();
     assert_eq!(fetch(&mut rig, 4, one * 3 / 2), "0: 4");
@@ -499,7 +499,7 @@ fn an_append_wakes_a_fetch_that_needed_an_offset_lookup() {
 
 #[test]
 fn a_fetch_does_not_wait_at_the_end_of_a_closed_segment() {
-    // The second record is so much younger that it begins a segment.
+    // The second record's timestamp exceeds `log.roll.ms`, so it rolls the segment.
     let mut rig = with_topic(&[("log.roll.ms", "100")]);
     rig.produce("t", 0, 1_700_000_000_000);
     rig.produce("t", 0, 1_700_000_001_000);
@@ -564,7 +564,7 @@ fn a_negative_segment_size_rejects_every_batch() {
 
 #[test]
 fn pending_segment_files_are_written_once_space_is_free() {
-    // A roll: the segment before is finished with its indexes and a producer snapshot.
+    // A roll writes the previous segment's indexes and a producer snapshot.
     let mut rig = with_topic(&[("log.segment.bytes", "1048576")]);
     let owed = ["t-0/00000000000000000001.snapshot", "t-0/00000000000000000000.index"];
     owed.iter().for_each(|name| rig.refuse(Kind::NewFile, name));
@@ -598,7 +598,7 @@ fn shutdown_on_a_full_disk_is_not_marked_clean() {
 #[test]
 fn a_topic_deleted_before_its_logs_open_leaves_no_files() {
     let mut rig = Rig::shards(&[]);
-    // More than are opened at the same time.
+    // The topic has more logs than the broker opens concurrently.
     rig.topic("t", 1, 10);
     rig.hold().jobs = true;
     rig.restart();
@@ -629,7 +629,7 @@ fn a_failed_disk_keeps_its_partitions_offline() {
         .expect("it is logged");
     assert!(line.contains(" dir=/") && line.ends_with("error=Input/output error (os error 5)"), "{line}");
     assert_eq!(rig.running().fatal.as_deref(), Some("all log dirs have failed"));
-    // Newer metadata does not bring it back.
+    // A metadata update does not bring the partition back online.
     rig.apply(&[partition(1, 0, &[1], &[1], 1)]);
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "56@-1");

@@ -44,7 +44,7 @@ struct Script {
     /// The next producer id that the controller allocates.
     next_id: i64,
     producer: (i64, i16),
-    /// After how many rounds of writes the process is killed.
+    /// The number of write rounds before the process is killed.
     kill_after: usize,
     rounds: usize,
 }
@@ -169,7 +169,7 @@ impl Script {
         EndTxnRequest { transactional_id: "tx".into(), producer_id, producer_epoch, committed }
     }
 
-    /// Ends the transaction; the next one has another epoch.
+    /// Sends EndTxn, which bumps the producer epoch.
     fn end(&mut self, is_committed: bool) -> Option<()> {
         let request = self.ending(is_committed);
         let answer = self.ask(5, &request)?;
@@ -329,8 +329,8 @@ fn a_kill_between_any_two_writes_leaves_a_transaction_whole_or_undone() {
     assert!(outcomes.contains(&false) && outcomes.len() > 8, "{outcomes:?}");
 }
 
-/// Sends batches of one record each while the coordinator has not yet written that the partition belongs to
-/// the transaction.
+/// Sends single-record batches while the coordinator's write that adds the partition to the transaction is in
+/// flight.
 fn send_early(script: &mut Script, values: &[&str]) -> Vec<Sent<ProduceResponse<'static>>> {
     script.rig.hold().appends = true;
     let conn = script.rig.connect(0, PLAIN);
@@ -341,7 +341,7 @@ fn send_early(script: &mut Script, values: &[&str]) -> Vec<Sent<ProduceResponse<
     (0..).zip(values).map(send).collect()
 }
 
-/// Code and offset.
+/// The error code and base offset, or `None` while the request is pending.
 fn produced(script: &mut Script, sent: Sent<ProduceResponse<'static>>) -> Option<(i16, i64)> {
     let answer = script.rig.answer(sent)?;
     let row = &answer.responses[0].partition_responses[0];
@@ -505,7 +505,7 @@ fn a_marker_is_retried_after_a_full_disk() {
     assert_eq!((script.values(0).as_str(), script.state().as_str()), ("a", "CompleteCommit"));
 }
 
-/// Each transaction is ended by its timeout, the larger one first.
+/// Both transactions time out, the larger transaction first.
 #[test]
 fn a_lowered_batch_size_limit_leaves_no_transaction_open() {
     let mut script = Script::new();
@@ -599,7 +599,7 @@ fn partitions_are_added_by_clients_and_by_brokers() {
     assert!(nothing.results_by_transaction.is_empty());
 }
 
-/// KIP-939, which Kafka 4.4 has behind two settings.
+/// KIP-939, which needs two configs in Kafka 4.4.
 #[test]
 fn a_two_phase_commit_transaction_has_no_timeout() {
     let request = InitProducerIdRequest {

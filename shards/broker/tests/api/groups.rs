@@ -26,11 +26,11 @@ use sim::rig::Rig;
 use sim::rig::clients::{PLAIN, Sent};
 use sim::rig::records::{config, feature, partition, partition_in, uuid};
 
-/// The internal topic, and one that groups read.
+/// The ids of `__consumer_offsets` and of the topic that the groups consume.
 const OFFSETS: u8 = 1;
 const TOPIC: u8 = 2;
 
-/// Two cores, and two partitions of the internal topic.
+/// Two shards, and two partitions of `__consumer_offsets`.
 fn two_cores() -> Rig {
     let mut rig = Rig::shards(&[("group.initial.rebalance.delay.ms", "0")]);
     rig.restart_with(2);
@@ -230,7 +230,7 @@ fn a_coordinator_is_read_from_a_log_that_was_compacted() {
 
 #[test]
 fn a_corrupt_batch_loses_no_other_offsets() {
-    // In a record, and in the base offset.
+    // Corrupts a record, and then the base offset.
     [70, 6].into_iter().for_each(load_with_damage_at);
 }
 
@@ -347,7 +347,7 @@ fn an_oversized_write_does_not_fail_other_groups_requests() {
     let first = rig.send(3, &patient("c"));
     rig.pass(5);
     assert!(rig.answer(first).is_some());
-    // Both are due at one time.
+    // The member's session and the other group's rebalance time out together.
     let beat = ConsumerGroupHeartbeatRequest { member_epoch: 0, ..beat };
     let beat = rig.send(1, &beat);
     let waiting = rig.send(3, &patient("c"));
@@ -434,7 +434,7 @@ fn a_recreated_topic_inherits_no_committed_offsets() {
     let mut rig = two_cores();
     let sent = commit(&mut rig, "a", &[5]);
     assert_eq!(codes(&mut rig, sent), "0:0");
-    // The group's partition is not led here while the topic is deleted.
+    // Another broker is the group's coordinator while the topic is deleted.
     lead(&mut rig, 2, 6);
     rig.apply(&[Record::RemoveTopic { id: uuid(TOPIC) }]);
     rig.topic("t", 4, 3);

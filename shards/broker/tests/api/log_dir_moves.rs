@@ -169,7 +169,7 @@ fn completing_a_move_does_not_queue_after_the_start_of_other_moves() {
     assert_eq!(places(&mut rig), [there]);
 }
 
-/// After any number of jobs the power fails: the next run has every record, and brings the move to its end.
+/// The node crashes after each number of jobs. After the restart it has every record and completes the move.
 #[test]
 fn a_move_survives_a_crash_at_every_step() {
     for steps in 0..16 {
@@ -462,7 +462,7 @@ fn one_move_has_the_whole_rate_however_many_cores_there_are() {
     assert_eq!(places(&mut rig), [there]);
 }
 
-/// Another core has found `/d1` broken.
+/// Notifies shard 0 that `/d1` has failed, as another shard would.
 fn fail_second_dir(rig: &mut Rig) {
     rig.tell(0, Event::Mesh { from: CoreId(0), message: Mesh::DirFailed(1) });
 }
@@ -479,7 +479,7 @@ fn a_log_that_arrives_in_a_log_dir_that_has_just_failed_is_offline() {
         if has_moved(&rig) {
             break;
         }
-        // The controller can commit nothing about it.
+        // The controller cannot commit the log dir failure.
         rig.hold().syncs = true;
         fail_second_dir(&mut rig);
         rig.run_jobs();
@@ -550,7 +550,7 @@ fn a_replicas_log_dir_is_reported_although_shard_0_gets_the_metadata_last() {
         Some(1),
         Offset(5),
     );
-    // Only with the sender's metadata does a missing topic mean that it is deleted.
+    // A missing topic counts as deleted only once shard 0 has reached the sender's metadata offset.
     for (offset, is_kept) in [(4, true), (5, false)] {
         first.metadata_offset = Offset(offset);
         rig.pass(10);

@@ -19,7 +19,7 @@ pub fn produce(rig: &mut Rig, acks: i16, timeout_ms: i32) -> Produced {
     produce_number(rig, 0, acks, timeout_ms)
 }
 
-/// The record of producer 7 with that sequence.
+/// Sends a record of producer 7 with this sequence number.
 pub fn produce_number(rig: &mut Rig, sequence: i32, acks: i16, timeout_ms: i32) -> Produced {
     let mut batch = BatchBuilder::new(Offset(0)).producer(ProducerId(7), ProducerEpoch(0), sequence);
     batch.append(Timestamp(1_700_000_000_000), None, Some(b"value"), []);
@@ -126,7 +126,7 @@ fn a_duplicate_of_a_batch_from_before_a_flush_config_change_completes() {
 #[test]
 fn a_produce_is_not_timed_out_by_a_slow_sync() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "1")]);
-    // The first sync is a job: it is for the directory as well.
+    // The first sync runs as a job, because it also syncs the directory.
     rig.produce("t", 0, 1_700_000_000_000);
     rig.hold().syncs = true;
     let sent = produce(&mut rig, -1, 0);

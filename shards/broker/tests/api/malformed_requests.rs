@@ -20,7 +20,7 @@ fn random_bodies_get_a_response_or_close_the_connection() {
             for _ in 0..30 {
                 let mut body = vec![0; rng.below(64) as usize];
                 rng.fill(&mut body);
-                // Small numbers make lengths that fit.
+                // Small values are more likely to be valid length prefixes.
                 for byte in &mut body {
                     *byte = if rng.one_in(2) { *byte % 4 } else { *byte };
                 }

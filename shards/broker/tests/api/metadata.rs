@@ -1,4 +1,4 @@
-//! Metadata.
+//! The Metadata API, including automatic topic creation.
 
 use ::metadata::topics::directory;
 use protocol::client::create_topics::CreateTopicsRequest;
@@ -22,7 +22,7 @@ fn by_id(ids: &[Uuid]) -> MetadataRequest<'static> {
     MetadataRequest { topics: Some(topics.collect()), ..Default::default() }
 }
 
-/// Name and code of each topic.
+/// The name and error code of each topic.
 fn codes(answer: &MetadataResponse<'_>) -> Vec<(String, i16)> {
     answer.topics.iter().map(|t| (t.name.as_deref().unwrap_or("-").to_owned(), t.error_code)).collect()
 }
@@ -189,7 +189,7 @@ fn metadata_reports_offline_replicas_and_leaders_by_version() {
     let answer = rig.ask(9, &named(&["t"]));
     let offline: Vec<_> = answer.topics[0].partitions.iter().map(|p| p.offline_replicas.clone()).collect();
     assert_eq!(offline, [vec![2], vec![3], vec![9]]);
-    // A fenced broker is not shown, nor one without the listener.
+    // The response omits fenced brokers and brokers without the request's listener.
     assert_eq!(answer.brokers.iter().map(|b| b.node_id).collect::<Vec<_>>(), [1]);
     assert_eq!(directory::MIGRATING, Uuid::ZERO, "the partitions above name no log dir");
 }

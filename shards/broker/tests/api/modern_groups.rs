@@ -1,4 +1,4 @@
-//! Share groups and streams groups on a node: what the broker adds to the coordinator.
+//! The broker-side handling of share groups and streams groups, outside the coordinator.
 
 use broker::report::{Report, ReportRequest};
 use protocol::client::alter_share_group_offsets::{

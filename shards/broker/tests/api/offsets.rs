@@ -37,7 +37,7 @@ fn shown(answer: &ListOffsetsResponse<'_>) -> String {
     topics.collect::<Vec<_>>().join(" ")
 }
 
-/// Three records, in offsets 0 to 2, an hour ago and a second apart; the middle one is the youngest.
+/// Three records at offsets 0 to 2. The record at offset 1 has the largest timestamp.
 fn filled() -> Rig {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 2);

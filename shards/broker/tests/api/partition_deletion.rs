@@ -16,7 +16,7 @@ use crate::maintenance::{code, produce};
 
 const IN_THE_WAY: &str = "partition directory still belongs to a deleted topic";
 
-/// `t` with one partition, which the metadata has in that log dir.
+/// Metadata records for topic `t` with one partition, which is assigned to the log dir `dir`.
 fn topic_in(id: u8, dir: Uuid) -> [Record; 2] {
     let mut record = partition(id, 0, &[1], &[1], 1);
     if let Record::Partition { partition, .. } = &mut record {

@@ -1,4 +1,4 @@
-//! Which shard owns which partition.
+//! The assignment of partitions to shards.
 
 use ::metadata::delta::Delta;
 use ::metadata::image::Image;
@@ -14,7 +14,7 @@ use sim::rig::{Rig, records};
 
 const OWN: BrokerId = BrokerId(1);
 
-/// Broker 1 of a cluster, as far as owners go.
+/// The partition placement state of broker 1.
 struct Broker {
     image: Image,
     owners: Owners,
@@ -37,7 +37,7 @@ impl Broker {
         self.placement.place(&self.owners, &Delta::between(&before, &self.image));
     }
 
-    /// The preferred leader goes round `brokers`.
+    /// Assigns the partitions to `brokers`, with round-robin preferred leaders.
     fn assign(&mut self, topic: Uuid, partitions: i32, brokers: &[i32]) {
         let mut replicas = brokers.to_vec();
         self.apply((0..partitions).map(|index| {
@@ -57,8 +57,7 @@ impl Broker {
         id
     }
 
-    /// The most replicas on one shard, of those that `counts` by their position among the partition's
-    /// replicas.
+    /// The largest replica count of any shard. `counts` filters replicas by their index in the replica list.
     fn fullest(&self, owners: &Owners, counts: impl Fn(usize) -> bool) -> usize {
         let mut by_shard = vec![0; usize::from(self.shards)];
         for (topic, partition, state) in self.image.partitions() {
@@ -89,8 +88,7 @@ fn of_200_leaders_on_63_shards_the_fullest_has_at_most_1_3_times_the_mean() {
     }
 }
 
-/// The share of the partitions that broker 1 follows on the shard number that their leader has them on, in
-/// per cent.
+/// The percentage of broker 1's follower replicas that have the same shard number as their leader.
 fn aligned_percent(shards: u16, topics: usize, partitions: i32, seed: u64) -> usize {
     let brokers = [1, 2, 3].map(|id| {
         let mut broker =
@@ -157,7 +155,7 @@ fn short_lived_topics_do_not_crowd_later_partitions_onto_one_shard() {
     assert!(fullest <= 115, "{fullest} replicas on one shard, and the mean is 101");
 }
 
-/// A shard with an older image may ask for an owner before the replica is assigned here, or after its topic
+/// A shard with an older image may look up an owner before the replica is assigned here, or after its topic
 /// is deleted.
 #[test]
 fn an_owner_that_was_once_looked_up_never_changes() {
@@ -174,7 +172,7 @@ fn an_owner_that_was_once_looked_up_never_changes() {
     assert_eq!(owners(&broker), first);
 }
 
-/// While a broker starts, a scrape goes by the quorum's image, whose replicas have not been placed yet.
+/// During startup a metrics scrape uses the quorum's image, whose replicas have no owning shard yet.
 #[test]
 fn a_scrape_of_metrics_does_not_fix_owners() {
     let rig = Rig::shards_of(Shape { shards: 4, ..Shape::default() });

@@ -20,7 +20,7 @@ pub fn quota(key: &str, value: f64) -> Record {
     Record::ClientQuota { entity, key: key.to_owned(), value: Some(value) }
 }
 
-/// A request with a record of that size.
+/// A Produce request with one value of `size` bytes.
 pub fn record(size: usize) -> ProduceRequest<'static> {
     let mut batch = BatchBuilder::new(Offset(0));
     batch.append(Timestamp(1_700_000_000_000), None, Some(&vec![b'v'; size]), []);
@@ -43,7 +43,7 @@ fn a_producer_over_its_quota_is_muted_for_the_throttle_time() {
     assert_eq!(produce(&mut rig, conn, 100_000), Some(0));
     rig.apply(&[quota("producer_byte_rate", 1000.0)]);
     assert_eq!(produce(&mut rig, conn, 9_000), Some(0));
-    // 11 kB in ten seconds are a tenth more than 1 kB a second.
+    // 11 kB in a 10 s window exceed the quota of 1 kB/s by 10%.
     let waits = produce(&mut rig, conn, 2_000).expect("it is answered at once");
     assert!((1000..1500).contains(&waits), "{waits}");
     let sent = rig.send_over(conn, 9, &MetadataRequest::default());
@@ -76,8 +76,8 @@ fn a_consumer_over_its_quota_gets_nothing_until_it_has_waited() {
     assert!(size > 0 && waits == 0, "{size} {waits}");
 }
 
-/// A client of four connections, each on another core, that always has something to send. After the first
-/// burst it gets its quota.
+/// A client produces continuously over four connections on different shards. After the first burst its rate
+/// matches its quota.
 #[test]
 fn quota_usage_is_shared_between_shards() {
     let mut rig = Rig::node(Shape { shards: 4, ..Shape::default() });

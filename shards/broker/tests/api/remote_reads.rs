@@ -49,7 +49,7 @@ pub fn set(rig: &mut Rig, configs: &[(&str, &str)]) {
     rig.apply(&Vec::from_iter(configs.iter().map(|(key, value)| config(Resource::topic("t"), key, value))));
 }
 
-/// Tiers `t`, with segments of two small batches, of which it keeps only the active one.
+/// Enables tiered storage for `t`, with two small batches per segment. Only the active segment stays local.
 pub fn tier(rig: &mut Rig) {
     rig.topic("__remote_log_metadata", 9, 1);
     set(
@@ -82,13 +82,13 @@ fn offloaded(partitions: i32) -> Rig {
     rig
 }
 
-/// Error code and offset.
+/// The error code and offset that ListOffsets returns.
 fn listed(rig: &mut Rig, timestamp: i64) -> (i16, i64) {
     let row = rig.ask_and_wait(11, &list_offsets("t", 0, timestamp)).topics[0].partitions[0];
     (row.error_code, row.offset)
 }
 
-/// The log start offset and the local one.
+/// The log start offset and the local log start offset.
 pub fn starts(rig: &mut Rig) -> (i64, i64) {
     (listed(rig, -2).1, listed(rig, -4).1)
 }
@@ -436,8 +436,7 @@ fn a_broker_that_is_cut_off_from_the_controller_deletes_no_whole_remote_tier() {
     }
 }
 
-/// Seven records in segments of two, in a topic that is not tiered yet. `change` gets the files of the
-/// stopped node.
+/// Writes seven records in segments of two, runs `change`, and then enables tiered storage.
 fn tiered_after(change: impl FnOnce(&mut Rig)) -> Rig {
     let mut rig = empty(1);
     set(&mut rig, &[("remote.storage.enable", "false")]);
@@ -540,7 +539,7 @@ fn a_deleted_topic_keeps_both_tiers_until_the_controller_closes_the_undelete_win
     let mut rig = offloaded(1);
     rig.apply(&[config(Resource::cluster(), "log.segment.delete.delay.ms", "100")]);
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
-    // The window is open; NOT_CONTROLLER; UNKNOWN_TOPIC_ID.
+    // The controller reports an open undelete window, then NOT_CONTROLLER, then UNKNOWN_TOPIC_ID.
     for (error_code, expected) in [(0, (3, true)), (41, (3, true)), (100, (0, false))] {
         rig.pass(3_000);
         for (question, request) in

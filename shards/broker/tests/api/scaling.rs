@@ -1,4 +1,4 @@
-//! What requests cost on a node of many shards, counted in turns of all its loops.
+//! The cost of requests on a node with many shards, counted in turns of all shards.
 
 use ::metadata::records::{Record, Resource};
 use protocol::BrokerId;
@@ -42,7 +42,7 @@ fn a_produce_takes_at_most_1_2_turns_once_its_connection_has_moved() {
     assert!(costs.iter().all(|(_, after)| *after <= 1.2), "{costs:?}");
 }
 
-/// The client uses 500 kB a second of a quota of 600.
+/// The client produces 500 kB/s with a quota of 600 kB/s.
 #[test]
 fn a_quota_adds_at_most_a_tenth_to_the_turns_of_a_produce() {
     for conns_count in [1, usize::from(SHARDS)] {
@@ -65,7 +65,7 @@ fn a_quota_adds_at_most_a_tenth_to_the_turns_of_a_produce() {
 #[test]
 fn a_quota_is_used_up_by_the_same_request_on_many_shards_as_on_one() {
     let (mut rig, conns) = many_shards();
-    // Ten seconds of it are 50 requests and a half, with their headers.
+    // The 10 s quota window allows 50.5 request bodies, which covers 50 requests with their headers.
     let size = encode(9, &record(10_000)).len() as f64;
     rig.apply(&[quota("producer_byte_rate", size * 5.05)]);
     let first = conns.iter().cycle().take(64).position(|conn| produce(&mut rig, *conn, 10_000) != Some(0));
@@ -103,7 +103,7 @@ fn catch_up(isr: &[i32], rate: Option<u32>) -> (u64, usize) {
 
 #[test]
 fn a_replication_throttle_adds_at_most_a_tenth_to_the_turns_of_a_fetch() {
-    // The bytes of a replica in sync count, but it is never held back.
+    // An in-sync replica's bytes count towards the rate, but it is never throttled.
     let [(without, all), (with, served)] = [None, Some(1)].map(|rate| catch_up(&[1, 2], rate));
     assert_eq!((all, served), (100, 100));
     assert_adds_a_tenth_at_most("100 fetches", without, with);

@@ -4,7 +4,7 @@ use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 
 use sim::rig::Rig;
 
-/// A first request of a session over one partition.
+/// A Fetch request that opens a session with one partition.
 fn first() -> FetchRequest<'static> {
     let partitions = vec![FetchPartition {
         partition_max_bytes: 1 << 20,
@@ -64,7 +64,7 @@ fn the_flush_scheduler_syncs_records_by_age() {
             Rig::shards(&[("log.flush.interval.ms", "1000"), ("log.flush.scheduler.interval.ms", scheduler)]);
         rig.topic("t", 1, 1);
         rig.produce("t", 0, 1_700_000_000_000);
-        // The first sync is a job: it is for the directory as well.
+        // The first sync runs as a job, because it also syncs the directory.
         rig.pass(wait);
         rig.hold().syncs = true;
         rig.produce("t", 0, 1_700_000_000_000);

@@ -1,4 +1,4 @@
-//! The share coordinator behind the APIs 83 to 87, and the persister that sends them.
+//! The share coordinator's state APIs (keys 83 to 87), and the persister that calls them.
 
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, Requester, RequesterKind, Token};
@@ -46,7 +46,8 @@ fn initialize(rig: &mut Rig, partition: i32, state_epoch: i32, start_offset: i64
     rig.ask(0, &request).results[0].partitions[0].error_code
 }
 
-/// Writes to partition 0. A batch is its first and last offset, its state and its count.
+/// Sends WriteShareGroupState for partition 0. A state batch is its first and last offset, delivery state and
+/// delivery count.
 fn write(rig: &mut Rig, epochs: (i32, i32), start: (i64, i32), batches: &[(i64, i64, i8, i16)]) -> i16 {
     let batch = |&(first_offset, last_offset, delivery_state, delivery_count): &_| write::StateBatch {
         first_offset,
@@ -123,7 +124,7 @@ fn log_start(rig: &mut Rig) -> i64 {
     rig.ask(7, &request).topics[0].partitions[0].offset
 }
 
-/// Hands the persister of core 0 an Initialize whose response is ignored.
+/// Gives shard 0's persister an InitializeShareGroupState request, whose response is ignored.
 fn persist(rig: &mut Rig, group: &str, partition: i32) {
     let key = SharePartitionKey { group: group.into(), topic: uuid(TOPIC), partition };
     let request =
@@ -132,8 +133,8 @@ fn persist(rig: &mut Rig, group: &str, partition: i32) {
     rig.tell(0, Event::Mesh { from: CoreId(0), message: Mesh::ShareStateRequest { requester, request } });
 }
 
-/// Responds as the other broker, to each Initialize with the next code. Returns the group and the partitions
-/// of each.
+/// Acts as the remote share coordinator, and responds to each request with the next error code. Returns each
+/// request's group and partitions.
 fn serve_remotely(rig: &mut Rig, codes: &[i16]) -> Vec<(String, Vec<i32>)> {
     let mut requests = Vec::new();
     while let Some(call) = rig.call() {
@@ -170,7 +171,7 @@ fn writes_merge_by_count_and_state_and_survive_a_reload() {
     assert_eq!(write(&mut rig, (2, 5), (0, 3), &[(3, 7, 2, 1), (10, 11, 2, 1)]), 0);
     assert_eq!((read(&mut rig, 5), summary(&mut rig, 0)), ("0 0-4:0x2 5-11:2x1".to_owned(), (0, 2, 5, 0, 5)));
     assert_eq!(write(&mut rig, (2, 5), (2, 8), &[(0, 2, 4, 2)]), 0);
-    // A write that was overtaken moves neither the start offset nor the complete count.
+    // A stale write changes neither the start offset nor the delivery complete count.
     assert_eq!(write(&mut rig, (2, 5), (0, 9), &[(20, 20, 0, 1)]), 0);
     assert_eq!(log(&rig), "S0 U0 U0 U0 S1 U1");
     for epoch in [6, 8] {

@@ -12,7 +12,7 @@ use crate::maintenance::{code, produce};
 const LOG: &str = "t-0/00000000000000000000.log";
 const MARKER: &str = ".kafka_cleanshutdown";
 
-/// A topic with three records of a batch each.
+/// A topic with three single-record batches.
 fn with_records() -> Rig {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 1);
@@ -49,7 +49,7 @@ fn shutdown_completes_once_a_corruption_scan_ends() {
 fn shutdown_continues_when_pending_log_opens_fail() {
     let mut rig = with_records();
     rig.hold().jobs = true;
-    // As many as are opened at the same time.
+    // The topic has as many logs as the broker opens concurrently.
     rig.topic("u", 2, 8);
     rig.close();
     rig.apply(&[Record::RemoveTopic { id: uuid(2) }]);

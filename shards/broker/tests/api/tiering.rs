@@ -386,7 +386,8 @@ fn a_topic_is_tiered_from_when_it_is_enabled_and_so_are_its_new_partitions() {
 
 const METADATA_LOG: &str = "__remote_log_metadata-0/00000000000000000000.log";
 
-/// Restarts the node with only the first batches of the metadata topic. Returns the file as it was.
+/// Restarts the node with only the first batches of `__remote_log_metadata`. Returns the original file
+/// content.
 fn lose_metadata(rig: &mut Rig, kept_count: usize) -> Vec<u8> {
     let bytes = rig.read(METADATA_LOG).unwrap();
     let after = |at: usize, _| at + storage::batch::Header::parse(&bytes[at..]).unwrap().size as usize;

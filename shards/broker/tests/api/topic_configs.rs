@@ -17,7 +17,7 @@ use crate::maintenance::{Produced, code, produce};
 enum Shown {
     /// By this function, on a new topic without configs.
     By(fn(&mut Rig)),
-    /// A test of that name in that file.
+    /// By the test with this name in this source file.
     In(&'static str, &'static str),
     /// Not tested: the named feature is not implemented.
     Waits(&'static str),
@@ -123,7 +123,7 @@ fn set(rig: &mut Rig, key: &str, value: &str) {
     rig.apply(&[config(Resource::topic("t"), key, value)]);
 }
 
-/// Segments, by their first offsets.
+/// The base offsets of the segments.
 fn segments(rig: &Rig) -> Vec<i64> {
     let names = rig.names("t-0");
     names.iter().filter_map(|name| name.strip_suffix(".log")?.parse().ok()).collect()
@@ -144,7 +144,7 @@ fn send_batch(rig: &mut Rig, batch: BatchBuilder) -> (i16, i64) {
     (row.error_code, row.log_append_time_ms)
 }
 
-/// A segment is full with the second record of that size, not before the config is set.
+/// Checks that each record of `size` bytes rolls a segment, but only once the config is set.
 fn rolls_by(rig: &mut Rig, key: &str, value: &str, size: usize) {
     (0..3).for_each(|_| rig.produce_sized("t", 0, size));
     assert_eq!(segments(rig), [0]);
@@ -230,7 +230,7 @@ fn a_write_is_answered_when_it_is_durable(rig: &mut Rig) {
     assert_eq!(code(rig, sent), Some(0));
     rig.release();
     set(rig, "flush.messages", "1");
-    // The first sync is a job: it is for the directory as well.
+    // The first sync runs as a job, because it also syncs the directory.
     rig.produce_sized("t", 0, 10);
     rig.hold().syncs = true;
     let sent = produce_next(rig);
@@ -256,7 +256,7 @@ fn what_was_written_is_durable_after_a_while(rig: &mut Rig) {
     rig.produce_sized("t", 0, 10);
     // This is too short to trigger the sync of an idle log.
     rig.pass(50_000);
-    // It stays within a segment whose indexes are still in memory.
+    // The recovery point stays below the end of a segment whose indexes are still in memory.
     assert!(point(rig).contains("t 0 3"), "{}", point(rig));
 }
 
@@ -325,7 +325,8 @@ fn levels(rig: &mut Rig, codec: &str, low: &str, high: &str) {
     assert!(sizes[1] < sizes[0], "{codec} {sizes:?}");
 }
 
-/// Nothing is compacted with that value, and with 0 all is but the newest segment.
+/// Checks that `value` prevents compaction, and that with 0 all segments but the active segment are
+/// compacted.
 fn holds_the_cleaner_back(rig: &mut Rig, key: &str, value: &str) {
     set(rig, "cleanup.policy", "compact");
     set(rig, "internal.segment.bytes", "300");

@@ -24,7 +24,7 @@ fn node(settings: &[(&'static str, &str)]) -> Rig {
     rig
 }
 
-/// One record of a transaction.
+/// A Produce request with one transactional record.
 fn part(rig: &Rig, version: i16, producer: (i64, i16), sequence: i32) -> ProduceRequest<'static> {
     let mut batch = BatchBuilder::new(Offset(0))
         .producer(ProducerId(producer.0), ProducerEpoch(producer.1), sequence)
@@ -39,7 +39,7 @@ fn part(rig: &Rig, version: i16, producer: (i64, i16), sequence: i32) -> Produce
     ProduceRequest { transactional_id, acks: -1, timeout_ms: 1000, topic_data: vec![topic] }
 }
 
-/// Code and offset.
+/// Returns the error code and base offset.
 fn produce(rig: &mut Rig, version: i16, producer: (i64, i16), sequence: i32) -> (i16, i64) {
     let request = part(rig, version, producer, sequence);
     let answer = rig.ask(version, &request);
@@ -93,7 +93,7 @@ fn fetch(version: i16, offset: i64, is_committed: bool) -> FetchRequest<'static>
     }
 }
 
-/// `offsets of batches | high watermark, last stable offset | producer@first offset of what was aborted`
+/// `batch offsets | high watermark, last stable offset | producer@first offset of aborted transactions`
 fn shown(answer: &FetchResponse<'_>) -> String {
     let row = &answer.responses[0].partitions[0];
     assert_eq!(row.error_code, 0);
@@ -166,7 +166,7 @@ fn a_kill_with_open_transactions_loses_none() {
     assert_eq!(read(&mut rig, 2, true), "2 3 4 | 5 5 | ");
 }
 
-/// The last stable offset is where the open transaction begins, or where the log does.
+/// The last stable offset is the open transaction's first offset, but at least the log start offset.
 #[test]
 fn read_committed_fetches_wake_when_the_start_of_an_open_transaction_is_deleted() {
     let mut rig = node(&[UNVERIFIED]);

@@ -18,14 +18,14 @@ pub fn files(rig: &Rig) -> Vec<String> {
     rig.names(DIR)
 }
 
-/// The ends of the snapshots that are there, old to new.
+/// The end offsets of the snapshots, oldest first.
 pub fn snapshots(rig: &Rig) -> Vec<i64> {
     let names = files(rig);
     let ids = names.iter().filter_map(|name| raft::snapshot::parse_file_name(name));
     ids.map(|(id, _)| id.end.0).collect()
 }
 
-/// The epoch the quorum is in, by `quorum-state`.
+/// The leader epoch in `quorum-state`.
 pub fn epoch(rig: &Rig) -> LeaderEpoch {
     let text = rig.text(QUORUM_STATE);
     let digits = text.split("\"leaderEpoch\":").nth(1).expect("it has an epoch");

@@ -80,7 +80,7 @@ fn queued_controller_requests_run_in_turn_without_starving_others() {
     assert_eq!(first + answered(&mut rig), behind.len());
 }
 
-/// Sets or extends the key of each resource; gives the code of the first.
+/// Applies the operation to the key of each resource. Returns the first resource's error code.
 fn alter(rig: &mut Rig, kind: i8, names: &[String], (key, op): (&str, i8), value: &str) -> i16 {
     let resource = |name: &String| AlterConfigsResource {
         resource_type: kind,

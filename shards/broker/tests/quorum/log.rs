@@ -219,8 +219,8 @@ fn every_start_leads_a_new_epoch_with_one_record_of_its_own() {
         let end = log_end(&rig);
         rig.restart();
         assert!(rig.published().is_some());
-        // The leader's own record, and the registration of the controller that is new with each run. The
-        // first one fences the broker of the run before.
+        // Each start appends a LeaderChange record and a new controller registration. The first restart also
+        // fences the previous broker incarnation.
         assert_eq!(log_end(&rig), Offset(end.0 + 2 + i64::from(number == 1)));
     }
 }
@@ -231,7 +231,7 @@ fn no_op_records_follow_metadata_max_idle_interval_ms() {
         let mut rig = Rig::quorum(Shape::with(&[("metadata.max.idle.interval.ms", interval)]));
         register(&mut rig);
         let end = log_end(&rig);
-        // Less than a session lasts, so that nothing else happens.
+        // This is shorter than the broker session timeout, so no other records are written.
         rig.pass(8_000);
         let written = log_end(&rig).0 - end.0;
         assert!((expected - 1..=expected).contains(&written), "every {interval} ms: {written}");
@@ -327,7 +327,7 @@ fn a_corrupt_snapshot_is_skipped_while_the_log_has_its_records() {
         let path = format!("__cluster_metadata-0/{}", name.expect("there are snapshots"));
         let mut bytes = rig.read(&path).expect("it is there");
         if is_cut {
-            // Between two batches, as Kafka may leave it at a loss of power.
+            // Truncates at a batch boundary, as a power loss may do to Kafka's snapshot.
             let sizes = Batches::new(&bytes).map(|batch| batch.expect("a sound one").total_len());
             let last = sizes.last().expect("it has an end");
             bytes.truncate(bytes.len() - last);

@@ -119,8 +119,7 @@ fn fetch(offset: i64, epoch: i32, wait_ms: i32, bytes_max: i32) -> FetchRequest<
     }
 }
 
-/// Fetches in the newest version: the partition's error, high watermark, snapshot's end, and the records'
-/// bytes.
+/// Sends Fetch v18. Returns the partition's error code, high watermark, snapshot end offset and records.
 fn fetched(rig: &mut Rig, request: &FetchRequest<'_>) -> (i16, i64, i64, Vec<u8>) {
     let answer = rig.ask(18, request);
     let row = &answer.responses[0].partitions[0];
@@ -175,7 +174,7 @@ fn a_fetch_at_the_log_end_waits_for_a_record_or_its_timeout() {
 
 #[test]
 fn a_fetch_returns_only_written_records() {
-    // A record comes before the wait is over.
+    // A NoOp record is appended before the fetch times out.
     let mut rig = Rig::quorum(Shape::with(&[("metadata.max.idle.interval.ms", "100")]));
     register(&mut rig);
     let (_, end, _, _) = fetched(&mut rig, &fetch(0, 0, 0, 1));
@@ -252,7 +251,7 @@ fn describe_quorum_lists_observers_on_both_routes() {
     }
 }
 
-/// Node 2, whose log is longer than any, asks for a vote.
+/// Sends a Vote request from node 2, which claims the longest log.
 fn ask_for_vote(rig: &mut Rig, epoch: i32, pre_vote: bool) -> VoteResponse<'static> {
     let request = VoteRequest {
         cluster_id: Some(CLUSTER.into()),
@@ -394,7 +393,7 @@ fn a_body_that_ends_early_closes_the_connection_and_nothing_else() {
     assert!(rig.published().is_some_and(|published| published.offset > Offset(0)));
 }
 
-/// A request as another broker wraps it, for a client of that name.
+/// An Envelope request in which another broker forwards a request of `User:anna`.
 fn envelope(key: ApiKey, version: i16, body: &[u8]) -> EnvelopeRequest<'static> {
     let mut inner = Vec::new();
     put_request_header(&mut inner, key, version, 99, Some("client")).expect("the header can be encoded");
@@ -475,7 +474,7 @@ fn requests_of_unknown_nodes_do_not_flood_the_log() {
 
 #[test]
 fn a_fetch_waits_no_longer_than_a_followers_would() {
-    // Nothing is written that would end the wait.
+    // No NoOp record is appended, so only the timeout can complete the fetch.
     let mut rig = Rig::quorum(Shape::with(&[("metadata.max.idle.interval.ms", "0")]));
     register(&mut rig);
     let (_, end, _, _) = fetched(&mut rig, &fetch(0, 0, 0, 1));

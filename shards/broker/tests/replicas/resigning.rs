@@ -1,5 +1,4 @@
-//! Replicas that give way: one that cannot write, one whose log is gone, and a leader that a reassignment
-//! removes.
+//! Leadership handover by replicas that cannot write, have lost their log, or are removed by a reassignment.
 
 use std::sync::Arc;
 
@@ -31,7 +30,7 @@ fn ids(list: &[i32]) -> Vec<BrokerId> {
     list.iter().copied().map(BrokerId).collect()
 }
 
-/// Partition 0 of the replicas 1 and 2 in a leader epoch, changed by `change`.
+/// A record for partition 0 with replicas 1 and 2 in this leader epoch, modified by `change`.
 fn state(epoch: i32, isr: &[i32], leader: i32, change: impl FnOnce(&mut Partition)) -> Record {
     let mut record = partition_in(epoch, 1, 0, &[1, 2], isr, leader);
     if let Record::Partition { partition, .. } = &mut record {
@@ -232,7 +231,8 @@ fn a_full_follower_leaves_the_isr_at_once_and_rejoins_only_when_it_can_write() {
     assert_eq!(members, "1@1");
     pair.apply(&[isr(&[1])]);
     pair.one.controller_fails(question, broker::messages::peer::PeerError::Unreachable);
-    // The high watermark stands at its log end, so any ordinary fetch would bring it back.
+    // The high watermark equals the follower's log end offset, so a normal fetch would add it back to the
+    // ISR.
     pair.pass(5_000);
     assert!(proposed(&mut pair.one).is_none());
     pair.two.heal();
@@ -255,7 +255,7 @@ fn delete_records_reaches_a_full_follower() {
     assert_eq!(deleted(&mut pair.one, sent), Some((0, 2)));
 }
 
-/// Broker 1 starts without the log that it had, and the metadata says `before` of the partition.
+/// Restarts broker 1 without its log. `before` sets the partition's metadata at that time.
 fn emptied(is_whole_dir: bool, before: impl FnOnce(&mut Partition)) -> Rig {
     let mut rig = leader();
     rig.apply(&[isr(&[1])]);
@@ -300,7 +300,7 @@ fn an_emptied_last_leader_is_offline_until_another_replica_leads() {
     }
 }
 
-/// Another log in the log dir would make the next start take the emptied replica for a new one.
+/// Another log in the log dir would make the next start mistake the lost replica for a new replica.
 #[test]
 fn an_emptied_log_dir_stays_blank_until_the_controller_knows_what_it_has_lost() {
     let others = |rig: &Rig| (1..5).filter(|index| rig.names("").contains(&format!("t-{index}"))).count();
@@ -372,7 +372,7 @@ fn a_replica_that_is_added_again_does_not_reopen_its_stray() {
     assert_eq!((has_log(&rig), &*batches(&log(&rig))), (true, ""));
 }
 
-/// It may be left from a deleted topic of the same name, with the same leader epochs.
+/// The directory may belong to a deleted topic with the same name and leader epochs.
 #[test]
 fn a_follower_does_not_adopt_a_directory_without_a_topic_id() {
     let mut rig = leader();

@@ -25,8 +25,8 @@ use storage::Disk;
 
 pub type Produced = Sent<ProduceResponse<'static>>;
 
-/// One of brokers 1 to 3, which are all alive. Broker 1 leads so many partitions in epoch 5, with all of
-/// `replicas` in sync.
+/// Broker `id` of three unfenced brokers. Broker 1 leads all partitions in epoch 5, with all of `replicas` in
+/// sync.
 pub fn broker_of(id: i32, mut shape: Shape, replicas: &[i32], partitions: i32) -> Rig {
     shape
         .props
@@ -41,7 +41,7 @@ pub fn broker_of(id: i32, mut shape: Shape, replicas: &[i32], partitions: i32) -
     rig
 }
 
-/// Another ISR of partition 0 within its leader epoch.
+/// A record that changes the ISR of partition 0 without a leader epoch bump.
 pub fn isr(members: &[i32]) -> Record {
     let isr = Some(members.iter().copied().map(BrokerId).collect());
     Record::PartitionChange(Box::new(PartitionChange {
@@ -130,7 +130,7 @@ pub fn delete_records(rig: &mut Rig, offset: i64) -> Sent<DeleteRecordsResponse<
     )
 }
 
-/// Code and low watermark.
+/// The error code and low watermark, or `None` while the request is pending.
 pub fn deleted(rig: &mut Rig, sent: Sent<DeleteRecordsResponse<'static>>) -> Option<(i16, i64)> {
     let row = rig.answer(sent)?.topics.remove(0).partitions.remove(0);
     Some((row.error_code, row.low_watermark))
@@ -165,13 +165,13 @@ pub fn batches(bytes: &[u8]) -> String {
     all.map(|batch| format!("{}@{}", batch.base_offset(), batch.leader_epoch())).collect::<Vec<_>>().join(" ")
 }
 
-/// Brokers 1 and 2. Nothing passes between them but in [`Pair::pass`].
+/// Brokers 1 and 2, which exchange requests only during [`Pair::pass`].
 pub struct Pair {
     pub one: Rig,
     pub two: Rig,
     /// Modifies each Fetch response.
     pub tamper: fn(&mut FetchResponse<'static>),
-    /// How many partitions each fetch has named.
+    /// The number of partitions in each Fetch request.
     pub named: Vec<usize>,
     /// Indexed by the requesting broker.
     in_flight: [Vec<(Call, Sent<Raw>)>; 2],
@@ -227,7 +227,7 @@ impl Pair {
         }
     }
 
-    /// Both logs are the same after a while, and have these batches.
+    /// Advances time, and checks that both logs are identical and have these batches.
     #[track_caller]
     pub fn agree_on(&mut self, expected: &str) {
         self.pass(2_000);

@@ -27,8 +27,8 @@ fn diverge(mut pair: Pair) -> Pair {
     pair
 }
 
-/// Every way in which two brokers can lead in turn four times and write nothing or something unseen by the
-/// other (KIP-101, KIP-279).
+/// Two brokers alternate as leader four times, with every combination of unreplicated writes (KIP-101,
+/// KIP-279).
 #[test]
 fn a_follower_converges_to_the_leaders_log_after_any_divergence() {
     for (case, is_clean) in (0..81).flat_map(|case| [(case, false), (case, true)]) {
@@ -212,7 +212,7 @@ fn a_hole_is_refetched_only_if_the_leader_has_all_later_records() {
         let mut pair = Pair::new(&[("replica.fetch.max.bytes", fetch_bytes)]);
         write(&mut pair.one, "a b c d e f");
         pair.pass(0);
-        // So a leader that was killed stays at the high watermark of its checkpoint.
+        // Under min ISR, a restarted leader stays at its checkpointed high watermark.
         pair.apply(&[set("min.insync.replicas", "2")]);
         pair.elect(1, 6);
         damage(&pair.two);
@@ -264,7 +264,7 @@ fn a_replica_with_a_hole_leaves_the_isr_and_then_fetches_again() {
 fn a_follower_skips_a_hole_only_if_no_isr_member_has_the_records() {
     let mut pair = damaged();
     pair.apply(&[partition_in(6, 1, 0, &[2], &[2], 2)]);
-    // Until its directory is removed.
+    // Waits until broker 1 has deleted its replica's directory.
     pair.one.pass(61_000);
     pair.restart_two(Crash::Process);
     pair.apply(&[partition_in(7, 1, 0, &[1, 2, 3], &[2, 3], 2)]);

@@ -1,5 +1,5 @@
-//! Work that must not grow with the square of its size: wide transactions, and read_committed fetches among
-//! many aborts.
+//! Operations whose cost must not be quadratic: transactions with many partitions, and read_committed fetches
+//! with many aborted transactions.
 
 use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,
@@ -77,7 +77,7 @@ fn a_produce_adds_no_partition_that_is_led_elsewhere() {
     assert_eq!(described.transaction_states[0].topics[0].partitions, Vec::from_iter(1..WIDTH));
 }
 
-/// A wide script whose transaction coordinator is on another broker.
+/// Like [`Script::wide`], with the transaction coordinator on another broker.
 fn with_remote_coordinator() -> Script {
     let mut script = Script::wide();
     script.rig.apply(&[broker(1, false), broker(2, false)]);
@@ -135,7 +135,7 @@ fn each_request_to_a_remote_coordinator_names_all_partitions_of_the_produce() {
 #[test]
 fn batches_that_arrive_one_by_one_do_not_each_name_all_partitions() {
     let mut script = with_remote_coordinator();
-    // It unpacks to so much that a job validates it.
+    // The batch is so large after decompression that a job validates it.
     let (id, epoch) = script.producer;
     let mut batch = BatchBuilder::new(Offset(0))
         .compression(Compression::new(Codec::Lz4))
@@ -158,8 +158,8 @@ fn batches_that_arrive_one_by_one_do_not_each_name_all_partitions() {
     assert_eq!(codes(&script.rig.answer(sent).expect("a response"))[..3], [0, 120, 0]);
 }
 
-/// For each partition of `t`: the first offsets of the aborted transactions that a fetch lists, and of those
-/// that its batches hold.
+/// For each partition of `t`: the first offsets in the response's aborted transactions, and the base offsets
+/// of its data batches.
 fn fetch_aborted(rig: &mut Rig, offset: i64, partition_max_bytes: i32, max_bytes: i32) -> Vec<[Vec<i64>; 2]> {
     let partition = |partition| FetchPartition {
         partition,

@@ -1,4 +1,4 @@
-//! What is logged about fenced producers, by partitions and coordinators together.
+//! The log messages of partitions and coordinators about fenced producers.
 
 use super::*;
 

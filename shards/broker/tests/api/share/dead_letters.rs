@@ -13,7 +13,8 @@ use super::*;
 
 const LETTERS: u8 = 3;
 
-/// Group `g` names `dlq.g`, and member `a` holds offsets 0 to 4, which are compressed.
+/// Group `g` has the dead-letter topic `dlq.g`, and member `a` has acquired a compressed batch with offsets 0
+/// to 4.
 fn holding(settings: &[(&'static str, &str)], value_size: usize) -> (Rig, Member) {
     let mut rig = started(settings);
     configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");
@@ -29,7 +30,7 @@ pub fn create_topic(rig: &mut Rig) {
     rig.apply(&[config(Resource::topic("dlq.g"), "errors.deadletterqueue.group.enable", "true")]);
 }
 
-/// Each letter's key, the size of its value, and the values of its headers.
+/// The key, value size and header values of each dead-letter record.
 fn letters(bytes: &[u8]) -> Vec<String> {
     let text = |bytes: Option<&[u8]>| String::from_utf8_lossy(bytes.unwrap_or(b"-")).into_owned();
     let mut letters = Vec::new();
@@ -185,7 +186,7 @@ fn a_new_leader_copies_a_rejected_record_once_its_high_watermark_has_caught_up()
     configure(&mut rig, "errors.deadletterqueue.copy.record.enable", "true");
     rig.apply(&[broker(2, false), partition_in(6, TOPIC, 0, &[1, 2], &[1, 2], 1)]);
     produce(&mut rig, 0, 2);
-    // What the previous leader has stored.
+    // The share state that the previous leader has written.
     let state_batches =
         vec![write::StateBatch { first_offset: 1, last_offset: 1, delivery_state: 3, delivery_count: 1 }];
     let partitions = vec![write::PartitionData { state_epoch: 1, state_batches, ..Default::default() }];

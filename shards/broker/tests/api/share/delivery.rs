@@ -197,7 +197,8 @@ fn a_corrupt_batch_is_never_delivered() {
     assert_eq!(rig.lines("found corrupt batches"), 1);
 }
 
-/// The share coordinator stores at most 32,768 ranges, and these acknowledgements make one of each offset.
+/// The share coordinator stores at most 32,768 ranges, and these acknowledgements create one range per
+/// offset.
 #[test]
 fn a_huge_batch_is_acquired_in_parts_whose_acknowledgements_can_be_stored() {
     let mut rig = started(&[]);

@@ -127,12 +127,12 @@ fn end_transaction(rig: &mut Rig, producer_id: i64, transaction_result: bool) {
 /// A member of `g` with a connection of its own.
 struct Member {
     conn: ConnRef,
-    /// What its next ShareFetch looks like, without acknowledgements.
+    /// The template of the member's next ShareFetch, without acknowledgements.
     request: ShareFetchRequest<'static>,
 }
 
 impl Member {
-    /// It fetches partition 0 and does not wait.
+    /// A member that fetches partition 0 without waiting.
     fn new(rig: &mut Rig, id: &str) -> Self {
         let request = ShareFetchRequest {
             group_id: Some("g".into()),
@@ -183,8 +183,8 @@ impl Member {
         wait(rig, sent)
     }
 
-    /// Acknowledges ranges of partition 0 by ShareAcknowledge. The error of the request, or else of the
-    /// partition.
+    /// Acknowledges ranges of partition 0 with ShareAcknowledge. Returns the partition's error code, or else
+    /// the top-level code.
     fn acknowledge(&mut self, rig: &mut Rig, acknowledgements: &[(i64, i64, &[i8])]) -> i16 {
         let batch = |&(first_offset, last_offset, types): &(i64, i64, &[i8])| {
             share_acknowledge::AcknowledgementBatch {
@@ -233,8 +233,8 @@ fn poll(rig: &mut Rig, sent: Fetched) -> Option<String> {
     rig.answer(sent).as_ref().map(show)
 }
 
-/// Also checks that the records are whole batches, from that of the first acquired offset to that of the
-/// last.
+/// Formats a response. Also checks that its batches are complete, and that the first and last batch contain
+/// the first and last acquired offset.
 fn show(response: &ShareFetchResponse<'_>) -> String {
     if response.error_code != 0 {
         return format!("error {}", response.error_code);

@@ -23,7 +23,8 @@ fn corrupted(count: usize) -> (Rig, Vec<u8>) {
     (rig, intact)
 }
 
-/// What a member gets in ten seconds. `replica` gives the error code and records of broker 2 at an offset.
+/// The ranges that a member acquires in ten seconds. `replica` returns broker 2's error code and records for
+/// a fetch offset.
 fn deliveries(rig: &mut Rig, member: &mut Member, replica: impl Fn(usize) -> (i16, Vec<u8>)) -> String {
     let mut delivered = Vec::new();
     for _ in 0..20 {

@@ -30,7 +30,7 @@ fn a_session_counts_epochs_over_both_apis_and_any_connection() {
         (2, false, "error 123"),
         (-2, true, "123"),
         (1, false, ""),
-        // Opening it again keeps the locks.
+        // Reopening the session keeps the acquisition locks.
         (0, false, ""),
         (1, true, "0"),
         (-1, false, ""),
@@ -216,7 +216,8 @@ fn a_group_with_more_sessions_than_members_yields_a_slot_to_another() {
     assert_eq!(members.map(|mut member| member.fetch(&mut rig)), ["", "error 122", ""]);
 }
 
-/// KAFKA-20736. The failing partition is on the same shard or on another, and fails at once or in its load.
+/// KAFKA-20736. The failing partition is on the same shard or on another, and fails immediately or while it
+/// loads its state.
 #[test]
 fn a_fetch_waits_for_its_other_partitions_when_one_fails() {
     let sessions: [&[i32]; 5] = [&[0, 3], &[1, 3], &[2, 3], &[0, 2, 3], &[0, 1, 2, 3]];

@@ -13,8 +13,8 @@ const LIMITS: Limits = Limits {
     has_dead_letters: false,
 };
 
-/// A log has the first offset and the end of each batch. Returns the first offset, the end and the count of
-/// each delivery.
+/// `log` has the base and end offset of each batch. Returns the first offset, end offset and delivery count
+/// of each acquired range.
 fn acquire(
     window: &mut Window,
     now: Mono,
@@ -38,7 +38,7 @@ fn acquire(
     acquired.into_iter().flat_map(|it| it.deliveries).map(|it| (it.first.0, it.end.0, it.count)).collect()
 }
 
-/// Each line is a command, and after `=>` what it yields.
+/// Each line of `script` is a command, optionally followed by `=>` and its expected result.
 fn check(log: &[(i64, i64)], script: &str) {
     let (mut window, mut now) = (Window::load(Offset(0), &[], &LIMITS), Mono(0));
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -183,7 +183,7 @@ fn random_histories_deliver_each_offset_to_one_member_at_a_time_and_end() {
             log.push((first, first + 1 + rng.below(20) as i64));
         }
         let (mut window, mut now, end) = (Window::load(Offset(0), &[], &LIMITS), Mono(0), log[30].1);
-        // For each offset: its deliveries, whether it is stored as done, and its holder.
+        // For each offset: the delivery count, whether a terminal state is stored, and the lock holder.
         let mut model = vec![(0, false, None); end as usize];
         let mut writing = None;
         for step in 0.. {
