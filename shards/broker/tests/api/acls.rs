@@ -215,7 +215,7 @@ fn every_cluster_api_of_the_controller_listener_checks_its_operation() {
 }
 
 #[test]
-fn a_forwarded_request_is_judged_by_its_own_principal_and_host() {
+fn a_forwarded_request_is_authorized_with_its_own_principal_and_host() {
     let alice = Acl { host: "10.0.0.0/8".to_owned(), ..allow("User:alice", Create, Topic, "t") };
     let mut rig = node(&[allow("User:ANONYMOUS", ClusterAction, Cluster, CLUSTER), alice]);
     let mut create_as = |user: &'static str, address: [u8; 4]| {
@@ -304,7 +304,7 @@ fn a_subscription_by_pattern_gets_only_topics_that_the_member_may_describe() {
 }
 
 #[test]
-fn the_audit_log_has_denials_up_to_a_limit_and_grants_on_request_but_no_filtering() {
+fn the_authorizer_log_rate_limits_denials_and_has_grants_only_at_debug() {
     let mut rig = shards(&[allow(ANYONE, All, Cluster, CLUSTER), allow(ANYONE, Describe, Topic, "open")]);
     let all = MetadataRequest {
         topics: None,

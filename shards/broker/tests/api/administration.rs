@@ -41,7 +41,7 @@ fn shown(answer: &DescribeLogDirsResponse<'_>) -> Vec<(String, i16, Vec<String>)
 }
 
 #[test]
-fn log_dirs_are_described_over_all_cores() {
+fn describe_log_dirs_covers_all_shards() {
     let mut rig = Rig::node(Shape { shards: 3, dirs: vec![0, 1], ..Shape::default() });
     let topic = |name: &'static str| CreatableTopic {
         name: name.into(),
@@ -120,7 +120,7 @@ fn quotas(rig: &mut Rig, is_strict: bool, parts: &[Part]) -> Result<String, i16>
 }
 
 #[test]
-fn quotas_are_found_by_names_defaults_and_types() {
+fn describe_client_quotas_filters_by_name_default_and_type() {
     let mut rig = Rig::shards(&[]);
     let quota = |parts: &[(&str, Option<&str>)], value: f64| Record::ClientQuota {
         entity: QuotaEntity::new(

@@ -34,7 +34,7 @@ fn shown(answer: &DescribeTopicPartitionsResponse<'_>) -> String {
 }
 
 #[test]
-fn topic_partitions_come_page_by_page_in_the_order_of_names() {
+fn describe_topic_partitions_paginates_in_name_order() {
     let mut rig = Rig::shards(&[("max.request.partition.size.limit", "3")]);
     rig.topic("b", 2, 2);
     rig.topic("a", 1, 2);
@@ -140,7 +140,7 @@ fn finalised_features_come_in_the_order_of_kafkas_hash_map() {
 }
 
 #[test]
-fn coordinators_of_transactions_are_not_available_before_their_topic_is_there() {
+fn find_coordinator_fails_until_the_transaction_state_topic_exists() {
     for version in 1..=6 {
         let mut rig = Rig::shards(&[]);
         let key = if version < 4 { "g".into() } else { "".into() };

@@ -125,7 +125,7 @@ fn is_read(rig: &mut Rig, max_bytes: i32) -> bool {
 }
 
 #[test]
-fn a_cached_range_goes_out_by_sendfile_once_its_crcs_were_checked_in_this_run() {
+fn fetch_uses_sendfile_for_cached_batches_whose_crcs_were_checked_since_startup() {
     let mut rig = cold();
     rig.hold().evictions = true;
     assert!(is_read(&mut rig, 520_000), "nothing is checked yet");
@@ -141,7 +141,7 @@ fn a_cached_range_goes_out_by_sendfile_once_its_crcs_were_checked_in_this_run() 
 }
 
 #[test]
-fn what_was_appended_in_this_run_goes_out_by_sendfile_as_long_as_it_is_cached() {
+fn fetch_uses_sendfile_for_cached_batches_appended_since_startup() {
     let mut rig = with_topic(&[]);
     (0..12).for_each(|_| rig.produce_sized("t", 0, 500_000));
     assert!(is_read(&mut rig, 1 << 20), "it is too old to count as resident");

@@ -98,7 +98,7 @@ fn gaps_are_not_data_loss_after_compaction_is_disabled() {
 }
 
 #[test]
-fn appends_and_fetches_go_on_while_a_log_is_compacted() {
+fn produce_and_fetch_continue_during_compaction() {
     let mut rig = compacted(&[]);
     (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
     rig.hold().jobs = true;
@@ -111,7 +111,7 @@ fn appends_and_fetches_go_on_while_a_log_is_compacted() {
 }
 
 #[test]
-fn a_topic_that_is_deleted_ends_its_compaction() {
+fn topic_deletion_cancels_compaction() {
     let mut rig = compacted(&[]);
     (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
     rig.hold().jobs = true;
@@ -184,7 +184,7 @@ fn as_many_logs_are_compacted_at_once_as_there_are_cleaner_threads() {
 }
 
 #[test]
-fn the_rate_limit_is_that_of_the_node_whatever_the_shards_and_threads() {
+fn the_cleaner_io_limit_is_shared_by_all_shards_and_threads() {
     let counts = [(1, "1"), (2, "1"), (4, "1"), (1, "2"), (4, "2")].map(|(shards, threads)| {
         let mut rig = eight_dirty_logs(shards, threads);
         rig.pass(90_000);

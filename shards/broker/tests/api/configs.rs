@@ -124,7 +124,7 @@ fn a_repeated_config_resource_is_described_up_to_a_limit() {
 }
 
 #[test]
-fn groups_metrics_loggers_and_the_common_default_are_described() {
+fn describe_configs_covers_groups_client_metrics_loggers_and_cluster_defaults() {
     let mut rig = Rig::shards(&[]);
     let group = Resource { kind: ResourceKind::GROUP, name: "g".to_owned() };
     rig.apply(&[

@@ -111,7 +111,7 @@ fn a_move_is_cancelled_by_slow_requests_and_the_connection_is_unmuted() {
 }
 
 #[test]
-fn a_move_is_cancelled_at_its_deadline_on_a_shard_where_nothing_else_happens() {
+fn a_connection_move_times_out_on_an_idle_shard() {
     let (mut rig, conn) = node(&[]);
     // No periodic task falls on the deadline.
     rig.pass(137);
@@ -124,7 +124,7 @@ fn a_move_is_cancelled_at_its_deadline_on_a_shard_where_nothing_else_happens() {
 }
 
 #[test]
-fn a_producer_that_changes_its_partition_in_bursts_moves_ever_more_seldom() {
+fn connection_moves_back_off_for_a_producer_that_keeps_switching_partitions() {
     let (mut rig, conn) = node(&[]);
     for burst in 0..40 {
         produce_to(&mut rig, conn, [burst % 3; 3 * WINDOW]);
@@ -135,7 +135,7 @@ fn a_producer_that_changes_its_partition_in_bursts_moves_ever_more_seldom() {
 }
 
 #[test]
-fn a_fetch_session_moves_with_its_connection_and_goes_home_when_that_closes() {
+fn a_fetch_session_moves_with_its_connection_and_moves_back_on_disconnect() {
     let (mut rig, conn) = node(&[]);
     let mut next = move_with_session(&mut rig, conn, fetch_from(0, 1 << 20));
     let sessions = |rig: &Rig| [0, 1].map(|partition| report(rig, owner(rig, partition)).fetch_sessions);
@@ -229,7 +229,7 @@ fn a_client_that_closes_during_the_move_leaves_nothing_on_either_shard() {
 }
 
 #[test]
-fn a_node_shuts_down_while_one_connection_is_on_its_way_and_another_is_about_to_leave() {
+fn shutdown_completes_with_connection_moves_pending_and_in_flight() {
     let (mut rig, conn) = node(&[]);
     rig.hold().moves = true;
     produce_to(&mut rig, conn, [0; WINDOW]);
@@ -244,7 +244,7 @@ fn a_node_shuts_down_while_one_connection_is_on_its_way_and_another_is_about_to_
 }
 
 #[test]
-fn a_busy_owner_takes_no_connection_of_an_idle_shard_but_one_of_an_equally_busy_shard() {
+fn a_connection_moves_to_a_busy_shard_only_from_an_equally_busy_shard() {
     let (mut rig, conn) = node(&[]);
     let (there, here) = (owner(&rig, 0), owner(&rig, 1));
     rig.tell(there, Event::Load { busy_percent: 80 });

@@ -100,7 +100,7 @@ fn delete_records_responds_once_the_log_start_is_durable() {
 }
 
 #[test]
-fn a_log_start_outlasts_garbage_in_its_checkpoint() {
+fn the_log_start_offset_survives_a_corrupt_checkpoint() {
     // Kafka writes this `leader-epoch-checkpoint` after it has lost the original. It does not imply a log
     // start offset.
     for (epochs, start) in [(None, 7), (Some(b"0\n1\n6 10\n"), 0)] {
@@ -120,7 +120,7 @@ fn a_log_start_outlasts_garbage_in_its_checkpoint() {
 /// The restart begins a leader epoch at the log start, so `leader-epoch-checkpoint` no longer shows that
 /// records were deleted.
 #[test]
-fn a_log_start_between_two_epochs_outlasts_the_loss_of_its_checkpoint() {
+fn a_log_start_offset_at_an_epoch_boundary_survives_a_lost_checkpoint() {
     for text in [&b"junk"[..], b"", b"0\n", b"0\n1\n"] {
         let mut rig = ten();
         assert_eq!(delete(&mut rig, "t", &[(0, 10)]), [(0, 0, 10)]);
@@ -135,7 +135,7 @@ fn a_log_start_between_two_epochs_outlasts_the_loss_of_its_checkpoint() {
 }
 
 #[test]
-fn a_copy_of_the_log_starts_is_ignored_where_the_leader_epochs_contradict_it() {
+fn a_backup_log_start_checkpoint_is_ignored_if_the_leader_epochs_contradict_it() {
     let mut rig = ten();
     rig.write("log-start-offset-checkpoint", b"junk");
     rig.write("log-start-offset-checkpoint.tmp", b"0\n1\nt 0 7\n");

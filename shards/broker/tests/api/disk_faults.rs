@@ -212,7 +212,7 @@ fn a_recovery_sync_that_hits_a_full_disk_is_not_retried() {
 
 /// Each sync fails in turn. A retry would succeed without writing the records.
 #[test]
-fn a_copy_whose_sync_hit_a_full_disk_does_not_replace_the_log() {
+fn a_future_replica_whose_sync_hit_a_full_disk_does_not_replace_the_log() {
     let to = |dir: &'static str| {
         let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
         AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path: dir.into(), topics }] }
@@ -269,7 +269,7 @@ fn batches_after_corruption_are_kept_with_or_without_a_reboot() {
 }
 
 #[test]
-fn where_every_write_is_synced_a_loss_of_power_leaves_no_hole_above_the_high_watermark() {
+fn with_flush_messages_1_a_power_loss_leaves_no_hole_above_the_high_watermark() {
     for (is_rebooted, hw, end) in [(true, "2", 2), (true, "4", 8), (false, "2", 8), (true, "garbage", 8)] {
         let mut rig = damage(with_topic(&[("log.flush.interval.messages", "1")]));
         rig.write("replication-offset-checkpoint", format!("0\n1\nt 0 {hw}\n").as_bytes());
@@ -701,7 +701,7 @@ fn topic_deletion_is_retried_on_a_full_disk() {
 }
 
 #[test]
-fn a_partition_that_leaves_and_comes_back_at_once_is_opened() {
+fn a_replica_that_is_removed_and_immediately_reassigned_accepts_produce() {
     let mut rig = with_topic(&[]);
     rig.hold().jobs = true;
     rig.apply(&[partition(1, 0, &[2], &[2], 2)]);

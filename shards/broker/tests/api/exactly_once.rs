@@ -292,7 +292,7 @@ fn a_transaction_across_two_shards_is_atomic() {
 }
 
 #[test]
-fn a_kill_between_any_two_writes_leaves_a_transaction_whole_or_undone() {
+fn a_transaction_is_atomic_after_a_kill_between_any_two_writes() {
     let mut outcomes = Vec::new();
     for kill_after in 0.. {
         let mut script = Script::new();
@@ -553,7 +553,7 @@ fn old_txn_offset_commit_versions_require_add_offsets_to_txn() {
 }
 
 #[test]
-fn partitions_are_added_by_clients_and_by_brokers() {
+fn add_partitions_to_txn_serves_client_and_broker_versions() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     let topics = |names: &[(&'static str, &[i32])]| -> Vec<AddPartitionsToTxnTopic<'static>> {
@@ -737,7 +737,7 @@ fn a_stale_marker_does_not_fail_other_markers() {
 }
 
 #[test]
-fn the_first_producer_waits_for_the_first_id() {
+fn init_producer_id_waits_for_the_first_producer_id_block() {
     let mut script = Script::new();
     let request = InitProducerIdRequest {
         transactional_id: Some("x".into()),

@@ -210,7 +210,7 @@ fn join(group: &str) -> JoinGroupRequest<'_> {
 }
 
 #[test]
-fn a_coordinator_is_read_from_a_log_that_was_compacted() {
+fn a_group_coordinator_loads_from_a_compacted_log() {
     let mut rig = Rig::shards(&[]);
     let configs = [("cleanup.policy", "compact"), ("internal.segment.bytes", "300")];
     rig.apply(&configs.map(|(key, value)| config(Resource::topic("__consumer_offsets"), key, value)));
@@ -624,7 +624,7 @@ fn heartbeat_that_waits_for_the_assignor_is_rejected_with_its_write() {
 }
 
 #[test]
-fn coordinators_keep_their_keys_when_an_internal_topic_grows() {
+fn adding_partitions_to_an_internal_topic_does_not_remap_coordinator_keys() {
     const TRANSACTIONS: u8 = 3;
     let mut rig = two_cores();
     rig.topic("__transaction_state", TRANSACTIONS, 2);

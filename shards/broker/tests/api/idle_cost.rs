@@ -34,7 +34,7 @@ fn node(topics: &[&'static str], partitions: i32) -> Rig {
 }
 
 #[test]
-fn connections_that_are_silent_cost_no_turn() {
+fn idle_connections_cost_no_turns() {
     let mut rig = node(&["t"], 1);
     rig.pass(MINUTE_MS);
     let idle = turns(&mut rig, MINUTE_MS);

@@ -200,7 +200,7 @@ fn a_move_survives_a_crash_at_every_step() {
 
 /// Each sync in the destination fails in turn, including the sync after the rename.
 #[test]
-fn a_log_stays_where_it_was_when_the_disk_that_it_moves_to_fails() {
+fn a_log_stays_in_its_source_dir_if_the_destination_disk_fails() {
     let mut syncs_count = 0;
     loop {
         let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
@@ -412,7 +412,7 @@ fn a_log_is_restored_after_both_disks_of_its_move_have_failed() {
 }
 
 #[test]
-fn small_partitions_move_no_faster_than_the_rate() {
+fn the_log_dir_move_throttle_applies_to_small_partitions() {
     let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
     rig.ask(2, &all_to("/d0", &[("t", 6)]));
     create_with(&mut rig, "t", 6);
@@ -450,7 +450,7 @@ fn a_preferred_log_dir_is_ignored_once_it_is_cordoned() {
 }
 
 #[test]
-fn one_move_has_the_whole_rate_however_many_cores_there_are() {
+fn a_single_log_dir_move_gets_the_full_throttle_rate_on_several_shards() {
     let mut rig = node(&[]);
     create(&mut rig, "t");
     let [_, there] = there_and_back(&mut rig);

@@ -60,7 +60,7 @@ fn every_metadata_version_describes_all_topics_or_one() {
 }
 
 #[test]
-fn an_empty_list_names_no_topic_from_version_1_on() {
+fn metadata_with_an_empty_topic_list_returns_no_topics_from_v1() {
     let mut rig = Rig::shards(&[]);
     rig.topic("a", 1, 1);
     assert!(rig.ask(1, &named(&[])).topics.is_empty());
@@ -135,7 +135,7 @@ fn auto_creation_must_be_allowed_by_request_and_broker() {
 }
 
 #[test]
-fn topics_are_found_by_id_from_version_12_on() {
+fn metadata_accepts_topic_ids_from_v12() {
     let mut rig = Rig::shards(&[]);
     rig.topic("a", 1, 1);
     for version in [12, 13] {

@@ -168,7 +168,7 @@ fn a_topology_with_an_internal_or_illegal_topic_name_is_invalid() {
 }
 
 #[test]
-fn a_streams_heartbeat_creates_internal_topics_or_says_why_it_cannot() {
+fn a_streams_heartbeat_creates_internal_topics_or_reports_the_failure() {
     let mut rig = Rig::node(Shape { shards: 2, ..Shape::default() });
     rig.ask(6, &FindCoordinatorRequest { coordinator_keys: vec!["g".into()], ..Default::default() });
     rig.pass(1_000);

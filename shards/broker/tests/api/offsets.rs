@@ -163,7 +163,7 @@ fn offset_for_leader_epoch_returns_the_end_offset_of_an_epoch() {
 }
 
 #[test]
-fn batches_are_searched_by_jobs_one_at_a_time() {
+fn list_offsets_runs_one_timestamp_search_job_at_a_time() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 3);
     (0..3).for_each(|index| rig.produce("t", index, 1000));

@@ -124,7 +124,7 @@ fn replicas_that_are_reassigned_to_the_broker_are_spread_too() {
 }
 
 #[test]
-fn new_partitions_fill_the_room_of_deleted_ones_but_a_topic_is_still_spread() {
+fn new_partitions_prefer_emptied_shards_but_each_topic_is_still_spread() {
     let mut broker = Broker::new(4, 1);
     let topics: Vec<_> = (0..20).map(|_| broker.create(1, &[1])).collect();
     for id in topics {
@@ -174,7 +174,7 @@ fn an_owner_that_was_once_looked_up_never_changes() {
 
 /// During startup a metrics scrape uses the quorum's image, whose replicas have no owning shard yet.
 #[test]
-fn a_scrape_of_metrics_does_not_fix_owners() {
+fn a_metrics_scrape_assigns_no_partition_to_a_shard() {
     let rig = Rig::shards_of(Shape { shards: 4, ..Shape::default() });
     let identity = &rig.running().identity;
     let mut broker = Broker::new(4, 1);
@@ -185,7 +185,7 @@ fn a_scrape_of_metrics_does_not_fix_owners() {
 }
 
 #[test]
-fn a_node_of_63_shards_opens_at_most_4_of_200_partitions_on_one_also_after_a_restart() {
+fn partitions_are_spread_evenly_over_63_shards_before_and_after_a_restart() {
     let mut rig = Rig::node(Shape { shards: 63, ..Shape::default() });
     for number in 0..20 {
         let name = format!("t{number}").into();

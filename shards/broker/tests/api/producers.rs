@@ -35,7 +35,7 @@ fn answer(rig: &mut Rig, sent: Started) -> Option<(i16, i64, i16)> {
 }
 
 #[test]
-fn ids_come_from_blocks_and_the_next_block_comes_ahead_of_time() {
+fn init_producer_id_prefetches_the_next_producer_id_block() {
     let mut rig = Rig::shards(&[]);
     let (first, second) = (start(&mut rig), start(&mut rig));
     assert_eq!(answer(&mut rig, first), None, "it waits for a block");
@@ -59,7 +59,7 @@ fn ids_come_from_blocks_and_the_next_block_comes_ahead_of_time() {
 }
 
 #[test]
-fn without_a_controller_the_producer_tries_again() {
+fn init_producer_id_returns_a_retriable_error_without_a_controller() {
     let mut rig = Rig::shards(&[]);
     let sent = start(&mut rig);
     let (question, _) = rig.asked().pop().expect("a block is asked for");

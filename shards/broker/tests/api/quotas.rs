@@ -54,7 +54,7 @@ fn a_producer_over_its_quota_is_muted_for_the_throttle_time() {
 }
 
 #[test]
-fn a_consumer_over_its_quota_gets_nothing_until_it_has_waited() {
+fn a_consumer_over_its_quota_gets_no_records_while_throttled() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 1);
     (0..20).for_each(|_| rig.produce_sized("t", 0, 1_000));

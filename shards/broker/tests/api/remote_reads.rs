@@ -144,7 +144,7 @@ fn produce(rig: &mut Rig, count: usize) {
 }
 
 #[test]
-fn fetch_reads_one_remote_segment_and_names_the_following_ones() {
+fn fetch_reads_one_remote_segment_and_passes_its_successors_to_the_store() {
     let mut rig = offloaded(1);
     assert_eq!([0, 1, 2, 5, 6, 8].map(|offset| fetch(&mut rig, offset)), ["0 1", "1", "2 3", "5", "6", "!1"]);
     assert_eq!(show(&rig.ask_and_wait(11, &fetch_from(0, 1))), "0", "the first batch comes whole");
@@ -399,7 +399,7 @@ fn a_corrupt_local_batch_is_served_from_its_remote_copy() {
 }
 
 #[test]
-fn a_throttled_fetch_waits_even_if_some_partitions_had_no_share() {
+fn a_throttled_remote_fetch_waits_even_if_max_bytes_excluded_some_partitions() {
     let mut rig = offloaded(3);
     rig.bucket().faults.outage = Some(StoreError::Throttled);
     let sent =
@@ -477,7 +477,7 @@ fn segments_before_the_first_leader_epoch_are_copied() {
 
 /// KAFKA-20609.
 #[test]
-fn local_retention_goes_by_the_last_append_for_a_timestamp_in_the_future() {
+fn local_retention_uses_the_last_append_time_for_future_timestamps() {
     let mut rig = empty(1);
     set(&mut rig, &[("local.retention.bytes", "-1"), ("local.retention.ms", "3000")]);
     (0..5).for_each(|_| rig.produce("t", 0, WALL_BEGIN + 1_000_000));

@@ -110,7 +110,7 @@ fn a_replication_throttle_adds_at_most_a_tenth_to_the_turns_of_a_fetch() {
 }
 
 #[test]
-fn what_one_shard_sends_to_a_throttled_replica_counts_on_all() {
+fn the_leader_replication_throttle_is_shared_between_shards() {
     assert_eq!([None, Some(1)].map(|rate| catch_up(&[1], rate).1), [100, 1]);
 }
 

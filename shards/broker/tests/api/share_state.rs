@@ -332,7 +332,7 @@ fn no_request_waits_for_a_write_that_cannot_commit_under_min_isr() {
 }
 
 #[test]
-fn the_persister_gives_up_and_says_why() {
+fn the_persister_logs_the_failure_after_its_last_retry() {
     let mut rig = rig(&[]);
     rig.apply(&[partition_in(6, STATE, 0, &[1, 2], &[2], -1)]);
     persist(&mut rig, "g", 0);

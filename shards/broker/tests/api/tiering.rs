@@ -139,7 +139,7 @@ fn histories(rig: &mut Rig) -> Vec<String> {
 }
 
 #[test]
-fn closed_segments_are_copied_once_also_over_restarts() {
+fn closed_segments_are_copied_once_even_across_restarts() {
     let mut rig = tiered(&[]);
     assert_eq!(rig.bucket().objects.values().next().map(|object| object.log.len()), Some(SEGMENT_BYTES));
     for shards in [1, 3] {
@@ -165,7 +165,7 @@ fn the_metadata_topic_is_created_for_the_first_tiered_topic_and_serves_later_one
 }
 
 #[test]
-fn local_retention_deletes_what_is_copied() {
+fn local_retention_deletes_copied_segments() {
     for (key, value, left) in
         [("local.retention.bytes", "540", vec![3, 4]), ("local.retention.ms", "1", vec![5])]
     {

@@ -43,16 +43,16 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("flush.ms", By(what_was_written_is_durable_after_a_while)),
     (
         "follower.replication.throttled.replicas",
-        In(FOLLOWER, "a_throttle_holds_for_replicas_that_are_named_and_not_in_sync"),
+        In(FOLLOWER, "replication_throttles_apply_to_listed_out_of_sync_replicas"),
     ),
     ("index.interval.bytes", By(batches_are_indexed)),
     ("internal.segment.bytes", By(|rig| rolls_by(rig, "internal.segment.bytes", "300", 200))),
     (
         "leader.replication.throttled.replicas",
-        In(FOLLOWER, "a_throttle_holds_for_replicas_that_are_named_and_not_in_sync"),
+        In(FOLLOWER, "replication_throttles_apply_to_listed_out_of_sync_replicas"),
     ),
-    ("local.retention.bytes", In(TIERING, "local_retention_deletes_what_is_copied")),
-    ("local.retention.ms", In(TIERING, "local_retention_deletes_what_is_copied")),
+    ("local.retention.bytes", In(TIERING, "local_retention_deletes_copied_segments")),
+    ("local.retention.ms", In(TIERING, "local_retention_deletes_copied_segments")),
     ("max.compaction.lag.ms", By(old_records_are_compacted)),
     (
         "max.decompressed.message.bytes",

@@ -153,7 +153,7 @@ fn every_fetch_version_lists_aborted_transactions() {
 }
 
 #[test]
-fn a_kill_with_open_transactions_loses_none() {
+fn open_transactions_survive_a_kill() {
     let mut rig = node(&[UNVERIFIED]);
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
     assert_eq!(end(&mut rig, (7, 0), false), 0);

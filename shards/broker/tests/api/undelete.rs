@@ -55,7 +55,7 @@ fn is_whole(rig: &mut Rig) -> bool {
 }
 
 #[test]
-fn a_topic_comes_back_with_its_id_configs_records_and_log_start() {
+fn undelete_restores_the_topic_id_configs_records_and_log_start_offset() {
     let (mut rig, id) = filled(vec![0, 1]);
     for after_ms in [0, 50_000, 30_000] {
         delete(&mut rig);
@@ -71,7 +71,7 @@ fn a_topic_comes_back_with_its_id_configs_records_and_log_start() {
 }
 
 #[test]
-fn a_topic_that_was_once_compacted_is_still_known_to_have_gaps() {
+fn undelete_restores_the_cleaner_checkpoint() {
     let (mut rig, id) = filled(vec![0]);
     let (file, text) = ("cleaner-offset-checkpoint", "0\n1\nt 0 3\n");
     rig.stop();

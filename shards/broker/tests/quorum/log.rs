@@ -211,7 +211,7 @@ fn a_snapshot_is_retried_after_a_full_disk() {
 }
 
 #[test]
-fn every_start_leads_a_new_epoch_with_one_record_of_its_own() {
+fn every_restart_begins_a_new_epoch_with_a_leader_change_record() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     for number in 1..5 {
@@ -305,7 +305,7 @@ fn a_fatal_io_error_names_the_directory_and_the_os_error() {
 }
 
 #[test]
-fn a_log_that_lost_its_end_goes_on_from_its_snapshot() {
+fn a_metadata_log_that_lost_its_tail_resumes_from_its_snapshot() {
     let mut rig = thirty_topics();
     let bytes = rig.read(LOG).expect("it is there");
     rig.write(LOG, &bytes[..bytes.len() / 4]);

@@ -189,7 +189,7 @@ fn a_fetch_returns_only_written_records() {
 }
 
 #[test]
-fn a_replica_behind_the_log_start_is_sent_to_the_snapshot_and_reads_it_in_pieces() {
+fn a_replica_behind_the_log_start_fetches_the_snapshot_in_chunks() {
     let mut rig = Rig::quorum(Shape {
         metadata_segment_bytes: Some(1_000),
         ..Shape::with(&[
@@ -299,7 +299,7 @@ fn an_unknown_node_with_the_maximum_epoch_does_not_depose_the_controller() {
 }
 
 #[test]
-fn a_quorum_of_kraft_version_0_takes_no_voters() {
+fn add_raft_voter_is_rejected_at_kraft_version_0() {
     let mut rig = Rig::quorum(Shape::default());
     let request = AddRaftVoterRequest {
         cluster_id: Some(CLUSTER.into()),
@@ -371,7 +371,7 @@ fn the_controller_continues_after_raft_control_records() {
 }
 
 #[test]
-fn a_body_that_ends_early_closes_the_connection_and_nothing_else() {
+fn a_truncated_raft_request_closes_only_its_connection() {
     let mut rig = Rig::quorum(Shape::default());
     let keys = [
         (ApiKey::Vote, 2),
@@ -422,7 +422,7 @@ fn an_envelope_response_wraps_the_inner_response() {
 }
 
 #[test]
-fn an_envelope_holds_only_what_a_broker_forwards() {
+fn envelope_rejects_invalid_and_non_forwardable_requests() {
     let mut rig = Rig::quorum(Shape::default());
     let fetches = encode(18, &fetch(0, 0, 0, 1));
     let cases = [
@@ -473,7 +473,7 @@ fn requests_of_unknown_nodes_do_not_flood_the_log() {
 }
 
 #[test]
-fn a_fetch_waits_no_longer_than_a_followers_would() {
+fn a_raft_fetch_has_a_capped_max_wait() {
     // No NoOp record is appended, so only the timeout can complete the fetch.
     let mut rig = Rig::quorum(Shape::with(&[("metadata.max.idle.interval.ms", "0")]));
     register(&mut rig);

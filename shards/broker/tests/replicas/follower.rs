@@ -37,7 +37,7 @@ fn a_follower_has_the_leaders_bytes_and_serves_committed_records() {
 }
 
 #[test]
-fn nothing_is_acknowledged_before_it_is_written_and_synced_as_the_topic_wants() {
+fn acks_all_waits_for_the_followers_write_and_configured_sync() {
     for is_sync in [false, true] {
         let mut pair = Pair::new(&[("log.flush.interval.messages", "1")]);
         assert!(is_replicated(&mut pair, 0, 0));
@@ -49,7 +49,7 @@ fn nothing_is_acknowledged_before_it_is_written_and_synced_as_the_topic_wants() 
 }
 
 #[test]
-fn a_round_costs_the_same_however_many_partitions_are_idle() {
+fn idle_partitions_add_no_cost_to_a_replica_fetch() {
     let cost = |partitions| {
         let mut pair = Pair::of([Shape { shards: 2, ..Shape::with(&[]) }, Shape::with(&[])], partitions);
         pair.pass(1_200);
@@ -130,7 +130,7 @@ fn a_corrupt_batch_is_not_appended_and_blocks_no_other_partition() {
 }
 
 #[test]
-fn a_full_disk_is_waited_out_and_a_broken_one_acknowledges_nothing() {
+fn a_follower_backs_off_on_a_full_disk_and_stops_fetching_on_a_failed_disk() {
     let mut pair = Pair::new(&[]);
     pair.two.fill();
     assert!(!is_replicated(&mut pair, 0, 3_000));
@@ -143,7 +143,7 @@ fn a_full_disk_is_waited_out_and_a_broken_one_acknowledges_nothing() {
 }
 
 #[test]
-fn a_follower_that_comes_to_lead_knows_producers_and_aborted_transactions() {
+fn an_elected_follower_has_the_producer_state_and_aborted_transactions() {
     let mut pair = Pair::new(&[("transaction.partition.verification.enable", "false")]);
 
     send(&mut pair.one, 0, 1, of(7).transactional(true), &["a"]);
@@ -195,7 +195,7 @@ fn a_follower_compacts_and_a_new_replica_accepts_the_gaps() {
 }
 
 #[test]
-fn a_throttle_holds_for_replicas_that_are_named_and_not_in_sync() {
+fn replication_throttles_apply_to_listed_out_of_sync_replicas() {
     for (side, id) in [("leader", 1), ("follower", 2)] {
         for (named, members, expected) in
             [(id, &[1][..], 10..=14), (3, &[1], 40..=40), (id, &[1, 2], 40..=40)]

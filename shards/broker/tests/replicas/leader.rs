@@ -114,7 +114,7 @@ fn a_pending_follower_fetch_wakes_on_records_and_optionally_on_the_high_watermar
 }
 
 #[test]
-fn a_new_high_watermark_travels_with_the_next_records_or_with_a_replica_selector_at_once() {
+fn a_new_high_watermark_completes_a_follower_fetch_immediately_only_with_a_replica_selector() {
     for has_selector in [false, true] {
         let selector = ("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector");
         let mut rig = broker_of(1, Shape::with(has_selector.then_some(selector).as_slice()), &[1, 2, 3], 1);
@@ -157,7 +157,7 @@ fn a_new_high_watermark_reaches_a_follower_in_time_on_every_shard() {
 }
 
 #[test]
-fn a_follower_that_lags_is_waited_for_until_the_controller_has_taken_it_out() {
+fn acks_all_waits_for_a_lagging_follower_until_the_controller_shrinks_the_isr() {
     let mut rig = leader();
     let sent = produce(&mut rig, 0);
     reach(&mut rig, 2, 1);
@@ -261,7 +261,7 @@ fn stale_metadata_does_not_shrink_the_isr() {
 }
 
 #[test]
-fn a_follower_joins_only_unfenced_and_from_the_start_of_the_epoch() {
+fn a_follower_joins_the_isr_only_if_unfenced_and_at_the_epoch_start_offset() {
     let mut rig = leader();
     write(&mut rig, "a b");
     rig.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1, 3], 1)]);

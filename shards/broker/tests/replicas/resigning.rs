@@ -189,7 +189,7 @@ fn a_replica_of_a_partition_without_a_leader_reports_its_log_dir_twice() {
 
 /// One image may hold both a resignation and its withdrawal.
 #[test]
-fn a_replica_that_never_sees_itself_lost_still_asks_for_an_election() {
+fn a_replica_that_misses_its_lost_dir_assignment_still_triggers_an_election() {
     let mut rig = leader();
     let dir = own_dir(&rig);
     rig.apply(&[state(5, &[1, 2], 1, |it| it.directories[0] = dir)]);
@@ -302,7 +302,7 @@ fn an_emptied_last_leader_is_offline_until_another_replica_leads() {
 
 /// Another log in the log dir would make the next start mistake the lost replica for a new replica.
 #[test]
-fn an_emptied_log_dir_stays_blank_until_the_controller_knows_what_it_has_lost() {
+fn a_wiped_log_dir_gets_no_new_log_until_the_controller_has_its_lost_replicas() {
     let others = |rig: &Rig| (1..5).filter(|index| rig.names("").contains(&format!("t-{index}"))).count();
     let mut rig = emptied(true, |it| it.last_known_elr = ids(&[1]));
     rig.apply(&[1, 2, 3, 4].map(|index| partition_in(6, 1, index, &[1, 2], &[2], 2)));

@@ -162,7 +162,7 @@ fn a_follower_behind_the_leaders_log_start_restarts_there_even_within_a_batch() 
 }
 
 #[test]
-fn a_follower_whose_log_starts_beyond_an_unclean_leaders_end_goes_back() {
+fn a_follower_whose_log_starts_beyond_an_unclean_leaders_end_truncates_fully() {
     let mut pair = Pair::new(&[]);
     pair.elect(2, 6);
     write(&mut pair.two, "x y z");
@@ -414,7 +414,7 @@ fn a_lost_tail_of_a_compacted_log_is_not_taken_for_compaction() {
 }
 
 #[test]
-fn a_hole_that_a_reader_has_met_is_filled_after_a_restart() {
+fn a_hole_found_by_a_fetch_is_repaired_after_a_restart() {
     let mut pair = damaged();
     pair.elect(2, 6);
     pair.restart_two_cleanly();
@@ -425,7 +425,7 @@ fn a_hole_that_a_reader_has_met_is_filled_after_a_restart() {
 }
 
 #[test]
-fn a_leader_whose_log_start_has_fallen_back_knows_the_epochs_from_there_on() {
+fn a_leader_restores_its_leader_epochs_after_its_log_start_offset_regresses() {
     let mut pair = diverge(Pair::new(&[]));
     write(&mut pair.one, "c d");
     // Records before 3 were deleted, and the checkpoint of log starts was not yet written.

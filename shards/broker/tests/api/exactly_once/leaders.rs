@@ -47,7 +47,7 @@ fn a_marker_carries_the_coordinator_epoch_at_send_time() {
 }
 
 #[test]
-fn a_coordinator_that_has_missed_an_epoch_is_not_fenced_by_that_ones_markers() {
+fn a_reelected_coordinator_is_not_fenced_by_markers_of_an_epoch_that_it_missed() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(1, "a").expect("it lives");
@@ -100,7 +100,7 @@ fn any_broker_rejects_an_invalid_coordinator_request() {
 }
 
 #[test]
-fn a_coordinator_under_min_isr_keeps_no_broker_waiting() {
+fn add_partitions_to_txn_fails_immediately_under_min_isr() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     let in_sync =

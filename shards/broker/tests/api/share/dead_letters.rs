@@ -55,7 +55,7 @@ pub fn written(rig: &mut Rig) -> Vec<String> {
 }
 
 #[test]
-fn rejected_and_exhausted_records_get_letters() {
+fn rejected_records_and_records_at_the_delivery_limit_are_dead_lettered() {
     let (mut rig, mut member) = holding(&[], 7);
     create_topic(&mut rig);
     configure(&mut rig, "share.delivery.count.limit", "2");
@@ -71,7 +71,7 @@ fn rejected_and_exhausted_records_get_letters() {
 }
 
 #[test]
-fn letters_are_split_to_fit_their_topic_and_an_oversized_one_loses_only_its_content() {
+fn dead_letters_are_split_or_stripped_to_fit_max_message_bytes() {
     for (value_size, copied_size) in [(1_500, 1_500), (3_000, 0)] {
         let (mut rig, mut member) = holding(&[], value_size);
         create_topic(&mut rig);
@@ -87,7 +87,7 @@ fn letters_are_split_to_fit_their_topic_and_an_oversized_one_loses_only_its_cont
 }
 
 #[test]
-fn an_unusable_topic_does_not_stop_the_group() {
+fn an_unusable_dead_letter_topic_does_not_block_the_group() {
     for (name, exists) in [("dlq.g", false), ("dlq.g", true), ("other", true)] {
         let (mut rig, mut member) = holding(&[], 7);
         configure(&mut rig, "errors.deadletterqueue.topic.name", name);
@@ -101,7 +101,7 @@ fn an_unusable_topic_does_not_stop_the_group() {
 }
 
 #[test]
-fn a_missing_topic_is_created_and_pending_letters_survive_a_restart() {
+fn dead_letters_that_await_topic_creation_survive_a_restart() {
     let (mut rig, mut member) = holding(&[("errors.deadletterqueue.auto.create.topics.enable", "true")], 7);
     assert_eq!(member.acknowledge(&mut rig, &[(0, 1, &[REJECT])]), 0);
     let (_, asked) = rig.asked().pop().expect("a request to the controller");
@@ -116,7 +116,7 @@ fn a_missing_topic_is_created_and_pending_letters_survive_a_restart() {
 }
 
 #[test]
-fn letters_go_to_the_broker_that_leads_their_partition_and_are_retried() {
+fn dead_letters_are_produced_to_a_remote_leader_with_retries() {
     let (mut rig, mut member) = holding(&[], 7);
     create_topic(&mut rig);
     rig.apply(&[broker(2, false), partition_in(6, LETTERS, 0, &[2], &[2], 2)]);
@@ -147,7 +147,7 @@ fn letters_go_to_the_broker_that_leads_their_partition_and_are_retried() {
 }
 
 #[test]
-fn a_transaction_marker_at_the_delivery_limit_gets_no_letter() {
+fn a_transaction_marker_at_the_delivery_limit_is_not_dead_lettered() {
     // The marker is at offset 3: alone, or between two records that reach the limit with it.
     let cases: [(&str, i8, &[&str]); 3] = [
         ("false", ACCEPT, &[]),
@@ -200,7 +200,7 @@ fn a_new_leader_copies_a_rejected_record_once_its_high_watermark_has_caught_up()
 }
 
 #[test]
-fn a_topic_without_a_leader_does_not_stop_deliveries_and_loses_only_letters_beyond_the_backlog() {
+fn a_leaderless_dead_letter_topic_blocks_no_delivery_and_drops_only_backlog_overflow() {
     for (batches_count, kept_counts) in [(3, 750..=750), (8, 1..=1_999)] {
         let mut rig = started(&[]);
         create_topic(&mut rig);
@@ -223,7 +223,7 @@ fn a_topic_without_a_leader_does_not_stop_deliveries_and_loses_only_letters_beyo
 }
 
 #[test]
-fn held_records_below_a_new_log_start_get_their_letters() {
+fn acquired_records_below_a_new_log_start_are_still_dead_lettered() {
     let (mut rig, mut member) = holding(&[], 7);
     create_topic(&mut rig);
     produce(&mut rig, 0, 5);
@@ -235,7 +235,7 @@ fn held_records_below_a_new_log_start_get_their_letters() {
 }
 
 #[test]
-fn a_letter_to_a_compacted_topic_always_has_a_key() {
+fn a_dead_letter_in_a_compacted_topic_always_has_a_key() {
     let (mut rig, mut member) = holding(&[], 7);
     create_topic(&mut rig);
     rig.apply(&[config(Resource::topic("dlq.g"), "cleanup.policy", "compact")]);
@@ -248,7 +248,7 @@ fn a_letter_to_a_compacted_topic_always_has_a_key() {
 }
 
 #[test]
-fn letters_outlast_a_long_outage_while_the_backlog_has_room() {
+fn dead_letters_survive_a_long_outage_while_the_backlog_is_not_full() {
     let (mut rig, mut member) = holding(&[], 7);
     create_topic(&mut rig);
     rig.apply(&[partition_in(6, LETTERS, 0, &[1], &[1], -1)]);

@@ -4,7 +4,7 @@ use super::*;
 use crate::disk_faults::LOG;
 
 #[test]
-fn each_of_many_cold_partitions_gets_its_turn() {
+fn share_fetch_starves_none_of_many_cold_partitions() {
     let mut rig = started(&[]);
     rig.apply(&Vec::from_iter(
         (PARTITIONS_COUNT..20).map(|index| sim::rig::records::partition(TOPIC, index, &[1], &[1], 1)),
@@ -22,7 +22,7 @@ fn each_of_many_cold_partitions_gets_its_turn() {
 }
 
 #[test]
-fn limits_cut_the_same_ranges_from_recent_and_from_cold_batches() {
+fn share_fetch_limits_yield_the_same_ranges_for_cached_and_cold_batches() {
     for is_cold in [false, true] {
         let mut rig = started(&[]);
         (0..10).for_each(|_| produce(&mut rig, 0, 10));
@@ -68,7 +68,7 @@ fn new_records_wake_only_the_oldest_fetches_that_get_them() {
 }
 
 #[test]
-fn partitions_of_several_shards_share_one_limit_and_take_turns() {
+fn share_fetch_rotates_partitions_of_several_shards_under_one_max_records() {
     let mut rig = started(&[]);
     let mut member = Member::new(&mut rig, "a").of(&[0, 1, 2, 3]);
     member = member.with(|it| (it.max_wait_ms, it.max_records, it.share_acquire_mode) = (5_000, 3, 1));
@@ -157,7 +157,7 @@ fn deleted_records_are_skipped_even_if_they_are_held() {
 }
 
 #[test]
-fn a_start_offset_beyond_the_log_waits_for_the_log() {
+fn share_fetch_waits_until_the_log_reaches_the_start_offset() {
     let mut rig = started(&[]);
     initialize(&mut rig, "g", 2, 15);
     let sent = Member::new(&mut rig, "a").with(|it| it.max_wait_ms = 5_000).send(&mut rig, &[]);

@@ -63,7 +63,7 @@ fn closing_the_connection_releases_even_forgotten_partitions_and_ends_a_pending_
 }
 
 #[test]
-fn only_the_first_response_lists_partitions_without_news() {
+fn only_the_first_share_fetch_response_lists_partitions_without_records_or_errors() {
     let mut rig = started(&[]);
     let mut member = Member::new(&mut rig, "a").of(&[0, 1, 1, 9]);
     for expected in [vec![(0, 0), (1, 0), (9, 3)], vec![(9, 3)]] {

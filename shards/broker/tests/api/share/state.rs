@@ -6,7 +6,7 @@ use sim::rig::records::{broker, partition_in};
 use super::*;
 
 #[test]
-fn a_latest_start_is_stored_before_the_first_delivery() {
+fn the_start_offset_for_reset_latest_is_stored_before_the_first_delivery() {
     let mut rig = started(&[]);
     initialize(&mut rig, "g", 2, -1);
     produce(&mut rig, 0, 10);
@@ -19,7 +19,7 @@ fn a_latest_start_is_stored_before_the_first_delivery() {
 }
 
 #[test]
-fn a_new_group_starts_where_its_reset_policy_says() {
+fn share_auto_offset_reset_sets_the_start_offset_of_a_new_group() {
     for (policy, expected) in [("earliest", "0-19"), ("by_duration:PT30S", "10-19"), ("by_duration:PT1S", "")]
     {
         let mut rig = started(&[]);
@@ -54,7 +54,7 @@ fn members_that_start_together_load_the_state_once() {
 
 /// KAFKA-19954 and KAFKA-18494
 #[test]
-fn a_new_leader_resumes_inside_a_batch_and_delivers_the_holes() {
+fn a_new_leader_redelivers_only_the_unfinished_offsets_of_a_batch() {
     let mut rig = started(&[]);
     rig.apply(&[broker(2, false)]);
     produce(&mut rig, 0, 20);
@@ -95,7 +95,7 @@ fn records_are_not_delivered_while_their_release_is_written_and_return_to_their_
 }
 
 #[test]
-fn a_fetch_waits_for_a_coordinator_that_is_away() {
+fn share_fetch_waits_for_an_unavailable_share_coordinator() {
     let mut rig = started(&[]);
     produce(&mut rig, 0, 10);
     rig.apply(&[partition_in(6, STATE, 0, &[1], &[1], -1)]);

@@ -92,7 +92,7 @@ fn check(log: &[(i64, i64)], script: &str) {
 }
 
 #[test]
-fn failing_records_are_singled_out_and_archived_at_the_limit() {
+fn failing_records_are_delivered_singly_and_archived_at_the_delivery_limit() {
     check(
         &[(0, 16), (16, 20)],
         "fetch 1 16 => 0-15x1
@@ -118,7 +118,7 @@ fn failing_records_are_singled_out_and_archived_at_the_limit() {
 }
 
 #[test]
-fn one_held_record_stops_the_window() {
+fn one_acquired_record_blocks_the_in_flight_window() {
     check(
         &[(0, 90), (90, 110), (110, 120)],
         "fetch-exactly 1 500 => 0-99x1
@@ -160,7 +160,7 @@ fn offsets_that_compaction_has_removed_are_archived() {
 }
 
 #[test]
-fn a_release_that_was_rolled_back_is_repeated_by_the_lock() {
+fn lock_expiry_repeats_a_release_that_was_rolled_back() {
     check(
         &[(0, 10)],
         "fetch 1 500 => 0-9x1
