@@ -1,7 +1,7 @@
 //! `corelog bench` on Apache Kafka: one short run with groups and transactions, and with `--full` its maximum
 //! rate against that of Kafka's producer perf tool.
 //!
-//! The two agree only where the broker is the limit of both. So each has a topic of one partition that
+//! The two agree only if the broker is the bottleneck for both. So each has a topic of one partition that
 //! flushes every append. They run at the same time, since a disk's speed varies by more than 5 % from one
 //! minute to the next. `BENCH_SECONDS` shortens the rounds.
 
@@ -68,8 +68,8 @@ fn compare(host: &Host) -> Result<String, String> {
     if AGREED.contains(&ratios[ROUNDS / 2]) { Ok(text) } else { Err(text) }
 }
 
-/// Starts Kafka's tool on a topic of its own. Each of its reports comes with its time and the records since
-/// the one before.
+/// Starts Kafka's producer perf tool on its own topic. The channel yields each report's time and its record
+/// count since the previous report.
 fn start_kafka_tool(host: &Host) -> Result<(Process, Receiver<(Instant, f64)>), String> {
     client::Connection::connect(host.address(), "bench", Duration::from_secs(30))
         .and_then(|mut admin| admin.create_topic("perf", 1, 1, &TOPIC_CONFIGS))
@@ -101,7 +101,7 @@ fn bench(host: &Host, options: &str) -> Result<String, String> {
     output_text(command.output().map_err(|error| error.to_string())?)
 }
 
-/// One row of the summary.
+/// Parses the number in the summary row with this heading.
 fn figure(summary: &str, heading: &str) -> Result<f64, String> {
     let cell = summary.lines().find_map(|line| line.strip_prefix(heading));
     cell.and_then(|cell| cell.trim().replace(',', "").parse().ok()).ok_or_else(|| summary.to_owned())

@@ -1,5 +1,5 @@
-//! The Python cases against one node: all of `served.txt` with every hook, then those that want another
-//! setting.
+//! Runs the Python cases against one node: all of `served.txt` with every hook, then the cases that need
+//! other broker configs.
 
 use crate::report::Report;
 use crate::{detached, here};
@@ -35,7 +35,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     report.close()
 }
 
-/// The interpreter with the client libraries, installed when it is not there.
+/// Returns the Python interpreter with the client libraries, and installs it if necessary.
 pub fn python() -> Result<String, String> {
     let out = Command::new(here().join("peer/clients")).arg("python").output().map_err(|e| e.to_string())?;
     let text = String::from_utf8_lossy(&out.stdout).into_owned();

@@ -1,9 +1,9 @@
 //! Client libraries against the binary: every produced record is consumed unchanged, on every backend and
 //! number of shards, and after kill -9.
 //!
-//! By default each client takes every codec once, spread over the four ways to run a node, with few records;
-//! and one kill each. `--full` takes a million records once per language and codec with a kill in the middle,
-//! and 20,000 in every other cell.
+//! By default each client runs every codec once with few records, spread over the four runtime
+//! configurations, plus one run with a kill. `--full` produces a million records per language and codec with
+//! a kill in the middle, and 20,000 in every other combination.
 
 use crate::here;
 use crate::report::Report;
@@ -36,7 +36,7 @@ const CLIENTS: [Client; 7] = [
     Client { name: "platformatic", reader: "java", is_idempotent: false, is_of_language: false },
 ];
 
-/// Runs the cells of the named clients and codecs, all by default. Returns how many failed.
+/// Runs the combinations of the named clients and codecs, all by default. Returns how many failed.
 pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("clients");
     let (codecs, names): (Vec<&str>, Vec<&str>) = only.iter().partition(|word| CODECS.contains(word));

@@ -43,9 +43,9 @@ pub fn run() -> u32 {
         report.check(name, || {
             let ours = prometheus.sum("corelog", name, &labels).ok_or("no series")?;
             let kafkas = match name {
-                // The exporter's name for it before version 1.
+                // The JMX exporter used this name before version 1.
                 "jvm_memory_bytes_used" => prometheus.sum("kafka", "jvm_memory_used_bytes", &labels),
-                // Kafka has them by topic only once something has failed.
+                // Kafka has these series per topic only after a request has failed.
                 _ if name.contains("_failed") => prometheus.sum("kafka", name, &[]),
                 _ => prometheus.sum("kafka", name, &labels),
             };

@@ -127,7 +127,8 @@ pub fn output_text(output: Output) -> Result<String, String> {
     if output.status.success() { Ok(text) } else { Err(text) }
 }
 
-/// Starts a second broker on the same file, on ports of its own, so that nothing but the lock is in its way.
+/// Starts a second broker with the same properties but other ports, and checks that it fails on the log dir
+/// lock.
 fn check_lock_error(node: &Node, broker: &mut Command) -> Result<String, String> {
     let [client, external, controller] = free_ports::<3>();
     let clients = format!("PLAINTEXT://127.0.0.1:{client},EXTERNAL://127.0.0.1:{external}");
@@ -157,7 +158,7 @@ pub enum Tail {
     MayBeTorn,
 }
 
-/// Kafka's dump of every log, index and snapshot, those of the metadata among them.
+/// Runs `kafka-dump-log` on every segment, index and snapshot, including those of the metadata log.
 pub fn dump(node: &Node, tail: Tail) -> Result<String, String> {
     dump_dirs(&[node.data()], tail, &[])
 }

@@ -53,7 +53,7 @@ pub struct Host {
     node: Node,
     broker: Broker,
     is_up: bool,
-    /// For Apache Kafka, from its next start on.
+    /// JVM options for Apache Kafka, which apply from its next start.
     pub jvm_options: Option<String>,
 }
 
@@ -142,7 +142,7 @@ impl Kills {
         Kills { uptime, started: (broker == Broker::Corelog).then(Instant::now), count: 0 }
     }
 
-    /// Kills the node if it has lived long enough, and starts it again.
+    /// Kills and restarts the node once it has run for `uptime`.
     pub fn maybe_kill(&mut self, host: &mut Host) -> Result<(), String> {
         if self.started.is_some_and(|started| started.elapsed() > self.uptime) {
             host.kill()?;

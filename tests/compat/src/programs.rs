@@ -117,7 +117,8 @@ const PROGRAMS: [Program; 10] = [
     },
 ];
 
-/// The broker sets the session of a streams group, and a killed instance keeps its tasks until that ends.
+/// The session timeout of a streams group is a broker config, and a killed instance keeps its tasks until it
+/// expires.
 const SHORT_STREAMS_SESSIONS: &[(&str, &str)] = &[
     ("group.streams.min.session.timeout.ms", "6000"),
     ("group.streams.session.timeout.ms", "6000"),
@@ -126,7 +127,7 @@ const SHORT_STREAMS_SESSIONS: &[(&str, &str)] = &[
     ("group.streams.num.standby.replicas", "1"),
 ];
 
-/// Stands for the address of another node, an Apache Kafka.
+/// A placeholder for the address of a second node, which runs Apache Kafka.
 const OTHER: &str = "OTHER";
 
 /// Runs the named programs, or all. Returns how many failed.

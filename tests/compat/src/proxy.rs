@@ -26,8 +26,8 @@ pub struct Proxy {
 
 struct Relay {
     node: SocketAddr,
-    /// Whether requests may come late. Before KIP-890 a transaction has no epoch of its own, and a late
-    /// request ends the next one.
+    /// Whether the proxy may deliver requests late. Before KIP-890 a transaction has no epoch of its own, and
+    /// a late request ends the next one.
     may_be_late: bool,
     faults: AtomicU32,
     is_over: AtomicBool,
@@ -137,7 +137,7 @@ fn arrive_late(node: SocketAddr, request: Vec<u8>) {
     });
 }
 
-/// The next frame, with its length in front.
+/// Reads the next frame, including its size prefix.
 fn frame(from: &mut TcpStream) -> Result<Vec<u8>> {
     let mut length = [0; 4];
     from.read_exact(&mut length)?;

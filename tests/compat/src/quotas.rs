@@ -124,8 +124,8 @@ fn load(host: &Host) -> Result<ClientSamples, Error> {
     let (producers, consumers) = (connect(LIMITED, SHARDS)?, connect(LIMITED, SHARDS)?);
     let mut others = connect("other", SHARDS)?;
     set_quotas(&mut others[0])?;
-    // The longest waits come in the first window, and only where the broker is quick enough by then: a cold
-    // JVM is not.
+    // Warms up the broker. The longest throttle times occur in the first quota window, and a cold JVM is too
+    // slow to reach them.
     for partition in (0..SHARDS).cycle().take(WARM_UP_COUNT) {
         produce(&mut others[0], partition, batch)?;
         fetch(&mut others[0], partition, batch)?;

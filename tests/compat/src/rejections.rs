@@ -21,10 +21,10 @@ const DISK_MIB: u32 = 512;
 const RECORDS_COUNT_MAX: u32 = 500_000;
 const ROUNDS_COUNT: usize = 4;
 
-/// Node 1 runs short in each of them.
+/// A scenario in which node 1 runs out of a resource.
 struct Scenario {
     name: &'static str,
-    /// The leader first.
+    /// The replica assignment, with the leader first.
     replicas: &'static str,
     min_isr: u8,
     shortage: Shortage,
@@ -46,7 +46,7 @@ const SCENARIOS: [Scenario; 4] = [
     Scenario { name: "full-follower", replicas: "2:1", min_isr: 2, shortage: Shortage::Space, message: "log dir is full" },
 ];
 
-/// Runs the cells that have all the given client and scenario names. Returns how many failed.
+/// Runs the combinations that match all the given client and scenario names. Returns how many failed.
 pub fn run(only: &[&str]) -> u32 {
     let mut report = Report::new("rejections");
     if !report.check("programs are built", || build(&CLIENTS)) {

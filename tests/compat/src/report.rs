@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-/// Counts what passed and what failed.
+/// Counts the passed, failed and skipped checks.
 pub struct Report {
     name: &'static str,
     passed: u32,

@@ -64,7 +64,8 @@ enum End {
     Kill,
 }
 
-/// The long form: its name on the command line, Kafka's version, the end, directories, and turns of each.
+/// The plans of a `--full` run: command-line name, Kafka version, how brokers end, number of log dirs, and
+/// turns per log dir.
 const PLANS: [(&str, &str, End, u64, u32); 8] = [
     ("stop", "4.4.0", End::Stop, 1, 20),
     ("kill", "4.4.0", End::Kill, 10, 10),
@@ -157,7 +158,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
             runs.extend(seeds.by_ref().take(count).map(|seed| (version, end, seed, turns)));
         }
     }
-    // Much of a turn is waiting.
+    // Runs are concurrent, because a turn spends much of its time waiting.
     for runs in runs.chunks(number("ROUNDS_AT_ONCE").unwrap_or(2) as usize) {
         let spawn = |&(version, end, seed, turns)| {
             let title = format!("Kafka {version}, {end:?}, seed {seed}: {turns} turns");
@@ -301,7 +302,7 @@ fn end_under_traffic(
 ) {
     for _ in 0..20 + rng.below(60) {
         traffic.step_with_retries(broker);
-        // Segments are compacted and deleted by the clock.
+        // Compaction and retention run on timers, so time has to pass.
         sleep(Duration::from_millis(8));
     }
     std::thread::scope(|scope| {

@@ -11,7 +11,7 @@ use std::process::Command;
 
 const LOGIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
-/// Kafka's tools, each with something that it has to print.
+/// Commands of Kafka's tools, each with a text that its output must contain.
 const COMMANDS: [(&str, &str); 4] = [
     ("acls --list", "t.txid-"),
     ("configs --describe --entity-type users --entity-name t.alice", "SCRAM-SHA-512=iterations=8192"),
@@ -58,7 +58,7 @@ fn newest_snapshot(node: &Node) -> Option<PathBuf> {
     files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|e| e == "checkpoint")).max()
 }
 
-/// Kafka runs meanwhile, with an authorizer, and with SASL, which tokens need.
+/// Runs `work` while Kafka is up, with an authorizer and with SASL, which delegation tokens need.
 fn with_kafka<T>(node: &Node, work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
     let clients = format!("PLAINTEXT://{},SASL://{}", node.address(), node.external());
     let settings = [
@@ -97,7 +97,7 @@ fn describe(node: &Node) -> Result<Vec<String>, String> {
         if !text.contains(expected) {
             return Err(format!("{words}: no {expected} in {text}"));
         }
-        // Kafka names a user's mechanisms in another order from run to run.
+        // The order of a user's SCRAM mechanisms in Kafka's output varies between runs.
         let text = text.replace(", SCRAM-", " SCRAM-").replace(" SCRAM-", "\nSCRAM-");
         lines.extend(text.lines().map(str::to_owned));
     }

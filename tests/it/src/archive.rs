@@ -6,7 +6,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// A file among the archives and their tables.
+/// The path of a file in `data/directories`.
 pub fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("data/directories").join(name)
 }
@@ -26,9 +26,9 @@ pub fn unpack(archive: &Path, folder: &Folder, options: &[&str]) {
     assert!(child.wait().expect("a child process").success());
 }
 
-/// Unpacks an archive into a folder of its own and makes a node of it, with the `server.properties` that
-/// Kafka ran with. Only its ports and paths are changed, and the session timeout where the node has to wait
-/// for the killed broker's session to end.
+/// Unpacks an archive into a new folder and creates a node on it, with the `server.properties` that Kafka ran
+/// with. Only its ports and paths are changed, and the session timeout where the node has to wait for the
+/// killed broker's session to end.
 pub fn unpacked(name: &str) -> Node {
     let folder = Folder::new(name);
     // The corrupt log dirs share one archive and use the settings of `static-clean`.

@@ -1,5 +1,5 @@
-//! Several nodes of the built binary that make one cluster. Their ids count from 1; a test that fails shows
-//! all their logs.
+//! A cluster of nodes of the built binary. Node ids start at 1, and a failing test prints the tail of each
+//! node's log.
 
 use crate::binary;
 use crate::node::{Node, free_ports};
@@ -16,19 +16,19 @@ pub const BOTH: &str = "broker,controller";
 pub const BROKER: &str = "broker";
 pub const CONTROLLER: &str = "controller";
 
-/// Where the voters are named.
+/// The kind of KRaft quorum.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Voters {
-    /// All controllers, in the properties.
+    /// `controller.quorum.voters` lists all controllers.
     Static,
-    /// In the log; at first node 1 alone.
+    /// The voters are stored in the metadata log. Node 1 is the only initial voter.
     Dynamic,
 }
 
 #[derive(Debug)]
 pub struct Cluster {
     nodes: Vec<(&'static str, Node)>,
-    /// How the test connects unless it is PLAINTEXT, and the same as a file for tools.
+    /// The test's client security settings, and their properties file for tools. `None` means PLAINTEXT.
     admin: Option<(Security, PathBuf)>,
 }
 
@@ -108,12 +108,12 @@ impl Cluster {
         cluster
     }
 
-    /// From now on the methods here connect to brokers and controllers with these client properties.
+    /// Sets the client properties for all later connections to brokers and controllers.
     pub fn connect_as(&mut self, properties: &str) {
         self.admin = Some((security(properties), self[1].folder().file("admin.properties", properties)));
     }
 
-    /// Connects to a broker or a controller, if it responds soon.
+    /// Connects to a broker or a controller, with a short timeout.
     pub fn connect(&self, address: SocketAddr) -> Option<Connection> {
         let Some((security, _)) = &self.admin else { return connect(address) };
         Connection::connect_with(&address.to_string(), "cluster", Duration::from_secs(5), security).ok()

@@ -26,7 +26,7 @@ impl Folder {
         self.0.join(name)
     }
 
-    /// Writes a file in it and returns its path.
+    /// Writes a file in the folder and returns its path.
     pub fn file(&self, name: &str, text: &str) -> PathBuf {
         let path = self.join(name);
         std::fs::write(&path, text).expect("a writable folder");

@@ -1,8 +1,8 @@
-//! A disk that fails when a test says so: a small FUSE file system that passes everything on to a folder.
+//! A small pass-through FUSE file system that fails on demand.
 //!
-//! It speaks the kernel's protocol (`linux/fuse.h`, 7.31) as far as a log dir needs it, one request at a
-//! time. A node's id is the number of the inode behind it, which is held open to the end. Locks are left to
-//! the kernel; what else is unknown gets ENOSYS.
+//! It implements the part of the kernel's protocol (`linux/fuse.h`, 7.31) that a log dir needs, one request
+//! at a time. A FUSE node id is the inode number of the backing file, which stays open until the unmount. The
+//! kernel handles locks, and other unsupported operations get ENOSYS.
 
 use crate::folder::Folder;
 use std::collections::HashMap;
@@ -60,12 +60,12 @@ pub struct Fuse {
 
 struct Server {
     nodes: HashMap<u64, File>,
-    /// Entries of open directories as READDIR has them, by handle.
+    /// The encoded READDIR entries of each open directory, by handle.
     listings: Vec<Vec<Vec<u8>>>,
 }
 
 impl Fuse {
-    /// Fails where there is no FUSE, or no right to mount.
+    /// Fails without FUSE or without permission to mount.
     pub fn mount(word: &str) -> io::Result<Fuse> {
         let folder = Folder::new(word);
         let (at, backing) = (folder.join("disk"), folder.join("behind"));
@@ -76,7 +76,7 @@ impl Fuse {
         let options =
             CString::new(format!("fd={fd},rootmode=40000,user_id={},group_id={}", owner.uid(), owner.gid()))?;
         let at = CString::new(at.as_os_str().as_bytes())?;
-        // SAFETY: the kernel reads four strings that end in zero.
+        // SAFETY: the kernel reads four NUL-terminated strings.
         if unsafe {
             libc::mount(c"corelog-test".as_ptr(), at.as_ptr(), c"fuse".as_ptr(), 0, options.as_ptr().cast())
         } != 0
@@ -102,7 +102,7 @@ impl Fuse {
 
 impl Drop for Fuse {
     fn drop(&mut self) {
-        // SAFETY: the kernel reads a string that ends in zero.
+        // SAFETY: the kernel reads a NUL-terminated string.
         unsafe { libc::umount2(self.at.as_ptr(), libc::MNT_DETACH) };
     }
 }
@@ -216,7 +216,7 @@ impl Server {
     }
 }
 
-/// A path that leads to a file whatever its name is by now.
+/// A path to an open file that stays valid across renames.
 fn descriptor(file: &File) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_raw_fd()).into()
 }
@@ -229,7 +229,7 @@ fn attributes(file: &File) -> io::Result<Vec<u8>> {
     Ok(fields(&[of.ino(), of.size(), of.blocks(), time, time, time], &narrow))
 }
 
-/// A struct of the kernel's, whose wide fields come first.
+/// Encodes a kernel struct whose 64-bit fields precede its 32-bit fields.
 fn fields(wide: &[u64], narrow: &[u32]) -> Vec<u8> {
     wide.iter()
         .flat_map(|field| field.to_ne_bytes())

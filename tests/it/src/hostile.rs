@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 /// The number of concurrent connections.
 const BATCH_COUNT: usize = 64;
 
-/// A backlog for the connections that a test makes at once: with Kafka's default of 50 the kernel drops the
-/// rest while the node is not scheduled, and they are retried a second later.
+/// A listen backlog for the connections that a test opens at once: with Kafka's default of 50 the kernel
+/// drops the rest while the node is not scheduled, and they are retried a second later.
 pub const BACKLOG: (&str, &str) = ("socket.listen.backlog.size", "1024");
 
 /// A file below `data/`.

@@ -14,10 +14,10 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant, SystemTime};
 
-/// Requests in flight, as many as Kafka's producers have.
+/// The default `max.in.flight.requests.per.connection` of Kafka's producer.
 const IN_FLIGHT: usize = 5;
 const WAIT_MAX: Duration = Duration::from_secs(20);
-/// The last version that names topics.
+/// The last Produce version that identifies topics by name.
 const PRODUCE_VERSION: i16 = 12;
 const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 
@@ -51,12 +51,12 @@ pub struct Ledger {
     producer: Option<ProducerId>,
     batches: Vec<SentBatch>,
     next: u64,
-    /// In a cluster: the batches from this one on are still to be acknowledged.
+    /// The index of the first unacknowledged batch, for `write_round`.
     open_from: usize,
     /// The timestamp of record 0. It is recent, so that the producer id does not expire.
     since: i64,
     rng: Rng,
-    /// By offset: the numbers of the records that were found there.
+    /// The numbers of the fetched records, indexed by offset.
     found: Vec<u64>,
     /// Batches that were acknowledged while the node ran.
     pub acknowledged: usize,
@@ -169,7 +169,7 @@ impl Ledger {
         }
     }
 
-    /// Writes, several requests in flight, until the node is gone.
+    /// Sends pipelined Produce requests until the connection fails.
     pub fn write_until_disconnected(&mut self, address: SocketAddr) {
         self.write(address, None);
     }

@@ -28,7 +28,7 @@ impl Members {
             Connection::connect(node.address(), "members", Duration::from_secs(60)).expect("the node serves");
         node.tool(&format!("topics --create --topic {TOPIC} --partitions 2"));
         for group in ["counter", "stopped"] {
-            // With its topics there from the start, a group goes through the same epochs in every run.
+            // Creating the internal topics first gives the group the same epochs in every run.
             for suffix in ["repartition", "changelog"] {
                 node.tool(&format!("topics --create --topic {group}-counts-{suffix} --partitions 2"));
             }

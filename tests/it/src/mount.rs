@@ -21,7 +21,7 @@ impl Mount {
         Some(Mount { _disk: small_disk(&at, mib)?, at, _folder: folder })
     }
 
-    /// Likewise with ext4, whose directories take space.
+    /// Like `new`, with ext4, where directories also use space.
     pub fn ext4(word: &str, mib: u32) -> Option<Mount> {
         let folder = Folder::new(word);
         let at = folder.join("small");

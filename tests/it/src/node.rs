@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// A node and its folder: `server.properties`, `data`, `server.log`.
 #[derive(Debug)]
 pub struct Node {
-    /// First, so that the process is gone before its folder is removed.
+    /// Declared first, so that the process is killed before its folder is removed.
     child: Option<Process>,
     folder: Folder,
     file: PathBuf,
@@ -117,7 +117,7 @@ impl Node {
         Node { folder, file, child: None, ports }
     }
 
-    /// Formats, starts and waits until it serves.
+    /// Formats and starts a node, and waits until it serves clients.
     pub fn up(word: &str, settings: &[(&str, &str)]) -> Node {
         let mut node = Node::format(word, settings);
         node.start();
@@ -163,7 +163,7 @@ impl Node {
         self.child = Some(Process::start(&mut command));
     }
 
-    /// Waits until it serves clients.
+    /// Waits until the node serves clients.
     pub fn wait_until_it_serves(&mut self) {
         self.wait_until("the node serves", |node| probe::serves(node.address()));
     }
@@ -255,12 +255,12 @@ impl Node {
         self.child.as_ref().map(|child| child.id())
     }
 
-    /// The listener of clients.
+    /// The address of the client listener.
     pub fn address(&self) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.ports[0]).into()
     }
 
-    /// The second listener of clients.
+    /// The address of the second client listener.
     pub fn external(&self) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.ports[1]).into()
     }

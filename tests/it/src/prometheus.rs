@@ -30,11 +30,11 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts the program, with a job of that name for each target.
+    /// Starts Prometheus with one named scrape job per target.
     pub fn start(program: impl AsRef<OsStr>, jobs: &[(&str, SocketAddr)]) -> Prometheus {
         let [address] = free_ports::<1>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
         let folder = Folder::new("prometheus");
-        // A scrape may take no longer than this, and a JVM needs seconds.
+        // The interval also limits a scrape's duration, and scraping a JVM takes seconds.
         let mut config = String::from("global: {scrape_interval: 10s}\nscrape_configs:\n");
         for (job, target) in jobs {
             config += &format!("- {{job_name: {job}, static_configs: [{{targets: ['{target}']}}]}}\n");
@@ -47,8 +47,8 @@ impl Prometheus {
         Prometheus { address, _process: process, _folder: folder }
     }
 
-    /// The sum of a job's series of that name which have these labels; none where there is none, or
-    /// Prometheus is not up yet.
+    /// Sums a job's series with this name and these labels. Returns `None` if there are none or Prometheus is
+    /// not up yet.
     pub fn sum(&self, job: &str, name: &str, labels: &[&str]) -> Option<f64> {
         let labels: String = labels.iter().map(|label| format!(",{label}!=\"\"")).collect();
         let query = format!("sum({name}{{job=\"{job}\"{labels},{OF_CLIENTS}}})");

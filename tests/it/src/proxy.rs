@@ -21,7 +21,7 @@ pub enum Fault {
 /// By sender and receiver.
 type Faults = Mutex<BTreeMap<(i32, i32), Fault>>;
 
-/// Its threads end when it is dropped.
+/// Dropping the proxy ends its threads.
 #[derive(Default, Debug)]
 pub struct Proxy(Arc<Faults>);
 

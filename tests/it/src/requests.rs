@@ -1,4 +1,4 @@
-//! Requests and batches written out by hand, for tests that send many of them or bad ones.
+//! Hand-encoded requests and batches, for tests that send many requests or invalid requests.
 
 use crate::hostile::crc32c;
 use crate::wire::{Outcome, frame};
@@ -19,7 +19,7 @@ pub fn varint(value: i64) -> Vec<u8> {
     out
 }
 
-/// Produce version 8 with acks=all to partition 0 of `t`: one record of so many bytes.
+/// Produce v8 with acks=all to partition 0 of `t`, with one value of `value_size` bytes.
 pub fn produce(id: i32, value_size: usize) -> Vec<u8> {
     let fields = [&[0, 0, 0, 1][..], &varint(value_size as i64), &vec![7; value_size], &[0]].concat();
     produce_payload(id, 0, 1, &[varint(fields.len() as i64), fields].concat())

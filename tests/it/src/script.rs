@@ -38,7 +38,7 @@ pub fn check(file: &Path, runner: &Runner) {
     assert!(difference.is_none(), "{}", difference.unwrap_or_default());
 }
 
-/// Runs a script and says how its output differs.
+/// Runs a script and returns the difference from its expected output, if any.
 pub fn compare(file: &Path, runner: &Runner) -> Option<String> {
     let (expected, actual) = perform(file, runner);
     (actual != expected).then(|| difference(&expected, &actual))
@@ -87,7 +87,7 @@ fn run(line: &str, input: &str, runner: &Runner) -> String {
     );
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap_or_else(|e| panic!("{}: {e}", program[0]));
-    // A command that reads nothing may be gone by now.
+    // A command that reads no input may have exited already.
     let _ = child.stdin.take().expect("it is piped").write_all(input.as_bytes());
     let done = child.wait_with_output().expect("a child process");
     let mut text = String::new();
@@ -134,7 +134,7 @@ fn is_java_noise(line: &str) -> bool {
     line.starts_with("\tat ") || line.starts_with("\t... ") || line.starts_with("java.lang.")
 }
 
-/// Without the head of a Java stack trace, and with every random id replaced.
+/// Strips the prefix of a Java stack trace and replaces every random id.
 fn plain(line: &str) -> String {
     let line = match line.strip_prefix("Exception in thread \"main\" ") {
         Some(rest) => rest.split_once(": ").map_or(rest, |(_, message)| message),

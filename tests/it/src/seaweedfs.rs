@@ -24,7 +24,7 @@ const PORT_OPTIONS: [&str; 8] = [
 
 /// Killed when it is dropped.
 pub struct SeaweedFs {
-    /// First, so that the process is gone before its folder is removed.
+    /// Declared first, so that the process is killed before its folder is removed.
     _process: Process,
     /// In the order of `PORT_OPTIONS`.
     ports: [u16; 8],
@@ -32,7 +32,7 @@ pub struct SeaweedFs {
 }
 
 impl SeaweedFs {
-    /// `None` if it is not installed: the test is then skipped, except in CI.
+    /// Returns `None` if SeaweedFS is not installed, which skips the test. In CI that panics instead.
     pub fn start(secret_key: &str) -> Option<Self> {
         if Command::new("weed").arg("version").output().is_err_and(|it| it.kind() == ErrorKind::NotFound) {
             assert!(std::env::var("CI").as_deref() != Ok("true"), "SeaweedFS (weed) is missing");
@@ -80,7 +80,7 @@ fn create_bucket(filer_port: u16) -> std::io::Result<String> {
 
 impl Drop for SeaweedFs {
     fn drop(&mut self) {
-        // It has a Unix socket for most ports, always in this folder.
+        // SeaweedFS leaves a Unix socket in `/tmp` for most ports.
         for (option, port) in PORT_OPTIONS.iter().zip(self.ports) {
             let name = option.replace(".port", "").replace('.', "-");
             let _ = fs::remove_file(format!("/tmp/seaweedfs-{name}-{port}.sock"));

@@ -1,7 +1,5 @@
-//! A process without io_uring, as under the default profile of container engines: a filter that denies its
-//! three calls.
-//!
-//! Everything unsafe of this crate is here.
+//! A seccomp filter that denies the three io_uring system calls, like the default profile of container
+//! engines.
 
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -10,7 +8,7 @@ use std::process::Command;
 /// The numbers of io_uring_setup, io_uring_enter and io_uring_register, the same on every architecture.
 const DENIED: [u32; 3] = [425, 426, 427];
 
-/// Lets the command run with the filter in place.
+/// Makes the command run under the filter.
 pub fn without_io_uring(command: &mut Command) {
     // SAFETY: between fork and exec only `install` runs, which makes two system calls on data that lives on
     // its stack and allocates nothing.

@@ -161,14 +161,13 @@ impl Tiered {
         self.ledger.iter().map(|(_, timestamp, _)| *timestamp)
     }
 
-    /// `corelog inspect --remote` finds every object that the metadata names, and no other. Returns its
-    /// report.
+    /// Checks that `corelog inspect --remote` finds no missing or orphaned objects. Returns its report.
     pub fn inspect(&self) -> String {
         let args = format!("--remote {}", self.cluster[1].properties().display());
         self.cluster.tool("inspect", &args).unwrap_or_else(|printed| panic!("{printed}"))
     }
 
-    /// The leader serves every record from `start` on, in both isolation levels and by timestamp.
+    /// Checks that the leader serves every record from `start`, at both isolation levels and by timestamp.
     pub fn verify(&self, start: Offset) {
         assert_eq!(self.offset(EARLIEST), start);
         let kept = || self.ledger.iter().filter(move |(offset, ..)| *offset >= start);
@@ -287,7 +286,8 @@ impl Tiered {
     }
 }
 
-/// Its timestamp is later than the markers so far, so that a search by timestamp finds the record itself.
+/// Adds a record with a later timestamp than all transaction markers so far, so that a timestamp lookup finds
+/// it.
 fn with_record(mut builder: BatchBuilder) -> (Vec<u8>, Timestamp) {
     std::thread::sleep(Duration::from_millis(2));
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later");

@@ -27,9 +27,9 @@ impl Tmpfs {
         is_mounted.then(|| Self(dir.to_owned()))
     }
 
-    /// Shrinks it to the space in use.
+    /// Shrinks the file system to the space in use.
     pub fn fill(&self) {
-        // The kernel rejects a size that writers have passed meanwhile, so each attempt leaves them more.
+        // The kernel rejects the size if writers have exceeded it meanwhile, so each retry adds more slack.
         let mut slack_kib = 0;
         eventually("the disk shrinks", || {
             let size_kib = self.kib("used") + slack_kib;

@@ -15,8 +15,8 @@ pub const NODE: [(&str, &str); 4] = [
     SHARE_STATE_ON_ONE_NODE[1],
 ];
 
-/// For `sh -c`, with the binary and a tool's words. `corelog cluster` has more commands than Kafka's script,
-/// and a usage of its own. The link is Kafka's script alone.
+/// A script for `sh -c` that takes the binary and a tool's arguments. It runs `cluster` through a
+/// `kafka-cluster.sh` link, because `corelog cluster` has extra commands and a different usage text.
 pub const DISPATCH: &str = r#"[ "$1" = cluster ] && shift && ln -sf "$0" kafka-cluster.sh && exec ./kafka-cluster.sh "$@"; exec "$0" "$@""#;
 
 /// All scripts, in the order in which they are run on one node.
@@ -59,7 +59,7 @@ pub fn plain(line: &str) -> Option<String> {
             return Some(format!("[TIME] {text}"));
         }
     }
-    // A tool that is run without options describes itself, each in its own words.
+    // A tool without options prints its description, whose wording differs from Kafka's.
     if ["This tool ", "An interactive shell ", "Create, delete, ", "corelog "]
         .iter()
         .any(|start| line.starts_with(start))
@@ -75,14 +75,14 @@ pub fn plain(line: &str) -> Option<String> {
         // Progress lines come every five seconds, so their count depends on the machine.
         return rest.contains("99.9th").then(|| format!("{count} records sent, {}", numbers(rest)));
     }
-    // How long the metadata log is, and when it was read.
+    // Masks the metadata log's offsets and fetch timestamps.
     if line.starts_with("HighWatermark:") || line.trim_end().ends_with("\tLeader") {
         return Some(line.split('\t').map(|cell| numbers(cell.trim())).collect::<Vec<_>>().join("\t"));
     }
     if is_measured(line) {
         return Some(numbers(line));
     }
-    // Java gives the elements of some sets in another order in each process.
+    // The iteration order of some Java sets differs between processes.
     if let Some((text, options)) = line.split_once(" takes one of these options: ") {
         let mut options: Vec<&str> = options.split(", ").collect();
         options.sort_unstable();
@@ -96,7 +96,7 @@ pub fn plain(line: &str) -> Option<String> {
         offsets.sort_unstable();
         return Some(without_times(&format!("{before}\"offsets\":[{}]{after}", offsets.join(","))));
     }
-    // Keys of our own that test nodes have in their settings.
+    // Drops Corelog's own config keys, which test nodes set.
     if line.starts_with("  corelog.") {
         return None;
     }
@@ -117,7 +117,7 @@ fn is_measured(line: &str) -> bool {
         || is_latency
 }
 
-/// Milliseconds since 1970, as events of verifiable clients have them, become `N`.
+/// Replaces epoch milliseconds, as in the events of the verifiable clients, with `N`.
 fn without_times(line: &str) -> String {
     const DIGITS: usize = 13;
     let (mut out, mut rest) = (String::new(), line);

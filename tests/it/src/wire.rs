@@ -30,7 +30,7 @@ impl Outcome {
     }
 }
 
-/// Connects, with all waits bounded.
+/// Connects and sets read and write timeouts.
 pub fn connect(address: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect_timeout(&address, WAIT_MAX).expect("the node listens");
     stream.set_nodelay(true).expect("a socket option");
@@ -70,7 +70,7 @@ pub fn outcome(stream: &mut TcpStream, deadline: Instant) -> Outcome {
     Outcome::Response(body)
 }
 
-/// Why there are no more bytes.
+/// The reason why a read returned no more bytes.
 #[derive(Debug)]
 enum End {
     Closed,

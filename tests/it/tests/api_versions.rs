@@ -163,8 +163,8 @@ fn static_quorum_has_no_finalized_kraft_version() {
     let node = Node::up("api-versions-static", &[("corelog.runtime", "epoll"), ("corelog.shards", "4")]);
     let without = |want: &mut Response, have: &mut Response| {
         want.finalized.retain(|(name, ..)| name != "kraft.version");
-        // Kafka's order is that of a hash table, which with one feature less is a smaller table; tests/compat
-        // compares it.
+        // Kafka's order depends on the size of a hash table, which shrinks without this feature. tests/compat
+        // compares the order.
         want.finalized.sort();
         have.finalized.sort();
     };

@@ -23,7 +23,7 @@ struct Bench {
 }
 
 impl Bench {
-    /// The workload `smoke` at 200 records a second for two seconds, unless `options` say otherwise.
+    /// Starts the workload `smoke` at 200 records/s for two seconds. `options` can override that.
     fn start(address: SocketAddr, options: &str) -> Self {
         Self::command(&format!(
             "smoke --bootstrap-server {address} --output run --rate 200 --warmup 0 --duration 2s \
@@ -57,7 +57,7 @@ impl Bench {
             .map_or(Value::Null, |bytes| serde_json::from_slice(&bytes).unwrap())
     }
 
-    /// Waits until partition 0 of its first topic has this many records, and returns the topic.
+    /// Waits until partition 0 of the benchmark's first topic has this many records, and returns the topic.
     fn wait_for_records(&self, address: SocketAddr, count: i64) -> String {
         eventually("the run has written", || {
             let topic = topics(address).into_iter().find(|name| name.starts_with("corelog-bench-"))?;
@@ -80,7 +80,8 @@ fn count(result: &Value, name: &str) -> u64 {
     result["records"][name].as_u64().unwrap()
 }
 
-/// Every record that was due is accounted for, and each subscription has consumed those that were sent.
+/// Checks that every scheduled record is acknowledged or unsent, and that each subscription has consumed all
+/// acknowledged records.
 #[track_caller]
 fn assert_complete(result: &Value, due: u64, subscriptions: u64) {
     let acknowledged = count(result, "acknowledged");
@@ -216,7 +217,7 @@ fn a_frozen_broker_shows_in_the_latency_of_records_that_could_not_be_buffered() 
     node.signal("STOP");
     std::thread::sleep(Duration::from_secs(2));
     node.signal("CONT");
-    // One partition of three, so all 400 records that were due meanwhile have been sent by then.
+    // 150 records in one of three partitions cover the 400 records that were due during the freeze.
     bench
         .wait_for_records(node.address(), it::probe::end_offset_of(node.address(), &topic, 0).unwrap() + 150);
     bench.interrupt();

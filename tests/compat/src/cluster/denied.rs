@@ -16,11 +16,12 @@ use std::time::Duration;
 
 /// The Java client's transactions go to this topic.
 const TOPIC: &str = "history";
-/// Between attempts on a closed port, so that a client is among the first that a starting node sees.
+/// The reconnect interval for a closed port. It is short, so that a denied client is among the first to reach
+/// a starting node.
 const RETRY: Duration = Duration::from_millis(20);
-/// Between two rounds of requests.
+/// The pause between two rounds of requests.
 const PAUSE: Duration = Duration::from_millis(200);
-/// After a rejected handshake or authentication, which costs a node far more than a request.
+/// The backoff after a rejected handshake or authentication, which costs a node far more than a request.
 const BACKOFF: Duration = Duration::from_secs(2);
 
 pub struct DeniedClients {
@@ -35,7 +36,7 @@ struct Client {
     thread: JoinHandle<Result<(), String>>,
 }
 
-/// One round on an authenticated connection. Returns what was served, if anything.
+/// Sends one round of requests on an authenticated connection. Describes the request that was served, if any.
 type Attempt = fn(&mut Connection) -> Result<Option<String>, Error>;
 
 impl DeniedClients {
@@ -152,7 +153,7 @@ fn use_topic(connection: &mut Connection) -> Result<Option<String>, Error> {
     Ok((count > 0).then(|| format!("Metadata listed {count} topics")))
 }
 
-/// A controller that has not loaded the ACLs yet returns another error than one that has.
+/// Any error counts as a rejection, since the code depends on whether the controller has loaded its ACLs.
 fn describe_quorum(connection: &mut Connection) -> Result<Option<String>, Error> {
     let partitions = vec![RequestPartitionData { partition_index: 0 }];
     let topics = vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions }];

@@ -1,8 +1,8 @@
 //! A cluster of Kafka and Corelog nodes, and the clients that work on it.
 //!
-//! Invariant: between two steps all nodes run, all replicas are in sync and led by the preferred one, and
-//! clients have committed since. In a secured cluster, every node has also rejected every denied client
-//! since.
+//! Invariant: between two steps all nodes run, all partitions have a full ISR and their preferred leader, and
+//! clients have committed since the last step. In a secured cluster, every node has also rejected every
+//! denied client since.
 
 use super::denied::DeniedClients;
 use super::evidence::Evidence;
@@ -40,7 +40,7 @@ pub enum End {
 pub struct Deployment {
     /// The clients that record histories, then the pipeline.
     clients: Vec<RunningProgram>,
-    /// In a secured cluster.
+    /// Set only in a secured cluster.
     denied: Option<DeniedClients>,
     /// Dropped before the cluster, whose files it copies.
     evidence: Evidence,

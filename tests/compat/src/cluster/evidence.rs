@@ -30,7 +30,7 @@ impl Evidence {
         self.timeline.push(format!("{} {what}", now.as_millis()));
     }
 
-    /// The scenario has passed.
+    /// Discards the diagnostics once the scenario has passed.
     pub fn discard(&mut self) {
         self.folder = None;
     }
@@ -58,7 +58,7 @@ impl Drop for Evidence {
         for errors in self.client_errors.iter().filter_map(|errors| errors.lock().ok()) {
             lines.extend(errors.iter().map(|line| line.trim_start_matches("error ").to_owned()));
         }
-        // Every line begins with 13 digits.
+        // Every line starts with a 13-digit timestamp, so this sorts by time.
         lines.sort();
         let timeline = lines.join("\n") + "\n";
         print!("{timeline}");

@@ -158,7 +158,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     report.close()
 }
 
-/// Every node leads some partitions and follows others. `CLUSTER_KILLS` says how many processes die.
+/// Every node leads some partitions and follows others. `CLUSTER_KILLS` sets the number of kills.
 fn kills(deployment: &mut Deployment, is_full: bool) {
     let wanted = std::env::var("CLUSTER_KILLS").ok().map(|count| count.parse().expect("a number"));
     let wanted = wanted.unwrap_or(if is_full { 1000 } else { 10 });

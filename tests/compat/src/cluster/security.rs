@@ -58,21 +58,21 @@ pub fn add_users(cluster: &Cluster) -> (Vec<SocketAddr>, Vec<(&'static str, Stri
         );
     }
     let addresses: Vec<SocketAddr> = cluster.ids().map(|id| cluster[id].external()).collect();
-    // That credential is the last record, so a node that has it has the ACLs too.
+    // That credential is the last metadata record, so a node that has applied it also has the ACLs.
     for address in &addresses {
         eventually("app authenticates", || connect(*address, &scram("ca.crt", "app", "app")).ok());
     }
     (addresses, scram_env("app"))
 }
 
-/// Gives every listener of every node a new key by replacing the file, then the clients' listener its old one
-/// again by IncrementalAlterConfigs. Meanwhile no new connection may fail. `after_each` runs when a node has
-/// changed.
+/// Rotates the key of every listener by replacing the key store file, then restores the client listener's old
+/// key with IncrementalAlterConfigs. No new connection may fail meanwhile. `after_each` runs after each
+/// change of a node.
 pub fn rotate(cluster: &Cluster, after_each: impl Fn()) {
     let admin = |trusted: &str| tls(trusted, Some(&data("client.pem")));
     let app = |trusted: &str| scram(trusted, "app", "app");
     type Properties<'a> = &'a dyn Fn(&str) -> String;
-    // A client that trusts one certificate alone shows which one the listener has.
+    // A client that trusts only one certificate reveals whether the listener presents that certificate.
     let serves = |address, client: Properties<'_>, certificate| {
         connect(address, &client("ca.crt")).expect("a new connection succeeds during the rotation");
         connect(address, &client(certificate)).is_ok()

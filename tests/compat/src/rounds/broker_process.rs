@@ -27,7 +27,7 @@ fn kafka_tool(version: &str) -> Command {
     command
 }
 
-/// A node that does not run, whose directory Kafka has formatted.
+/// Creates a stopped node whose log dir was formatted by Kafka's storage tool.
 pub fn format(version: &str, settings: &[(&str, &str)], is_standalone: bool) -> Node {
     let format = if is_standalone { Node::format_standalone } else { Node::format };
     let node = format("rounds", settings);
@@ -118,7 +118,8 @@ impl BrokerProcess {
         self.log().contains("these partitions are likely deleted already and hence can be skipped")
     }
 
-    /// The lines of its log about the recovery of a partition. The metadata log is recovered at every start.
+    /// The broker's log messages about partition recovery, except for the metadata log, which is recovered at
+    /// every start.
     pub fn recoveries(&self) -> Vec<String> {
         let log = self.log();
         let words = match self.side {
@@ -178,8 +179,8 @@ pub fn foreign_names(data: &Path) -> Vec<PathBuf> {
     foreign
 }
 
-/// Copies the segments and snapshots that were written since some time, so that one run of Kafka's dump reads
-/// those of many turns.
+/// Copies the segments and snapshots modified after `since`, so that one `kafka-dump-log` run can check many
+/// turns.
 pub fn copy_written(data: &Path, since: SystemTime, to: &Path) {
     for (dir, name) in entries(data).filter(|(path, name)| path.is_dir() && !name.contains('.')) {
         let to = to.join(name);

@@ -28,10 +28,10 @@ const CUT: &str = "busy-cut";
 /// The topic that retention trims.
 const RETAINED: &str = "busy-retained";
 const TOPICS: [&str; 3] = [COMPACTED, CUT, RETAINED];
-/// Transactions commit its offsets.
+/// The group whose offsets are committed in transactions.
 const TRANSACTIONAL_GROUP: &str = "busy-transactional";
 const RETENTION_BYTES: usize = 20_000;
-/// The config that is changed, to values too large to do anything.
+/// The topic config that steps alter. Its values are too large to have an effect.
 const CONFIG: &str = "flush.ms";
 
 /// Key and value.
@@ -58,8 +58,8 @@ struct Open {
 
 pub struct Traffic {
     rng: Rng,
-    /// Records are dated a millisecond later with each step, so that a slow machine rolls no more segments
-    /// than a fast one.
+    /// The base timestamp. Each step adds 1 ms, so that the number of segment rolls does not depend on the
+    /// machine's speed.
     began: Timestamp,
     /// `transaction.version` 2: brokers add partitions themselves, and each transaction has an epoch of its
     /// own.
@@ -73,9 +73,9 @@ pub struct Traffic {
     committed: BTreeMap<&'static str, i64>,
     config: Option<i64>,
     topics: BTreeSet<String>,
-    /// The log start of [`CUT`] is at least the first and at most the second.
+    /// The lower and upper bound of the log start offset of [`CUT`].
     log_start: (i64, i64),
-    /// Acknowledged so far.
+    /// The number of acknowledged steps.
     pub steps: i64,
     /// Records that compaction had removed at the last check.
     pub compacted: usize,
@@ -359,8 +359,8 @@ impl Traffic {
             );
             self.log_start = (least, start);
         } else {
-            // Values do not compress, and a record takes less than this beside its value, even alone in its
-            // batch.
+            // Values are incompressible, and a record's overhead is below 150 bytes even in a batch of its
+            // own.
             let kept: usize = read.iter().map(|record| 150 + record.value.as_ref().map_or(0, Vec::len)).sum();
             assert!(start == 0 || kept >= RETENTION_BYTES, "retention has left only {kept} bytes");
         }
@@ -388,7 +388,7 @@ fn read(broker: &mut Client, topic: &str) -> (i64, Vec<FetchedRecord>) {
                 at = fetched.next_offset;
                 records.extend(fetched.records);
             }
-            // Retention was faster.
+            // Retention has deleted the fetch offset meanwhile.
             Err(error)
                 if error.code() == Some(OFFSET_OUT_OF_RANGE) && broker.offset(topic, 0, -2) > Some(at.0) =>
             {

@@ -25,10 +25,10 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
-/// Topics with their partitions.
+/// Topic names and partition counts.
 const TOPICS: [(&str, i32); 3] = [("plain", 3), ("small", 2), ("tx", 2)];
 
-/// A producer, and the sequence that comes next in each partition.
+/// A producer with its next sequence number for each partition.
 pub struct Producer {
     pub id: ProducerId,
     pub epoch: ProducerEpoch,
@@ -79,13 +79,13 @@ impl Workload {
         (name, self.rng.below(count as u64) as i32)
     }
 
-    /// A turn's work. A Kafka that is going to be killed is spared two things: it would forget what
-    /// DeleteRecords has removed, and after a restart it may put more into a segment of `small` than its own
-    /// recovery can index (`docs/differences.md`). In its first run it does write there, so that Corelog
-    /// recovers a tiny index of Kafka's.
+    /// Runs one turn of the workload. A Kafka broker that will be killed gets no DeleteRecords, because it
+    /// would lose the new log start offset. It also gets no writes to `small`, because after a restart it may
+    /// put more into a segment than its own recovery can index (`docs/differences.md`). Its first run does
+    /// write to `small`, so that Corelog recovers a tiny index written by Kafka.
     pub fn run(&mut self, broker: &mut Client, is_doomed_kafka: bool) {
         self.turn += 1;
-        // First of all: Kafka's broker shows a config a moment after it was acknowledged.
+        // Configs change first, because Kafka's broker applies a change shortly after it is acknowledged.
         let value = 86_400_000 + self.rng.below(1_000_000) as i64;
         let key = self.one_of(&["retention.ms", "segment.ms", "max.message.bytes", "flush.ms"]);
         for request in [configure(2, "plain", key, value), configure(4, "1", "max.connections", value)] {

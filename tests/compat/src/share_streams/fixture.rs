@@ -158,7 +158,7 @@ impl Fixture {
     }
 }
 
-/// Whether a coordinator has handled the request. It panics at an error that no retry cures.
+/// Whether a coordinator has handled the request. Panics on a non-retriable error.
 pub fn is_handled(error_code: i16) -> bool {
     assert!([0, 14, 15, 16].contains(&error_code), "error {error_code}");
     error_code == 0

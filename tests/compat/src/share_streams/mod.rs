@@ -100,7 +100,7 @@ fn mixed() {
             group.replace_member(&fixture);
             group.commit(&fixture);
         }
-        // The leaders on that broker read their state again.
+        // The restart makes that broker's share-partitions reload their state.
         if let Some((id, broker)) = restarted {
             fixture.cluster[id].stop();
             fixture.start(id, broker);

@@ -29,9 +29,9 @@ pub struct ShareGroup {
     member_number: u32,
     member_epoch: i32,
     assigned_count: usize,
-    /// By partition: the offsets that are not finished, with their deliveries so far.
+    /// For each partition: the unfinished offsets with their delivery counts.
     open: [BTreeMap<i64, i16>; 2],
-    /// Where the records begin that the model does not have yet.
+    /// The first offset that the model does not cover yet.
     end: i64,
 }
 
@@ -53,7 +53,7 @@ impl ShareGroup {
         group
     }
 
-    /// Heartbeats until the member has both partitions. A coordinator that has lost the member fails it.
+    /// Sends heartbeats until the member has both partitions. Panics if the coordinator has lost the member.
     pub fn heartbeat(&mut self, fixture: &Fixture) {
         fixture.at_coordinator(&self.name.clone(), "the member has both partitions", |connection| {
             let response = connection.call(&self.heartbeat_request(self.member_epoch), 1).ok()?;
@@ -73,7 +73,7 @@ impl ShareGroup {
     }
 
     /// Acquires exactly the open records, each with the next delivery count. Some are released, so that the
-    /// stored state has holes.
+    /// stored state has gaps.
     pub fn consume(&mut self, fixture: &Fixture) {
         self.heartbeat(fixture);
         for partition in [0, 1] {
@@ -111,7 +111,7 @@ impl ShareGroup {
         )
     }
 
-    /// Moves the start of the empty group back by five records.
+    /// Empties the group and sets its start offsets to five records before the log end.
     pub fn rewind(&mut self, fixture: &Fixture) {
         self.leave(fixture);
         (self.open, self.end) = (Default::default(), fixture.end - 5);

@@ -36,8 +36,8 @@ impl StreamsGroup {
         group
     }
 
-    /// Heartbeats until the tasks are spread evenly in one epoch. A coordinator that has lost a member fails
-    /// it.
+    /// Sends heartbeats until the group is stable with evenly spread tasks. Panics if the coordinator has
+    /// lost a member.
     pub fn settle(&mut self, fixture: &Fixture) {
         let Self { name, members } = self;
         fixture.at_coordinator(name, "the tasks are assigned", |connection| {
@@ -65,7 +65,7 @@ impl StreamsGroup {
         self.settle(fixture);
     }
 
-    /// Each member commits the end of the partitions that it reads.
+    /// Each member commits the end offsets of its input partitions.
     pub fn commit(&self, fixture: &Fixture) {
         for member in &self.members {
             let partitions = tasks(&member.active).into_iter().filter(|task| task.0 == "0").map(|task| {
@@ -107,7 +107,7 @@ impl StreamsGroup {
             }
             if let Some(subtopologies) = group.topology.as_mut().and_then(|it| it.subtopologies.as_mut()) {
                 subtopologies.sort_by_key(|it| it.subtopology_id.to_string());
-                // These counts are in no record. Kafka shows 0 for them after a load.
+                // These partition counts are not persisted, so Kafka reports 0 after a coordinator load.
                 for it in subtopologies {
                     let topics =
                         it.state_changelog_topics.iter_mut().chain(&mut it.repartition_source_topics);

@@ -44,7 +44,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     report.close()
 }
 
-/// The full run goes there and back once more, with kills and remote retention.
+/// With `is_full` the handover is repeated, with kills and remote retention.
 fn handover(tiered: &mut Tiered, is_full: bool) {
     start(tiered, 1, Broker::KAFKA);
     tiered.create_topic();
@@ -70,7 +70,7 @@ fn handover(tiered: &mut Tiered, is_full: bool) {
         tiered.write_and_tier();
         tiered.verify(log_start);
         tiered.inspect();
-        // Each deletes segments that the other has copied.
+        // Each broker deletes remote segments that the other has copied.
         if is_full && (1..3).contains(&round) {
             log_start = tiered.expire_oldest();
         }
@@ -116,7 +116,7 @@ fn mixed(tiered: &mut Tiered) {
 }
 
 /// The new replica copies only the leader's local log, or only the part of it that is not in the store yet
-/// (KIP-1023). Then it follows the leader's next copies with its own local retention.
+/// (KIP-1023). Its local retention must then delete the segments that the leader uploads.
 fn add_replica(tiered: &mut Tiered, leader: i32, follower: i32, starts_at_last_tiered: bool) {
     eventually("the former replica is deleted", || tiered.local_segments(follower).is_empty().then_some(()));
     tiered.configure("local.retention.bytes=-2");

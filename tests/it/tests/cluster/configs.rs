@@ -36,7 +36,7 @@ fn a_throttled_move_between_log_dirs_continues_when_the_throttle_is_lifted() {
     const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
     let folder = Folder::new("dirs");
     let dirs = [folder.join("a"), folder.join("b")];
-    // Clients name a dir without the slash at its end.
+    // Clients specify a log dir without the trailing slash.
     let node =
         Node::up("throttle", &[("log.dirs", &format!("{}/,{}/", dirs[0].display(), dirs[1].display()))]);
     node.tool("topics --create --topic t --partitions 1");

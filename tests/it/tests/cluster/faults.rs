@@ -1,7 +1,7 @@
-//! Nodes are killed, frozen and restarted under load: nothing is lost, doubled or out of order.
+//! Nodes are killed, frozen and restarted under load. No record may be lost, duplicated or reordered.
 //!
-//! How long partitions took no records is printed and not asserted. `CLUSTER_KILLS` says how many kills there
-//! are, and `CLUSTER_SEED` in which order.
+//! The time for which partitions are unavailable is printed but not asserted. `CLUSTER_KILLS` sets the number
+//! of kills, and `CLUSTER_SEED` their order.
 
 use crate::SHORT_SESSIONS;
 use crate::load::Load;
@@ -10,7 +10,7 @@ use it::lacks;
 use protocol::Rng;
 use std::time::{Duration, Instant};
 
-/// Kills of one cluster, so that its logs stay small.
+/// The most kills per cluster, which keeps its logs small.
 const KILLS_MAX: u64 = 50;
 
 fn under_load(word: &str, settings: &[(&str, &str)]) -> (Cluster, Load) {

@@ -39,7 +39,7 @@ impl Load {
         load
     }
 
-    /// Waits until every partition has acknowledged what was sent after this call.
+    /// Waits until every partition has acknowledged a batch sent after this call.
     pub fn wait_for_progress(&self) {
         let rounds = || self.0.iter().map(|(rounds, _)| rounds.load(Ordering::Relaxed));
         let before: Vec<u64> = rounds().collect();
@@ -49,8 +49,8 @@ impl Load {
         });
     }
 
-    /// Ends the load. Every record is there once, in order and where it was acknowledged, and all replicas
-    /// have the same bytes.
+    /// Stops the load. Checks that every record is stored once, in order and at its acknowledged offset, and
+    /// that all replicas are identical.
     pub fn check(self, cluster: &Cluster) {
         let threads: Vec<_> = self.0.into_iter().map(|(_, thread)| thread).collect();
         for thread in threads {

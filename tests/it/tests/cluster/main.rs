@@ -1,4 +1,4 @@
-//! Clusters of real processes: their quorum, faults under load, and what an operator does with them.
+//! Tests of multi-process clusters: the quorum, faults under load, and admin operations.
 
 mod configs;
 mod faults;
@@ -13,7 +13,7 @@ mod quorum;
 const SHORT_SESSIONS: [(&str, &str); 2] =
     [("broker.session.timeout.ms", "2500"), ("broker.heartbeat.interval.ms", "300")];
 
-/// Whether there is time for the long forms.
+/// Whether to run the long variants of the tests.
 fn is_full() -> bool {
     std::env::var_os("CLUSTER_FULL").is_some()
 }

@@ -1,8 +1,8 @@
 //! A share group works through a topic while nodes are killed; `history::share` checks what its members saw.
 //!
 //! The members that keep the history send raw requests, two to each node. A console share consumer in a
-//! second group finds its coordinator and leaders by itself. `QUEUE_KILLS` says how many kills there are, and
-//! `CLUSTER_SEED` in which order.
+//! second group finds its coordinator and leaders by itself. `QUEUE_KILLS` sets the number of kills, and
+//! `CLUSTER_SEED` their order.
 
 use crate::SHORT_SESSIONS;
 use crate::load::Load;
@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 const LIMITS: Limits = Limits { delivery_count_max: 3, lock_ms: 1000 };
 const PARTITIONS: usize = 3;
-/// Kills of one cluster, so that its history stays small.
+/// The most kills per cluster, which keeps its history small.
 const KILLS_MAX: u64 = 25;
 
 const SETTINGS: [(&str, &str); 8] = [
@@ -266,7 +266,7 @@ fn dead_letters(cluster: &Cluster) -> Vec<Record> {
 }
 
 impl History {
-    /// Records events with the time that belongs to their place in the history.
+    /// Records events. The time is read under the lock, so timestamps follow the history's order.
     fn record<I: IntoIterator<Item = Event>>(&self, events: impl FnOnce(i64) -> I) {
         let mut all = self.events.lock().expect("no member has failed");
         all.extend(events(self.started.elapsed().as_millis() as i64));

@@ -1,4 +1,4 @@
-//! The faults and the planned work of the soak test. Each leaves all nodes running.
+//! The faults and admin operations of the soak test. Each leaves all nodes running.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -42,7 +42,7 @@ fn kill_two(soak: &mut Soak) {
     soak.cluster.start(2..=3);
 }
 
-/// Shorter or longer than the broker's session.
+/// Freezes a node for a random time, which may exceed the broker session timeout.
 fn pause(soak: &mut Soak) {
     let node = &soak.cluster[1 + soak.rng.below(3) as i32];
     node.signal("STOP");
@@ -50,8 +50,8 @@ fn pause(soak: &mut Soak) {
     node.signal("CONT");
 }
 
-/// Takes one broker's replicas of a tiered topic away, rebuilds them as leaders, and moves them to one log
-/// dir.
+/// Removes one broker's replicas of a tiered topic, adds them back as preferred leaders, and moves them to
+/// one log dir.
 fn reassign(soak: &mut Soak) {
     let topic = TIERED_TOPICS[soak.rng.below(TIERED_TOPICS.len() as u64) as usize];
     let mut brokers = [1, 2, 3];

@@ -45,7 +45,7 @@ transaction.state.log.segment.bytes=1048576
 ";
 const TIERED: &str = "remote.storage.enable=true,segment.ms=20000,local.retention.ms=5000";
 const TIERED_TOPICS: [&str; 4] = ["history", "history-librdkafka", "jobs", "telemetry.aggregated"];
-/// The last one reports no progress; it checks its outputs at the end.
+/// The last program reports no progress, and checks its output at the end.
 const PROGRAMS: [&str; 4] =
     ["history endless", "history-librdkafka endless", "queue", "pipeline consumer endless"];
 const DISK_MIB: u32 = 256;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use it::mount::Mount;
 use it::node::Node;
 
-/// Each resource, with the growth that counts as noise beside a tenth of its level.
+/// Each resource, with the absolute growth that is tolerated on top of 10%.
 const RESOURCES: [(&str, u64); 3] = [("KiB resident", 4096), ("descriptors", 10), ("files", 20)];
 
 /// In the order of `RESOURCES`.
