@@ -173,7 +173,7 @@ mod tests {
     use super::named;
 
     #[test]
-    fn a_port_is_no_part_of_a_number() {
+    fn a_port_inside_a_longer_number_is_not_replaced() {
         let line = "max=2147483639 at localhost:21474, 21474";
         assert_eq!(named(line, "21474", "PORT"), "max=2147483639 at localhost:PORT, PORT");
     }

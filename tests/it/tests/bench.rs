@@ -279,7 +279,7 @@ fn a_run_follows_the_leaders_when_its_bootstrap_broker_is_killed() {
 }
 
 #[test]
-fn a_secured_node_is_loaded_and_no_output_has_the_password() {
+fn bench_runs_over_sasl_ssl_without_printing_the_password() {
     let data =
         |name: &str| format!("{}/../../protocol/security/tls/tests/data/{name}", env!("CARGO_MANIFEST_DIR"));
     let module = "org.apache.kafka.common.security.plain.PlainLoginModule required";

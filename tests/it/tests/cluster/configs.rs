@@ -23,7 +23,7 @@ fn broker_with_cordoned_log_dirs_gets_no_replica() {
 }
 
 #[test]
-fn the_log_names_the_setting_that_keeps_groups_waiting_for_more_brokers() {
+fn too_few_brokers_for_offsets_topic_replication_factor_is_logged() {
     let cluster = Cluster::up("lacking", &[CONTROLLER, BROKER], &[("offsets.topic.replication.factor", "3")]);
     eventually("it is said", || {
         assert!(cluster.tool("console-consumer", "--topic t --group g --timeout-ms 200").is_ok());
