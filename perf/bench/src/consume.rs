@@ -24,7 +24,8 @@ pub fn subscription_of(shared: &Shared, index: usize) -> (usize, usize) {
 pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception> {
     let (topic, subscription) = subscription_of(shared, index);
     let client = shared.workload.producers() + index;
-    let mut consumer = Consumer::new(props, Subscription::Topics(vec![shared.topics[topic].clone()]))?;
+    let mut consumer =
+        Consumer::new(props, Subscription::Topics(vec![shared.topics[topic].clone()]))?.with_fetch_sessions();
     let (mut meter, mut records) = (LoadMeter::new(shared.now_us()), Vec::new());
     while !shared.is_closing.load(Relaxed) {
         consumer.set_paused(shared.is_paused.load(Relaxed));

@@ -3,6 +3,7 @@
 //! Invariant: each connection has at most one request in flight.
 
 use super::records::Fetched;
+use super::session::FetchSession;
 use super::{ABSENT_INTERVAL, Assigned, Consumer, TopicPartition};
 use crate::failure::Exception;
 use crate::leaders::{Leaders, MetadataLookup};
@@ -16,6 +17,7 @@ use std::time::{Duration, Instant};
 
 /// The last version of Fetch that names topics.
 const FETCH_VERSION_MAX: i16 = 12;
+const SESSION_VERSION_MIN: i16 = 7;
 /// The backoff before a metadata refresh after a leader has failed.
 const LEADERS_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -24,6 +26,7 @@ const LEADERS_INTERVAL: Duration = Duration::from_millis(100);
 pub struct Link {
     node_connection: NodeConnection,
     in_flight: Option<InFlight>,
+    session: FetchSession,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -150,10 +153,11 @@ impl Consumer {
             buffer: (Buffer::Receive, self.config.receive_buffer_size),
             api: (ApiKey::Fetch, FETCH_VERSION_MAX),
         };
-        let link = self
-            .links
-            .entry(leader)
-            .or_insert_with(|| Link { node_connection: NodeConnection::new(), in_flight: None });
+        let link = self.links.entry(leader).or_insert_with(|| Link {
+            node_connection: NodeConnection::new(),
+            in_flight: None,
+            session: FetchSession::default(),
+        });
         match link.node_connection.ensure_connected(address, &options) {
             Ok(is_connected) => Ok(is_connected && link.in_flight.is_none()),
             Err(Error::NoVersion(key)) => {
@@ -221,7 +225,7 @@ impl Consumer {
         // While records are queued for the caller, the Fetch does not wait at the broker.
         let is_waited_for = self.queue.is_empty();
         let wait = if is_waited_for { self.config.fetch_time_max } else { Duration::ZERO };
-        let request = FetchRequest {
+        let mut request = FetchRequest {
             max_wait_ms: wait.as_millis().min(i32::MAX as u128) as i32,
             min_bytes: self.config.fetch_size_min,
             max_bytes: self.config.fetch_size_max,
@@ -229,6 +233,12 @@ impl Consumer {
             topics,
             ..FetchRequest::default()
         };
+        if self.uses_sessions
+            && let Some(link) = self.links.get_mut(&leader)
+            && matches!(link.node_connection, NodeConnection::Connected(_, SESSION_VERSION_MIN..))
+        {
+            link.session.apply(&mut request);
+        }
         self.send_request(leader, ApiKey::Fetch, wait, |connection, version| {
             connection.send(&request, version)
         })
@@ -285,6 +295,12 @@ impl Consumer {
                 Ok(rows) => rows.into_iter().try_for_each(|row| self.on_partition_result(row))?,
                 Err(_) => self.disconnect(leader),
             }
+            // An incremental or throttled response leaves partitions out.
+            if self.links.get(&leader).is_some_and(|link| link.in_flight.is_none()) {
+                for part in self.assigned.iter_mut().filter(|part| part.leader == leader) {
+                    part.is_in_flight = false;
+                }
+            }
         }
         Ok(())
     }
@@ -314,7 +330,7 @@ impl Consumer {
             return Ok(rows.collect());
         }
         let response = connection.recv::<FetchRequest<'_>>()?;
-        if response.error_code != 0 {
+        if !link.session.on_response(response.error_code, response.session_id) {
             return Err(Error::Kafka { code: response.error_code, message: None });
         }
         let rows = response.responses.iter().flat_map(|topic| {

@@ -19,6 +19,7 @@ mod group;
 mod modern;
 mod offsets;
 mod records;
+mod session;
 mod sticky;
 #[cfg(test)]
 mod tests;
@@ -95,6 +96,7 @@ pub struct Consumer {
     leaders_due: Option<Instant>,
     metadata_lookup: Option<MetadataLookup>,
     is_paused: bool,
+    uses_sessions: bool,
     /// Assignment changes that `event` has not returned yet.
     events: VecDeque<Event>,
 }
@@ -163,6 +165,7 @@ impl Consumer {
             leaders_due: None,
             metadata_lookup: None,
             is_paused: false,
+            uses_sessions: false,
             events: VecDeque::new(),
         };
         if let Subscription::Partitions(partitions) = &consumer.subscription {
@@ -170,6 +173,13 @@ impl Consumer {
             consumer.set_assignment(&partitions);
         }
         Ok(consumer)
+    }
+
+    /// Uses fetch sessions (KIP-227). They pay in a long run, and each takes a slot in the broker's cache.
+    #[must_use]
+    pub fn with_fetch_sessions(mut self) -> Self {
+        self.uses_sessions = true;
+        self
     }
 
     #[must_use]

@@ -80,3 +80,65 @@ fn poll_fails_with_topic_authorization_failed() {
         assert_eq!(exception, Exception::unauthorized(&["t"]));
     }
 }
+
+/// Consumes two partitions with sessions. Each step has the expected request, as session id, epoch,
+/// partitions and forgotten partitions, and the response to it.
+fn check_session(steps: Vec<(&'static str, FetchResponse<'static>)>) {
+    let (expected, responses): (Vec<_>, Vec<_>) = steps.into_iter().unzip();
+    let (sender, requests) = std::sync::mpsc::channel();
+    let fetches = AtomicUsize::new(0);
+    let servers = brokers(1, &[0, 0], move |request| {
+        if request.key != ApiKey::Fetch {
+            return Reply::Default;
+        }
+        let Some(response) = responses.get(fetches.fetch_add(1, Ordering::Relaxed)) else {
+            return Reply::NoResponse;
+        };
+        let fetch: protocol::client::fetch::FetchRequest<'_> = request.read();
+        let named: Vec<_> =
+            fetch.topics.iter().flat_map(|it| &it.partitions).map(|it| it.partition).collect();
+        let forgotten: Vec<_> = fetch.forgotten_topics_data.iter().flat_map(|it| &it.partitions).collect();
+        sender.send(format!("{} {} {named:?} {forgotten:?}", fetch.session_id, fetch.session_epoch)).unwrap();
+        request.reply(response)
+    });
+    let mut consumer = consumer(&servers, partitions(2), &[]).with_fetch_sessions();
+    let (deadline, mut seen) = (soon(), Vec::new());
+    while seen.len() < expected.len() && Instant::now() < deadline {
+        consumer.poll(Instant::now() + Duration::from_millis(10)).unwrap();
+        seen.extend(requests.try_iter());
+    }
+    assert_eq!(seen, expected);
+}
+
+fn in_session(session_id: i32, partitions: Vec<PartitionData<'static>>) -> FetchResponse<'static> {
+    let topic = FetchableTopicResponse { topic: "t".into(), partitions, ..Default::default() };
+    FetchResponse { session_id, responses: vec![topic], ..Default::default() }
+}
+
+#[test]
+fn incremental_fetch_names_only_changed_partitions() {
+    let mut batch = BatchBuilder::new(Offset::ZERO);
+    batch.append(Timestamp(0), None, Some(b"v"), []);
+    let record =
+        PartitionData { partition_index: 1, records: Some(batch.finish().into()), ..Default::default() };
+    let moved = PartitionData { error_code: ErrorCode::NotLeaderOrFollower.code(), ..Default::default() };
+    check_session(vec![
+        ("0 0 [0, 1] []", in_session(7, vec![])),
+        ("7 1 [] []", in_session(7, vec![record])),
+        ("7 2 [1] []", in_session(7, vec![moved])),
+        ("7 3 [] [0]", in_session(7, vec![])),
+    ]);
+}
+
+#[test]
+fn full_fetch_follows_a_session_that_was_declined_or_lost() {
+    let error = |code: ErrorCode| FetchResponse { error_code: code.code(), ..Default::default() };
+    check_session(vec![
+        ("0 0 [0, 1] []", in_session(0, vec![])),
+        ("0 0 [0, 1] []", in_session(7, vec![])),
+        ("7 1 [] []", error(ErrorCode::InvalidFetchSessionEpoch)),
+        ("7 0 [0, 1] []", in_session(8, vec![])),
+        ("8 1 [] []", error(ErrorCode::FetchSessionIdNotFound)),
+        ("0 0 [0, 1] []", in_session(9, vec![])),
+    ]);
+}
