@@ -7,11 +7,11 @@ use std::process::ExitCode;
 use perf::generator::endpoint::Endpoint;
 use perf::measurements::beside::{self, Pace, Run};
 use perf::measurements::cluster::{controllers, failover, replicated};
-use perf::measurements::headline::{self, ROWS, pages, results::Results};
+use perf::measurements::headline::{self, ROWS, Row, keyed, pages, results::Results};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
-    compaction, console, groups, growth, idle, many, recovery, runtimes, scrape, security, share, tiered,
-    transactions,
+    compaction, console, cores, groups, growth, idle, many, recovery, runtimes, scrape, security, share,
+    tiered, transactions,
 };
 use perf::rig::baseline::{self, Baseline, Tuning};
 use perf::rig::report::Report;
@@ -27,6 +27,16 @@ perf headline [--quick] [--only ROW,...] [--render] [--servers bare,corelog,kafk
         --only retakes rows and keeps the others: idle, large, small, fetch, lz4, zstd, java, compaction, transactions,
         cold, ext4, xfs, saturated, steady. --render measures nothing and writes from the saved result. With --out the
         result goes to DIR and no page changes; --quick is a trial whose result goes to a temporary folder
+perf keyed [--quick] [--only ROW,...] [--servers bare,corelog,kafka] [--rounds N] [--seconds S] [--warm-seconds S]
+                  [--binary FILE] [--baseline FILE] [--no-tuning] [--dir DIR] [--out DIR] [--no-preheat] [--no-save]
+                  [--note TEXT]
+        keyed records on three replicas through the Java clients and librdkafka. Rows: keyed, librdkafka, tls, syscalls,
+        busy, shards, partitions, replicated. --baseline is a second binary of Corelog, measured in alternating rounds.
+        Three rounds or more of all servers, without --quick, are saved as perf/results/keyed.* and head the README's
+        table. With --out any result goes to DIR and no page changes
+perf cores [--shards-max N] [--rounds N] [--seconds S] [--records N] [--value-size N] [--binary FILE] [--dir DIR]
+                  [--out DIR] [--no-preheat] [--no-save] [--note TEXT]
+        throughput and p99 of one node against its shards, up to half of the CPUs; a table and a plot
 perf side-by-side [--quick] [--rounds N] [--seconds S] [--servers bare,corelog,kafka] [--works LIST]
                   [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--no-preheat] [--no-save] [--note TEXT]
         Corelog and Apache Kafka on the same work with the bare server beside them, server on CPU 0 and generator
@@ -90,8 +100,8 @@ perf load WORK --at HOST:PORT [--seconds S] [--cpu N] [--connections N] [--in-fl
                   [--records N] [--value-size N] [--rate N] [--idempotent] [--command-config FILE]
         one piece of work (large, small, single, fetch, end-to-end) against the broker at that address; FILE has Kafka's
         client properties for TLS and SASL
-perf bare --port N --dir DIR [--cpu N]
-        the bare server: the roofline, not a product
+perf bare --port N --dir DIR [--cpu N] [--role leader|follower]
+        the bare server: the roofline, not a product. A leader and two followers with the same --port replicate
 ";
 
 fn main() -> ExitCode {
@@ -111,6 +121,8 @@ fn main() -> ExitCode {
             "runtimes" => {
                 comparison(&options).and_then(|run| options.conclude(&run.setup, runtimes::compare(&run)))
             }
+            "keyed" => keyed(&options),
+            "cores" => cores(&options),
             "security" => security(&options),
             "recovery" => recovery(&options),
             "scrape" => scrape(&options),
@@ -204,9 +216,32 @@ impl<'a> Options<'a> {
         removed?;
         println!("\n{}", report.markdown());
         if !self.has("--no-save") {
-            println!("saved as {}", report.save(&rig::repository().join("perf/results"))?.display());
+            println!("saved as {}", report.save(&self.results_dir()?)?.display());
         }
         Ok(())
+    }
+
+    fn path(&self, name: &str) -> io::Result<Option<PathBuf>> {
+        self.has(name).then(|| self.required(name)).transpose()
+    }
+
+    fn results_dir(&self) -> io::Result<PathBuf> {
+        Ok(self.path("--out")?.unwrap_or_else(|| rig::repository().join("perf/results")))
+    }
+
+    /// The rows that `--only` selects, in the order of `all`.
+    fn rows(&self, all: &[Row]) -> io::Result<Vec<Row>> {
+        if !self.has("--only") {
+            return Ok(all.to_vec());
+        }
+        let only: String = self.required("--only")?;
+        let names: Vec<String> = all.iter().map(|row| row.name()).collect();
+        match only.split(',').find(|name| names.iter().all(|known| known != name)) {
+            Some(name) => Err(io::Error::other(format!("'{name}' is no row: {}", names.join(", ")))),
+            None => {
+                Ok(all.iter().copied().filter(|row| only.split(',').any(|name| name == row.name())).collect())
+            }
+        }
     }
 
     fn positive<T: std::str::FromStr + Default + PartialOrd>(&self, name: &str, default: T) -> io::Result<T> {
@@ -254,18 +289,8 @@ fn headline(options: &Options<'_>) -> io::Result<()> {
     let file = out.clone().unwrap_or_else(|| rig::repository().join("perf/results")).join("headline.json");
     let mut failed = Vec::new();
     if !options.has("--render") {
-        let row = |name: &str| {
-            let unknown =
-                || io::Error::other(format!("'{name}' is no row: {}", ROWS.map(|row| row.name()).join(", ")));
-            ROWS.into_iter().find(|row| row.name() == name).ok_or_else(unknown)
-        };
         let run = headline::Run {
-            rows: match options.has("--only") {
-                true => {
-                    options.required::<String>("--only")?.split(',').map(row).collect::<io::Result<_>>()?
-                }
-                false => ROWS.to_vec(),
-            },
+            rows: options.rows(&ROWS)?,
             merges: options.has("--only"),
             is_quick,
             is_tuned: !options.has("--no-tuning"),
@@ -288,16 +313,65 @@ fn headline(options: &Options<'_>) -> io::Result<()> {
         failed = result?;
         removed?;
     }
-    let results = Results::read(&file)?;
+    let results =
+        Results::read(&file)?.with_keyed(&Results::read_or_default(&file.with_file_name("keyed.json"))?);
     println!("\n{}\nsaved as {}", pages::figures(&results), file.display());
     pages::save(&results, &file)?;
     if out.is_none() {
         pages::publish(&results, rig::repository())?;
     }
+    check_rows(failed)
+}
+
+fn keyed(options: &Options<'_>) -> io::Result<()> {
+    let is_quick = options.has("--quick");
+    let run = keyed::Run {
+        setup: options.setup()?,
+        rows: options.rows(&keyed::ROWS)?,
+        rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
+        seconds: options.positive("--seconds", if is_quick { 0.5 } else { 4.0 })?,
+        baseline: options.baseline_with(baseline::ALL_CORES, if is_quick { 0.5 } else { 420.0 })?,
+        before: options.path("--baseline")?,
+    };
+    let has_all_servers = servers::ALL.iter().all(|server| run.setup.servers.contains(server));
+    let is_complete = has_all_servers && run.rounds >= pages::ROUNDS_MIN && !is_quick;
+    let saves = !options.has("--no-save") && (is_complete || options.has("--out"));
+    let file = options.results_dir()?.join("keyed.json");
+    let earlier = if saves { Results::read_or_default(&file)? } else { Results::default() };
+    let measured = keyed::measure(&run, &earlier);
+    let removed = std::fs::remove_dir_all(&run.setup.dir);
+    let (results, failed) = measured?;
+    println!("\n{}", keyed::report::markdown(&results));
+    if saves {
+        keyed::report::save(&results, &file)?;
+        println!("saved as {}", file.display());
+    }
+    if saves && !options.has("--out") {
+        let file = file.with_file_name("headline.json");
+        let results = Results::read(&file)?.with_keyed(&results);
+        pages::save(&results, &file)?;
+        pages::publish(&results, rig::repository())?;
+    }
+    removed.and(check_rows(failed))
+}
+
+fn cores(options: &Options<'_>) -> io::Result<()> {
+    let run = cores::Run {
+        setup: options.setup()?,
+        shards_max: options.has("--shards-max").then(|| options.positive("--shards-max", 0)).transpose()?,
+        rounds: options.positive("--rounds", 3)?,
+        seconds: options.positive("--seconds", 2.0)?,
+        records: options.positive("--records", 1)?,
+        value_size: options.positive("--value-size", 100)?,
+    };
+    options.conclude(&run.setup, cores::measure(&run))
+}
+
+fn check_rows(failed: Vec<Row>) -> io::Result<()> {
     if failed.is_empty() {
         return Ok(());
     }
-    let names: Vec<String> = failed.into_iter().map(headline::Row::name).collect();
+    let names: Vec<String> = failed.into_iter().map(Row::name).collect();
     Err(io::Error::other(format!("some rows failed; retake them with --only {}", names.join(","))))
 }
 
@@ -482,7 +556,13 @@ fn bare(options: &Options<'_>) -> io::Result<()> {
     if let Some(cpu) = options.number("--cpu")? {
         Cpus::one(cpu).enter()?;
     }
-    perf::rig::bare::serve(options.required("--port")?, options.required::<PathBuf>("--dir")?)
+    let serve = match options.text("--role") {
+        None => rig::bare::serve,
+        Some("leader") => rig::bare::replicated::lead,
+        Some("follower") => rig::bare::replicated::follow,
+        Some(role) => return Err(io::Error::other(format!("--role is leader or follower, not '{role}'"))),
+    };
+    serve(options.required("--port")?, options.required::<PathBuf>("--dir")?)
 }
 
 fn load(options: &Options<'_>) -> io::Result<()> {

@@ -171,10 +171,17 @@ pub struct Cpus(libc::cpu_set_t);
 impl Cpus {
     #[must_use]
     pub fn one(cpu: usize) -> Self {
+        Self::of(&[cpu])
+    }
+
+    #[must_use]
+    pub fn of(cpus: &[usize]) -> Self {
         // SAFETY: all zeros is the empty set; `CPU_SET` checks the bound of its index by indexing.
         unsafe {
             let mut set: libc::cpu_set_t = std::mem::zeroed();
-            libc::CPU_SET(cpu, &mut set);
+            for &cpu in cpus {
+                libc::CPU_SET(cpu, &mut set);
+            }
             Self(set)
         }
     }
@@ -188,6 +195,12 @@ impl Cpus {
             unsafe { libc::CPU_SET(cpu, &mut all.0) };
         }
         all
+    }
+
+    #[must_use]
+    pub fn list(&self) -> Vec<usize> {
+        // SAFETY: the index is within the set.
+        (0..libc::CPU_SETSIZE as usize).filter(|cpu| unsafe { libc::CPU_ISSET(*cpu, &self.0) }).collect()
     }
 
     /// The affinity of the calling thread.

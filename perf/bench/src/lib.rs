@@ -17,7 +17,7 @@ mod ledger;
 mod merge;
 mod page;
 mod payload;
-mod plot;
+pub mod plot;
 mod produce;
 mod reread;
 mod result;

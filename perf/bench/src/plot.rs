@@ -20,9 +20,12 @@ pub struct Series {
 #[derive(Clone, Copy)]
 pub enum Across {
     /// The first `warmup_s` are shaded.
-    Seconds { warmup_s: f64 },
+    Seconds {
+        warmup_s: f64,
+    },
     /// 1 is p90, 2 is p99, and so on.
     Nines,
+    Count,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,6 +35,7 @@ pub enum Scale {
 }
 
 /// Empty if no series has a value.
+#[must_use]
 pub fn svg(title: &str, across: Across, scale: Scale, series: &[Series]) -> String {
     let points = || series.iter().flat_map(|one| &one.points);
     let project = |y: f64| if scale == Scale::Logarithmic { y.max(0.001).log10() } else { y };
@@ -68,6 +72,7 @@ pub fn svg(title: &str, across: Across, scale: Scale, series: &[Series]) -> Stri
     for index in 0..=(x_max / x_step) as usize {
         let label = match across {
             Across::Seconds { .. } => format!("{} s", index as f64 * x_step),
+            Across::Count => short(index as f64 * x_step),
             Across::Nines => {
                 ["p0", "p90", "p99", "p99.9", "p99.99", "p99.999"].get(index).copied().unwrap_or("").into()
             }
@@ -109,7 +114,7 @@ pub fn svg(title: &str, across: Across, scale: Scale, series: &[Series]) -> Stri
 }
 
 /// Text for an element or a quoted attribute.
-pub fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     let replacements = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\'', "&#39;")];
     replacements.iter().fold(crate::visible(text), |text, (from, to)| text.replace(*from, to))
 }

@@ -4,6 +4,7 @@ pub mod beside;
 pub mod cluster;
 pub mod compaction;
 pub mod console;
+pub mod cores;
 pub mod groups;
 pub mod growth;
 pub mod headline;

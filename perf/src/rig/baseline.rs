@@ -136,7 +136,11 @@ impl Baseline {
             println!("kafka    warm-up     {seconds:.0} s, compiler threads at {percent:.1} % of a core");
             match result {
                 // A cold JVM may fall too far behind a fixed rate. A failure of a warm JVM is an error.
-                Err(error) if percent < COMPILER_PERCENT_MAX => return Err(error),
+                Err(error)
+                    if percent < COMPILER_PERCENT_MAX || error.kind() == io::ErrorKind::Interrupted =>
+                {
+                    return Err(error);
+                }
                 Err(error) => println!("kafka    warm-up     a workload failed: {error}"),
                 Ok(()) => {}
             }
@@ -277,6 +281,11 @@ impl Compiler {
             threads.extend(ids.map(|id| CompilerThread { pid, id, ..Default::default() }));
         }
         Self { threads, begin: 0, elapsed: 0 }
+    }
+
+    #[must_use]
+    pub fn has_threads(&self) -> bool {
+        !self.threads.is_empty()
     }
 
     /// Begins or ends an interval.

@@ -43,6 +43,11 @@ pub trait Report {
         None
     }
 
+    /// An SVG to save beside the tables.
+    fn plot(&self) -> Option<String> {
+        None
+    }
+
     fn markdown(&self) -> String {
         let mut text = String::new();
         self.put_markdown(&mut text).expect("writing to a string does not fail");
@@ -71,6 +76,9 @@ pub trait Report {
             figures["kafka"] =
                 json!({ "version": KAFKA_VERSION, "heap": KAFKA_HEAP, "options": KAFKA_OPTIONS });
             fs::write(folder.join(format!("{stem}.json")), format!("{figures}\n"))?;
+        }
+        if let Some(plot) = self.plot() {
+            fs::write(folder.join(format!("{stem}.svg")), plot)?;
         }
         let path = folder.join(format!("{stem}.md"));
         fs::write(&path, self.markdown())?;

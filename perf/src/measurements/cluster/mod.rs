@@ -96,7 +96,7 @@ impl Cluster {
     }
 
     /// Creates a topic and waits until all replicas are in sync. Also returns the leader of each partition.
-    fn topic(&self, partitions: i32) -> io::Result<(Topic, Vec<usize>)> {
+    pub(crate) fn topic(&self, partitions: i32) -> io::Result<(Topic, Vec<usize>)> {
         self.topic_with(partitions, &[])
     }
 

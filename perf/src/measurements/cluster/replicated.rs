@@ -43,7 +43,7 @@ pub(crate) struct Load {
     rate: Option<f64>,
 }
 
-pub(super) const PARTITIONS: i32 = 6;
+pub(crate) const PARTITIONS: i32 = 6;
 pub(crate) const SMALL: Load = Load {
     title: "one 100 B record a request, 48 connections x 5",
     records: 1,

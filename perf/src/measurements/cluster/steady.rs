@@ -12,7 +12,7 @@ use super::{Cluster, NODES_COUNT, leaders, until};
 use crate::clock::SECOND;
 use crate::generator::outcome::Outcome;
 use crate::generator::produce::{self, ProduceLoad, Until};
-use crate::generator::template::Batch;
+use crate::generator::template::{Batch, Topic};
 use crate::rig::machine::CpuTime;
 use crate::rig::pauses::PauseProbe;
 use crate::rig::{GENERATOR_CPU, SERVER_CPU};
@@ -41,6 +41,19 @@ const SEGMENT_SIZE_MAX: usize = 128 << 20;
 /// The longest warm-up before the first window.
 const LEAD_NS_MAX: u64 = 2 * SECOND;
 
+pub(crate) fn load(at: SocketAddr, topic: Topic, until: Until) -> ProduceLoad {
+    ProduceLoad {
+        at: at.into(),
+        topic,
+        batch: Batch::of_size(BATCH_SIZE),
+        connections: CONNECTIONS_COUNT,
+        in_flight: 5,
+        producers: Vec::new(),
+        rate: Some(RATE),
+        until,
+    }
+}
+
 impl<'a> Steady<'a> {
     /// Creates the topic for windows of `seconds`, and starts the load on it.
     pub(crate) fn begin(cluster: &'a Cluster, seconds: f64) -> io::Result<Self> {
@@ -50,16 +63,7 @@ impl<'a> Steady<'a> {
         let configs = [("segment.bytes", segment_size.as_str()), ("retention.bytes", segment_size.as_str())];
         let (topic, _) = cluster.topic_with(PARTITIONS, &configs)?;
         let counted = (seconds * SECOND as f64) as u64;
-        let load = ProduceLoad {
-            at: cluster.plans[0].address().into(),
-            topic,
-            batch: Batch::of_size(BATCH_SIZE),
-            connections: CONNECTIONS_COUNT,
-            in_flight: 5,
-            producers: Vec::new(),
-            rate: Some(RATE),
-            until: Until::Time { warm: 0, counted },
-        };
+        let load = load(cluster.plans[0].address(), topic, Until::Time { warm: 0, counted });
         let steady = Self { cluster, load };
         let addresses = steady.leaders()?;
         // Followers may take a while to find a new partition.

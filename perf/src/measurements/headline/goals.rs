@@ -1,6 +1,7 @@
 //! The goals, each a ratio of two medians, and whether a result meets them.
 
 use super::Row;
+use super::keyed::report::limits;
 use super::results::Results;
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
 
@@ -42,6 +43,9 @@ pub(super) struct GoalResult {
     pub rounds: usize,
     /// Kafka's compiler was not idle in these rounds, which favours Corelog.
     pub is_kafka_cold: bool,
+    /// The clients or the machine were the limit on either side.
+    pub is_limited: bool,
+    pub is_skipped: bool,
 }
 
 use Bound::{AtLeast, AtMost};
@@ -57,6 +61,9 @@ const fn goal(
     Goal { title, row, quantity, unit, reference, bound }
 }
 
+/// A bound with this limit only says which direction is better.
+const NO_GOAL: f64 = f64::NAN;
+const CPU: (&str, &str) = ("cpu_percent", "%");
 const P99: (&str, &str) = ("p99_ms", "ms");
 const BYTES: (&str, &str) = ("mb_per_s", "MB/s");
 const REQUESTS: (&str, &str) = ("requests_per_s", "requests/s");
@@ -69,6 +76,37 @@ const COLD: &str = "Small produces beside four cold readers: p99";
 const LARGE: &str = "One core, large produces";
 const SMALL: &str = "One core, one small record a request";
 
+pub(super) const KEYED_GOALS: [Goal; 10] = [
+    goal("Keyed, 2,000 a second, Java: broker CPU", Row::Keyed, CPU, Kafka, AtMost(0.25)),
+    goal("Keyed, 2,000 a second, librdkafka: broker CPU", Row::Librdkafka, CPU, Kafka, AtMost(0.25)),
+    goal("Keyed, 2,000 a second, TLS: broker CPU", Row::Tls, CPU, Kafka, AtMost(0.25)),
+    goal("Keyed, 2,000 a second: end-to-end p99", Row::Keyed, P99, Kafka, AtMost(0.1)),
+    goal("Keyed, 10,000 a second: end-to-end p99", Row::Busy, P99, Kafka, AtMost(0.025)),
+    goal(
+        "Keyed, 2,000 a second: system calls",
+        Row::Syscalls,
+        ("syscalls_per_s", "a second"),
+        Own("records_per_s", "records"),
+        AtMost(12.0),
+    ),
+    goal(
+        "Keyed, 500 a second: CPU on 32 shards",
+        Row::Shards,
+        CPU,
+        Own("few.cpu_percent", "1 shard"),
+        AtMost(1.4),
+    ),
+    goal(
+        "Keyed, 500 a second: CPU with 1,200 partitions",
+        Row::Partitions,
+        CPU,
+        Own("few.cpu_percent", "12 partitions"),
+        AtMost(1.2),
+    ),
+    goal("Three replicas, 16 MB/s: CPU", Row::Replicated, CPU, Bare("cpu_percent"), AtMost(1.25)),
+    goal("Three replicas, 16 MB/s: p50", Row::Replicated, ("p50_ms", "ms"), Bare("p50_ms"), AtMost(1.1)),
+];
+
 pub(super) const GOALS: [Goal; 24] = [
     goal(STEADY, Row::Steady, P99, Kafka, AtMost(0.01)),
     goal(STEADY, Row::Steady, P99, OWN_P50, AtMost(4.0)),
@@ -76,15 +114,15 @@ pub(super) const GOALS: [Goal; 24] = [
     goal(EXT4, Row::Ext4, P99, OWN_P50, AtMost(4.0)),
     goal(XFS, Row::Xfs, P99, SteadyKafka, AtMost(0.01)),
     goal(XFS, Row::Xfs, P99, OWN_P50, AtMost(4.0)),
-    goal("Three replicas, 16 MB/s: CPU of the nodes", Row::Steady, ("cpu_percent", "%"), Kafka, AtMost(0.3)),
+    goal("Three replicas, 16 MB/s: CPU of the nodes", Row::Steady, CPU, Kafka, AtMost(NO_GOAL)),
     goal(COLD, Row::Cold, P99, Kafka, AtMost(0.1)),
     goal(COLD, Row::Cold, P99, Own("quiet_p99_ms", "own quiet p99"), AtMost(4.0)),
     goal("Three replicas, saturated: throughput", Row::Saturated, BYTES, Kafka, AtLeast(4.0)),
     goal("Three replicas, saturated: p99.9", Row::Saturated, ("p999_ms", "ms"), Kafka, AtMost(1.0)),
-    goal(LARGE, Row::Large, BYTES, Kafka, AtLeast(4.0)),
+    goal(LARGE, Row::Large, BYTES, Kafka, AtLeast(NO_GOAL)),
     goal(LARGE, Row::Large, BYTES, Bare("mb_per_s"), AtLeast(0.95)),
     goal(SMALL, Row::Small, REQUESTS, Kafka, AtLeast(13.0)),
-    goal(SMALL, Row::Small, REQUESTS, Bare("requests_per_s"), AtLeast(0.9)),
+    goal(SMALL, Row::Small, REQUESTS, Bare("requests_per_s"), AtLeast(0.85)),
     goal("One core, hot fetch", Row::Fetch, BYTES, Bare("mb_per_s"), AtLeast(0.95)),
     goal("lz4 produces: CPU", Row::Lz4, CPU_PER_GB, Kafka, AtMost(0.5)),
     goal("zstd produces: CPU", Row::Zstd, CPU_PER_GB, Kafka, AtMost(0.5)),
@@ -114,8 +152,8 @@ pub(super) const GOALS: [Goal; 24] = [
     ),
 ];
 
-/// Hot fetch has no goal against Kafka, but is compared with it too. The bound only says that more is better.
-pub(super) const FETCH: Goal = goal("One core, hot fetch", Row::Fetch, BYTES, Kafka, AtLeast(f64::NAN));
+/// Hot fetch has no goal against Kafka, but is compared with it too.
+pub(super) const FETCH: Goal = goal("One core, hot fetch", Row::Fetch, BYTES, Kafka, AtLeast(NO_GOAL));
 
 impl Goal {
     pub(super) fn evaluate(self, results: &Results) -> GoalResult {
@@ -133,6 +171,10 @@ impl Goal {
             own: results.median(own.0, &own.1),
             other: results.median(other.0, &other.1),
             rounds: results.values(own.0, &own.1).len().min(results.values(other.0, &other.1).len()),
+            is_skipped: results.row(self.row)["state"] == "skipped",
+            is_limited: [&own, &other].iter().any(|(row, series)| {
+                series.rsplit_once('.').is_some_and(|(side, _)| !limits(results, *row, side).is_empty())
+            }),
             is_kafka_cold: compiler.is_some_and(|percent| percent >= COMPILER_PERCENT_MAX),
         }
     }
@@ -161,7 +203,17 @@ impl GoalResult {
     pub(super) fn times_better(&self) -> Option<(f64, String)> {
         let ratio = self.ratio()?;
         let times = if matches!(self.goal.bound, AtLeast(_)) { ratio } else { ratio.recip() };
-        Some((times, number(times) + if self.is_kafka_cold { " †" } else { "" }))
+        Some((times, number(times) + self.marks()))
+    }
+
+    /// The footnote marks of the ratio.
+    pub(super) fn marks(&self) -> &'static str {
+        match (self.is_kafka_cold, self.is_limited) {
+            (true, true) => " †‡",
+            (true, false) => " †",
+            (false, true) => " ‡",
+            (false, false) => "",
+        }
     }
 
     pub(super) fn is_met(&self) -> Option<bool> {

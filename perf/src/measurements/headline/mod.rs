@@ -5,6 +5,7 @@
 //! started is killed.
 
 mod goals;
+pub mod keyed;
 mod loop_device;
 mod one_core;
 pub mod pages;
@@ -63,6 +64,15 @@ pub enum Row {
     Xfs,
     Saturated,
     Steady,
+    // The rows of `perf keyed`.
+    Keyed,
+    Librdkafka,
+    Tls,
+    Syscalls,
+    Busy,
+    Shards,
+    Partitions,
+    Replicated,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::goals::{self, Bound, FETCH, GOALS, GoalResult, Reference, number};
+use super::goals::{self, Bound, FETCH, GOALS, GoalResult, KEYED_GOALS, Reference, number};
 use super::results::Results;
 use super::{ROWS, Row, plot};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
@@ -20,7 +20,7 @@ const BEGIN: &str = "<!-- headline: begin -->\n";
 const END: &str = "<!-- headline: end -->\n";
 const PLOT: &str =
     "![How many times better than Kafka Corelog is in each workload](perf/results/headline.svg)";
-const ROUNDS_MIN: usize = 3;
+pub const ROUNDS_MIN: usize = 3;
 
 /// Renders the table of goals, with the probe, the warm-ups and any failures.
 #[must_use]
@@ -58,7 +58,7 @@ fn replace(page: &str, figures: &str) -> Option<String> {
     Some(format!("{before}{BEGIN}\n{figures}\n{END}{}", rest.split_once(END)?.1))
 }
 
-fn text(put: impl FnOnce(&mut String) -> fmt::Result) -> String {
+pub(super) fn text(put: impl FnOnce(&mut String) -> fmt::Result) -> String {
     let mut text = String::new();
     put(&mut text).expect("writing to a string does not fail");
     text
@@ -70,21 +70,26 @@ fn quoted(text: &str) -> String {
 }
 
 fn against_kafka(results: &Results) -> Vec<GoalResult> {
-    let goals = GOALS.into_iter().map(|goal| if goal.row == Row::Fetch { FETCH } else { goal });
+    let goals =
+        KEYED_GOALS.into_iter().chain(GOALS).map(|goal| if goal.row == Row::Fetch { FETCH } else { goal });
     goals.filter(|goal| goal.reference == Reference::Kafka).map(|goal| goal.evaluate(results)).collect()
 }
 
 fn ratio_of(result: &GoalResult) -> String {
-    result
-        .ratio()
-        .map_or(String::new(), |ratio| goals::ratio(ratio) + if result.is_kafka_cold { " †" } else { "" })
+    result.ratio().map_or(String::new(), |ratio| goals::ratio(ratio) + result.marks())
 }
 
-fn put_cold_note(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
+fn put_footnotes(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     if goal_results.iter().any(|result| result.is_kafka_cold && result.ratio().is_some()) {
         writeln!(
             out,
             "\n† Kafka's JIT compiler used {COMPILER_PERCENT_MAX} % of a core or more in these rounds, which favours Corelog."
+        )?;
+    }
+    if goal_results.iter().any(|result| result.is_limited && result.ratio().is_some()) {
+        writeln!(
+            out,
+            "\n‡ The clients or the machine were the limit, which lengthens a tail and caps a CPU figure."
         )?;
     }
     Ok(())
@@ -95,19 +100,22 @@ fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
         .into_iter()
         .flat_map(|goal| (goal.row == Row::Fetch).then_some(FETCH).into_iter().chain([goal]));
     let goal_results: Vec<GoalResult> = goals.map(|goal| goal.evaluate(results)).collect();
-    // Large produces need to meet only one of their two goals.
-    let is_large_met = goal_results.iter().any(|it| it.goal.row == Row::Large && it.is_met() == Some(true));
+    put_goals(out, &goal_results)?;
+    put_probe(out, results)?;
+    put_conditions(out, results, &ROWS)
+}
+
+pub(super) fn put_goals(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     let mut table =
         Table::begin(out, cells!["Workload", "Corelog", "Compared with", "Ratio", "Goal", "Result"]);
     let mut title = "";
-    for result in &goal_results {
+    for result in goal_results {
         let (goal, [own, other]) = (result.goal, result.figures());
         let mut verdict = match result.is_met() {
             Some(true) => "met",
-            Some(false) if goal.row == Row::Large && is_large_met => "missed; one of the two is enough",
             Some(false) => "**missed**",
             None if result.ratio().is_some() => "",
-            None if results.row(goal.row)["state"] == "skipped" => "skipped",
+            None if result.is_skipped => "skipped",
             None => "not measured",
         }
         .to_owned();
@@ -121,9 +129,7 @@ fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
         let other = format!("{}{}{other}", goal.reference_name(), if other.is_empty() { "" } else { ": " });
         table.push(cells![title, own, other, ratio_of(result), limit, verdict]);
     }
-    put_cold_note(out, &goal_results)?;
-    put_probe(out, results)?;
-    put_conditions(out, results)
+    put_footnotes(out, goal_results)
 }
 
 fn put_probe(out: &mut String, results: &Results) -> fmt::Result {
@@ -155,7 +161,7 @@ fn put_probe(out: &mut String, results: &Results) -> fmt::Result {
     Ok(())
 }
 
-fn put_conditions(out: &mut String, results: &Results) -> fmt::Result {
+pub(super) fn put_conditions(out: &mut String, results: &Results, rows: &[Row]) -> fmt::Result {
     let word = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let machine = &results.0["environment"];
     let [cpus, cpu, filesystem, kernel] =
@@ -165,7 +171,7 @@ fn put_conditions(out: &mut String, results: &Results) -> fmt::Result {
     if let Some(note) = results.0["note"].as_str() {
         writeln!(out, "- Note: {}", quoted(note))?;
     }
-    for (rows, version) in grouped(results, |row| row["corelog"].as_str().map(quoted)) {
+    for (rows, version) in grouped(results, rows, |row| row["corelog"].as_str().map(quoted)) {
         writeln!(out, "- Binary for {rows}: {version}.")?;
     }
     let warm_up = |row: &Value| {
@@ -175,7 +181,7 @@ fn put_conditions(out: &mut String, results: &Results) -> fmt::Result {
         Some(format!("{seconds:.0} s ({percent:.1} %{cap})"))
     };
     let warm_ups: Vec<_> =
-        grouped(results, warm_up).into_iter().map(|(rows, it)| format!("{rows} {it}")).collect();
+        grouped(results, rows, warm_up).into_iter().map(|(rows, it)| format!("{rows} {it}")).collect();
     if !warm_ups.is_empty() {
         writeln!(
             out,
@@ -183,7 +189,7 @@ fn put_conditions(out: &mut String, results: &Results) -> fmt::Result {
             warm_ups.join("; ")
         )?;
     }
-    for row in [Row::Steady, Row::Ext4, Row::Xfs, Row::Cold] {
+    for row in [Row::Steady, Row::Ext4, Row::Xfs, Row::Cold, Row::Replicated] {
         for server in ["corelog", "kafka"] {
             if let Some(rate) =
                 results.median(row, &format!("{server}.requests_per_s")).filter(|rate| *rate < 990.0)
@@ -196,16 +202,20 @@ fn put_conditions(out: &mut String, results: &Results) -> fmt::Result {
             }
         }
     }
-    for row in ROWS {
+    for &row in rows {
         results.notes(row).try_for_each(|note| writeln!(out, "- `{}`: {}", row.name(), quoted(note)))?;
     }
     Ok(())
 }
 
 /// Groups the rows by description. Returns each group's row names and its description.
-fn grouped(results: &Results, describe: impl Fn(&Value) -> Option<String>) -> Vec<(String, String)> {
+fn grouped(
+    results: &Results,
+    rows: &[Row],
+    describe: impl Fn(&Value) -> Option<String>,
+) -> Vec<(String, String)> {
     let mut groups: Vec<(Vec<String>, String)> = Vec::new();
-    for row in ROWS {
+    for &row in rows {
         let Some(description) = describe(results.row(row)) else { continue };
         let name = format!("`{}`", row.name());
         match groups.iter_mut().find(|(_, known)| *known == description) {
@@ -214,7 +224,7 @@ fn grouped(results: &Results, describe: impl Fn(&Value) -> Option<String>) -> Ve
         }
     }
     let list =
-        |names: Vec<String>| if names.len() == ROWS.len() { "all rows".to_owned() } else { names.join(", ") };
+        |names: Vec<String>| if names.len() == rows.len() { "all rows".to_owned() } else { names.join(", ") };
     groups.into_iter().map(|(names, description)| (list(names), description)).collect()
 }
 
@@ -227,7 +237,7 @@ fn put_comparison(out: &mut String, results: &Results) -> fmt::Result {
         let [own, other] = result.figures();
         table.push(cells![result.goal.title, own, other, label]);
     }
-    put_cold_note(out, &goal_results)
+    put_footnotes(out, &goal_results)
 }
 
 fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
@@ -290,7 +300,7 @@ mod tests {
              |  |  | own p50: 0.5 ms | 6 | ≤ 4 | **missed** |",
             "| 12 ms | Kafka, as above: 600 ms | 1/50 | ≤ 1/100 | **missed** (1 of 3 rounds) |",
             "on XFS: p99 |  | Kafka, as above: 600 ms |  | ≤ 1/100 | skipped |",
-            "| 1,200 MB/s | Kafka: 400 MB/s | 3 † | ≥ 4 | missed; one of the two is enough |\n\
+            "| 1,200 MB/s | Kafka: 400 MB/s | 3 † |  |  |\n\
              |  |  | bare: 1,250 MB/s | 0.96 | ≥ 0.95 | met |",
             "| Compaction, per core |  | Kafka |  | ≥ 2.5 | not measured |",
             "† Kafka's JIT compiler used 5 % of a core or more",
@@ -338,6 +348,21 @@ mod tests {
         for cell in rows.iter().flat_map(|row| [row[1], row[4]]) {
             assert!(svg.contains(&format!(">{cell}</text>")), "{cell}");
         }
+    }
+
+    #[test]
+    fn complete_keyed_rows_come_first_in_the_comparison() {
+        let mut keyed = Results::default();
+        for (row, state) in [(Row::Keyed, "failed"), (Row::Busy, "done")] {
+            keyed.add(row, "corelog.p99_ms", 10.0);
+            keyed.add(row, "kafka.p99_ms", 500.0);
+            keyed.row_mut(row)["state"] = json!(state);
+        }
+        let table = text(|out| put_comparison(out, &results().with_keyed(&keyed)));
+        assert_eq!(
+            table.lines().nth(2),
+            Some("| Keyed, 10,000 a second: end-to-end p99 | 10 ms | 500 ms | 50 |")
+        );
     }
 
     #[test]

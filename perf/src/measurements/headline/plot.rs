@@ -62,10 +62,12 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
         )?;
     }
     let is_any_cold = bars.iter().any(|(result, _)| result.is_kafka_cold);
+    let is_any_limited = bars.iter().any(|(result, _)| result.is_limited);
+    let limited = if is_any_limited { " ‡ Limited by the clients or the machine." } else { "" };
     let cold = if is_any_cold { " † Kafka was still compiling, which favours Corelog." } else { "" };
     writeln!(
         out,
-        r##"<text x="16" y="{}" fill="#59636e">Below 1, Kafka is ahead.{cold}</text>"##,
+        r##"<text x="16" y="{}" fill="#59636e">Below 1, Kafka is ahead.{cold}{limited}</text>"##,
         bottom + 40
     )?;
     writeln!(out, "</svg>")

@@ -52,6 +52,20 @@ impl Results {
         read().map_err(|error: io::Error| io::Error::other(format!("{}: {error}", file.display())))
     }
 
+    /// Like [`Self::read`], but a missing file is an empty result.
+    pub fn read_or_default(file: &Path) -> io::Result<Self> {
+        if file.exists() { Self::read(file) } else { Ok(Self::default()) }
+    }
+
+    /// Adds the complete rows of a result of `perf keyed`.
+    #[must_use]
+    pub fn with_keyed(mut self, keyed: &Self) -> Self {
+        for row in super::keyed::ROWS.into_iter().filter(|row| keyed.row(*row)["state"] == "done") {
+            *self.row_mut(row) = keyed.row(row).clone();
+        }
+        self
+    }
+
     pub(super) fn write(&self, file: &Path) -> io::Result<()> {
         file.parent().map_or(Ok(()), fs::create_dir_all)?;
         let next = file.with_extension("next");

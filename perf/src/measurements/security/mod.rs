@@ -124,7 +124,7 @@ pub fn measure(run: &Run) -> io::Result<Report> {
 }
 
 /// Writes a new key and its self-signed certificate to `server.pem`, and returns the certificate.
-fn make_key_store(dir: &Path) -> io::Result<String> {
+pub(crate) fn make_key_store(dir: &Path) -> io::Result<String> {
     let mut openssl = Command::new("openssl");
     openssl.args(["req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=perf"]);
     openssl.args(["-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "server.key", "-out", "server.crt"]);

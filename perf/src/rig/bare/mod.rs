@@ -7,6 +7,7 @@
 //! offset, and has no segment rolling or recovery. The gap to a broker is the cost of everything else.
 
 mod partition;
+pub mod replicated;
 mod requests;
 mod server;
 mod write_back;

@@ -263,16 +263,9 @@ fn produce(
     token: usize,
     frame: std::ops::Range<usize>,
 ) -> io::Result<()> {
-    let bytes = &connection.input[frame];
-    let mut reader = Reader::new(bytes);
-    let header = RequestHeader::decode(&mut reader).map_err(io::Error::other)?;
-    let request = ProduceRequestView::decode(&mut reader, header.version).map_err(io::Error::other)?;
-    let topic = request.topic_data.iter().next().ok_or_else(|| io::Error::other("no topic"))?;
-    let entry = topic.partition_data.iter().next().ok_or_else(|| io::Error::other("no partition"))?;
-    let batch =
-        BatchView::parse(entry.records.unwrap_or_default()).map_err(|_| io::Error::other("no batch"))?;
+    let (id, topic_id, partition, records) = decode_produce(&connection.input[frame])?;
+    let batch = BatchView::parse(records).map_err(|_| io::Error::other("no batch"))?;
     batch.check_crc().map_err(|_| io::Error::other("a batch with another CRC"))?;
-    let (id, topic_id, partition) = (header.correlation_id, topic.topic_id, entry.index);
     let (at, len) = (batch.bytes().as_ptr() as usize - connection.input.as_ptr() as usize, batch.total_len());
     let record_count = batch.record_count();
     let (topic, number, found) = topics.by_id(topic_id, partition)?;
@@ -280,7 +273,26 @@ fn produce(
     if is_first {
         dirty.push((topic, number));
     }
-    let out = &mut connection.out;
+    put_produce_response(&mut connection.out, id, topic_id, partition, base_offset)
+}
+
+/// Returns the correlation id, topic, partition and records of a Produce for one partition.
+pub fn decode_produce(bytes: &[u8]) -> io::Result<(i32, Uuid, i32, &[u8])> {
+    let mut reader = Reader::new(bytes);
+    let header = RequestHeader::decode(&mut reader).map_err(io::Error::other)?;
+    let request = ProduceRequestView::decode(&mut reader, header.version).map_err(io::Error::other)?;
+    let topic = request.topic_data.iter().next().ok_or_else(|| io::Error::other("no topic"))?;
+    let entry = topic.partition_data.iter().next().ok_or_else(|| io::Error::other("no partition"))?;
+    Ok((header.correlation_id, topic.topic_id, entry.index, entry.records.unwrap_or_default()))
+}
+
+pub fn put_produce_response(
+    out: &mut Vec<u8>,
+    id: i32,
+    topic_id: Uuid,
+    partition: i32,
+    base_offset: i64,
+) -> io::Result<()> {
     let from = requests::begin(out, ApiKey::Produce, PRODUCE_VERSION, id);
     let entry = ProduceRow { index: partition, base_offset, log_start_offset: 0, ..ProduceRow::default() };
     let written = ProduceResponseWriter::begin(out, PRODUCE_VERSION, 1).and_then(|mut writer| {

@@ -1,0 +1,99 @@
+//! Renders a result of `perf keyed`, and decides whether the clients or the machine were the limit.
+
+use std::fmt::Write;
+use std::path::Path;
+use std::{fs, io};
+
+use super::ROWS;
+use crate::measurements::headline::goals::{KEYED_GOALS, number};
+use crate::measurements::headline::results::Results;
+use crate::measurements::headline::{Row, pages};
+use crate::rig::table::{Table, cells};
+
+const SIDES: [&str; 6] = ["corelog", "corelog.few", "baseline", "baseline.few", "kafka", "bare"];
+const SATURATED_PERCENT: f64 = 90.0;
+const FOREIGN_PERCENT_MAX: f64 = 10.0;
+
+/// Writes the JSON `file`, and the tables beside it.
+pub fn save(results: &Results, file: &Path) -> io::Result<()> {
+    results.write(file)?;
+    fs::write(file.with_extension("md"), markdown(results))
+}
+
+#[must_use]
+pub fn markdown(results: &Results) -> String {
+    pages::text(|out| {
+        writeln!(out, "# Keyed records through real clients\n")?;
+        let goals = KEYED_GOALS.into_iter().filter(|goal| !results.row(goal.row).is_null());
+        pages::put_goals(out, &goals.map(|goal| goal.evaluate(results)).collect::<Vec<_>>())?;
+        writeln!(out, "\nMedians of the rounds. `few` is the side with 1 shard or 12 partitions.\n")?;
+        let header =
+            cells!["Row", "Side", "CPU, % of a core", "p50, ms", "p99, ms", "System calls a second", "Limit"];
+        let mut table = Table::begin(out, header);
+        for (row, side) in ROWS.into_iter().flat_map(|row| SIDES.map(|side| (row, side))) {
+            let figures = ["cpu_percent", "p50_ms", "p99_ms", "syscalls_per_s"].map(|quantity| {
+                let series = format!("{side}.{quantity}");
+                let value = results.median(row, &series)?;
+                let before = series
+                    .strip_prefix("corelog")
+                    .and_then(|it| results.median(row, &format!("baseline{it}")));
+                let change = before.map(|before| format!(" ({} of the baseline)", number(value / before)));
+                Some(number(value) + &change.unwrap_or_default())
+            });
+            if figures.iter().any(Option::is_some) {
+                let [cpu, p50, p99, calls] = figures.map(Option::unwrap_or_default);
+                table.push(cells![
+                    row.name(),
+                    side,
+                    cpu,
+                    p50,
+                    p99,
+                    calls,
+                    limits(results, row, side).join("; ")
+                ]);
+            }
+        }
+        pages::put_conditions(out, results, &ROWS)
+    })
+}
+
+/// What other than the brokers limited one side of a row.
+pub(crate) fn limits(results: &Results, row: Row, side: &str) -> Vec<&'static str> {
+    let median = |quantity: &str| results.median(row, &format!("{side}.{quantity}")).unwrap_or(f64::NAN);
+    let limits = [
+        (median("machine_percent") >= SATURATED_PERCENT, "machine: all CPUs busy"),
+        (median("foreign_percent") >= FOREIGN_PERCENT_MAX, "machine: other work or steal time"),
+        (median("clients_cpu_percent") >= SATURATED_PERCENT, "clients: a whole core busy"),
+        (median("late_p99_ms") >= median("p99_ms") / 2.0, "clients: sent late"),
+    ];
+    limits.into_iter().filter(|(applies, _)| *applies && ROWS.contains(&row)).map(|(_, it)| it).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn report_has_the_baseline_and_the_limit_of_each_side() {
+        let mut results = Results::default();
+        for (series, value) in [
+            ("corelog.p99_ms", 8.0),
+            ("corelog.late_p99_ms", 5.0),
+            ("baseline.p99_ms", 16.0),
+            ("baseline.late_p99_ms", 5.0),
+            ("kafka.p99_ms", 160.0),
+            ("kafka.machine_percent", 97.0),
+        ] {
+            results.add(Row::Keyed, series, value);
+        }
+        let text = markdown(&results);
+        for expected in [
+            "| 8 ms | Kafka: 160 ms | 1/20 ‡ | ≤ 0.1 | met (1 of 3 rounds) |",
+            "| 8 (0.5 of the baseline) |  | clients: sent late |",
+            "| keyed | baseline |  |  | 16 |  |  |",
+            "| 160 |  | machine: all CPUs busy |",
+        ] {
+            assert!(text.contains(expected), "{expected}\n\n{text}");
+        }
+    }
+}
